@@ -1,5 +1,6 @@
 // Chooses the new seeds of the nightly tier, and its shares of long plans. The quick tier and CI have fixed seeds.
 import { crc32 } from 'node:zlib'
+import { isSoak } from './rounds.mjs'
 
 /** Lower seeds are the fixed ones of the tests and of the soak runs. */
 const LOWEST = 100_000
@@ -26,15 +27,25 @@ export function firstNewSeed(turn = Math.floor(Date.now() / DAY_MS)) {
 }
 
 /**
- * Deals the names into `shares` shares, and returns the seed's share in its original order. So many consecutive days
- * cover every name once.
+ * Deals the names into `shares` shares, and returns the seed's share in its original order. That many consecutive
+ * turns cover every name once.
  * @param {readonly string[]} names
  * @param {number} shares
+ * @param {number} seed
  */
-export function rotatingShare(names, shares, seed = firstNewSeed()) {
+export function shareOf(names, shares, seed) {
   const turn = Math.floor(seed / SEEDS_PER_TURN)
   // Plans come from nested loops, so every nth name would always have the same innermost choice.
   const shuffled = names.toSorted((a, b) => crc32(a) - crc32(b))
   const share = new Set(shuffled.filter((_, i) => i % shares === turn % shares))
   return names.filter((name) => share.has(name))
+}
+
+/**
+ * Returns this run's share of the names. A soak run gets all of them.
+ * @param {readonly string[]} names
+ * @param {number} shares
+ */
+export function rotatingShare(names, shares) {
+  return isSoak ? [...names] : shareOf(names, shares, firstNewSeed())
 }

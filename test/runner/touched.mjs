@@ -5,7 +5,6 @@ import { SIMULATED, testFiles } from './tiers.mjs'
 /** These stages also check the test files and the documents. */
 const FOR_ANY_CHANGE = ['ci/checks', 'ci/unit', 'ci/slow-checks']
 const OLD_RELEASES = ['releases', 'generated']
-const DAMAGE = ['damage', 'damage-aged']
 
 /** The shards whose subject is below a path. All rows that match apply. */
 export const SUBJECTS = {
@@ -26,12 +25,12 @@ export const SUBJECTS = {
   'packages/machine/': [...OLD_RELEASES, 'machines'],
   'packages/mergeable/': ['browsers', 'simulation', 'store'],
   'packages/protocol/': [...SIMULATED, ...OLD_RELEASES],
-  'packages/replica/': [...SIMULATED, ...DAMAGE, 'backups', 'releases', 'replication', 'serial', 'store'],
+  'packages/replica/': [...SIMULATED, 'backups', 'damage', 'releases', 'replication', 'serial', 'store'],
   'packages/runtime/': ['hosts', 'packaging', 'replication'],
   'packages/server/': ['backups', 'hosts', 'procedures', 'releases', 'replication'],
   'packages/sim/': SIMULATED,
   'packages/simulate/': ['machines'],
-  'packages/vkv/': [...SIMULATED, ...DAMAGE, ...OLD_RELEASES, 'adapters', 'serial', 'store'],
+  'packages/vkv/': [...SIMULATED, ...OLD_RELEASES, 'adapters', 'damage', 'serial', 'store'],
   'scripts/': ['packaging', 'clones'],
   'test/released/': OLD_RELEASES,
 }

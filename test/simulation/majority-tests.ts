@@ -1,16 +1,17 @@
 // Runs sequences of events on simulated hosts inside a test.
-import { allSequences } from '@coppice/sim'
-import { expect } from 'vitest'
+import { expect, test } from 'vitest'
 import { runSequences, sliceOf } from './majority.mjs'
 
-/** Each part is a test, so that a slow host stays within the timeout. `--slice K/40` repeats part K. */
-const PARTS = 40
+/** This many keep a test within its timeout, also in the background. */
+const PER_TEST = 250
 
-/** Half of all sequences of five events. */
-export function partsOfHalf(half: 0 | 1): { number: number; sequences: string[] }[] {
-  const all = allSequences(5)
-  const numbers = Array.from({ length: PARTS / 2 }, (_, i) => (half * PARTS) / 2 + i + 1)
-  return numbers.map((number) => ({ number, sequences: sliceOf(all, number, PARTS) }))
+/** Defines the tests of a long list of sequences. */
+export function testSequences(sequences: readonly string[]): void {
+  const parts = Math.ceil(sequences.length / PER_TEST)
+  test.each(Array.from({ length: parts }, (_, i) => i + 1))(
+    `the sequences in part %i of ${parts} keep the rules`,
+    (part) => runCleanSequences(sliceOf(sequences, part, parts)),
+  )
 }
 
 /** Prints the number of sequences. Fails with the commands that replay the shortest violations. */

@@ -49,15 +49,18 @@ const VIOLATIONS: Readonly<Record<string, string>> = {
   'a fork is never reported': 'unreported',
 }
 
-/** Each of these mutants must fail its scenario, and the real code must pass that scenario. */
-export function testMutants(names: string[]): void {
+/** The real code must pass the scenarios of these mutants. */
+export function testScenariosOf(names: readonly string[]): void {
   const used = MUTANTS.filter(({ name }) => names.includes(name)).map(({ scenario }) => scenario)
   describe.each(MUTANT_SCENARIOS.filter(({ name }) => used.includes(name)))('$name', (scenario) => {
     test.each([1, 2])('holds every invariant on the real code with seed %i', async (seed) => {
       await runCleanScenario(scenario, seed)
     })
   })
+}
 
+/** Each of these mutants must fail its scenario. */
+export function testMutants(names: string[]): void {
   describe('mutant', () => {
     let results: Result[] = []
     beforeAll(async () => {

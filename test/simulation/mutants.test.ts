@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { MUTANT_SCENARIOS, MUTANTS, NAMED_SEQUENCES } from '@coppice/sim'
 import { expect, test } from 'vitest'
-import { CENTRAL_MUTANTS, testMutants } from './mutant-tests.js'
+import { CENTRAL_MUTANTS, testMutants, testScenariosOf } from './mutant-tests.js'
 
 test('every rule of the protocol has a mutant, except those that the protocol lists', () => {
   const protocol = readFileSync(new URL('../../docs/protocol.md', import.meta.url), 'utf8')
@@ -39,4 +39,5 @@ test('every mutant applies to the built code, also if only the nightly tier runs
   expect(stale.map(({ name }) => name)).toEqual([])
 })
 
+testScenariosOf(CENTRAL_MUTANTS)
 testMutants(CENTRAL_MUTANTS)

@@ -1,9 +1,4 @@
 // One member's log, snapshot or metadata is damaged, and the values of the other two.
-import { firstNewSeed } from '../../kit/seeds.mjs'
-import { combinations } from '../../oracles/damage/oracle.mjs'
-import { testDamage } from '../../oracles/damage/tests.js'
+import { testDamageOf } from './plan.js'
 
-testDamage(
-  ['log', 'snapshot', 'metadata'].flatMap((file) => combinations(file)),
-  firstNewSeed(),
-)
+testDamageOf('log', 'snapshot', 'metadata')

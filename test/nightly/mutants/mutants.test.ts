@@ -1,5 +1,8 @@
-// The simulator catches every mutant.
+// The simulator catches the mutants of the central safety rules, and a rotating share of the others.
 import { MUTANTS } from '@coppice/sim'
-import { testMutants } from '../../simulation/mutant-tests.js'
+import { rotatingShare } from '../../kit/index.mjs'
+import { CENTRAL_MUTANTS, testMutants } from '../../simulation/mutant-tests.js'
 
-testMutants(MUTANTS.map(({ name }) => name))
+const others = MUTANTS.map(({ name }) => name).filter((name) => !CENTRAL_MUTANTS.includes(name))
+
+testMutants([...CENTRAL_MUTANTS, ...rotatingShare(others, 4)])

@@ -1,7 +1,7 @@
 // Every test file belongs to one stage, and keeps the rules of its tier.
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { firstSeedOf, rotatingShare } from '../../kit/seeds.mjs'
+import { firstSeedOf, shareOf } from '../../kit/seeds.mjs'
 import { testFiles, TIERS } from '../../runner/tiers.mjs'
 import { SUBJECTS, touchedStages } from '../../runner/touched.mjs'
 
@@ -28,7 +28,7 @@ test('the release gate has every stage of CI and every shard, and allows no skip
 
 test('the shares of consecutive days have equal sizes, and cover every name once', () => {
   const names = Array.from({ length: 20 }, (_, i) => `name ${i}`)
-  const shares = [7, 8, 9, 10].map((day) => rotatingShare(names, 4, firstSeedOf(day)))
+  const shares = [7, 8, 9, 10].map((day) => shareOf(names, 4, firstSeedOf(day)))
   expect(shares.map(({ length }) => length)).toEqual([5, 5, 5, 5])
   expect(shares.flat().sort()).toEqual(names.toSorted())
 })
@@ -41,7 +41,7 @@ const ALL_OF_CI = TIERS.ci.stages.map(({ name }) => `ci/${name}`)
 test.each([
   ['test/simulation/values.test.ts', [...CHECKS, 'ci/simulation']],
   ['test/nightly/procedures/site.ts', [...CHECKS, 'nightly/procedures']],
-  ['test/oracles/damage/trial.mjs', [...ALL_OF_CI, 'nightly/damage', 'nightly/damage-aged']],
+  ['test/oracles/damage/trial.mjs', [...ALL_OF_CI, 'nightly/damage']],
   ['packages/dashboard/src/index.ts', [...ALL_OF_CI, 'nightly/browsers']],
   ['docs/operating/upgrade.md', [...ALL_OF_CI, 'nightly/releases']],
 ])('a change to %s touches its own stages', (file, stages) => {

@@ -85,7 +85,7 @@ const findingsOf = async (site: Site, name: string): Promise<Finding[]> =>
 const type = (site: Site, command: string) => succeeds(site.hosts[0]!, ...command.split(' ').slice(1))
 
 describe.skipIf(process.platform !== 'linux')('procedures', { timeout: 10 * STEP_MS }, () => {
-  const seeds = Array.from({ length: rounds(4, 40) }, (_, i) => firstNewSeed() + i)
+  const seeds = Array.from({ length: rounds(1, 40) }, (_, i) => firstNewSeed() + i)
   test.each<[Procedure[], number]>([
     [REGROWTH, 1],
     [['users', 'upgrade', 'replace', 'rotate', 'users', 'restore'], 2],

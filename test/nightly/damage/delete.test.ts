@@ -1,6 +1,0 @@
-// Value files are deleted on all three members.
-import { firstNewSeed } from '../../kit/seeds.mjs'
-import { combinations } from '../../oracles/damage/oracle.mjs'
-import { testDamage } from '../../oracles/damage/tests.js'
-
-testDamage(combinations('values', 'delete'), firstNewSeed())

@@ -1,0 +1,4 @@
+// Rewritten value files are damaged on all three members.
+import { testDamageOf } from './plan.js'
+
+testDamageOf('rewritten')
