@@ -45,9 +45,10 @@ function contentOf(file) {
   return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') }
 }
 
+const read = (archive) => JSON.parse(gunzipSync(readFileSync(archive)).toString())
+
 export function unpack(archive, into) {
-  const all = JSON.parse(gunzipSync(readFileSync(archive)).toString())
-  for (const [path, content] of Object.entries(all)) {
+  for (const [path, content] of Object.entries(read(archive))) {
     mkdirSync(dirname(join(into, path)), { recursive: true })
     writeFileSync(join(into, path), bytesOf(content))
   }
@@ -80,4 +81,10 @@ export function unpackPackages(project, release = RELEASES[0]) {
 /** Unpacks a release's `examples`, the pages of its `manual` that have programs, or the `data` that it wrote. */
 export function unpackReleased(what, into, release = RELEASES[0]) {
   unpack(join(dirOf(release), `${what}.json.gz`), into)
+}
+
+/** The sources of a release's archived test files, by their paths in its repository. */
+export function testsOf(release) {
+  const files = Object.entries(read(join(dirOf(release), 'tests.json.gz')))
+  return new Map(files.filter(([path]) => path.endsWith('.test.ts')))
 }

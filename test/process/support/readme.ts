@@ -1,8 +1,9 @@
 // The examples of a README: every fenced block of TypeScript or JavaScript is a whole program, and
 // `console.log(…) // text` says what it prints.
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
+import { root } from '../../../scripts/setup.mjs'
 import { runNode } from '../../kit/command.mjs'
 import { freeAddress } from '../../kit/index.mjs'
 
@@ -29,6 +30,15 @@ export function examplesOf(file: string, name: string): Example[] {
     const line = text.slice(0, match.index).split('\n').length
     return { where: `${name}:${line}`, language: match[1] as Language, code, prints }
   })
+}
+
+/** The examples of today's READMEs and manual. The API reference shows declarations, not programs. */
+export function todaysExamples(): Example[] {
+  const readmes = readdirSync(join(root, 'packages')).map((name) => `packages/${name}/README.md`)
+  const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.md') && !/^(api|jobs)\b/.test(file))
+    .map((file) => `docs/${file}`)
+  return ['README.md', ...readmes, ...pages].flatMap((file) => examplesOf(join(root, file), file))
 }
 
 /** Where examples say a cluster of `coppice dev` is. */

@@ -12,6 +12,7 @@ import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { RELEASES, unpackReleased } from '../../released/archive.mjs'
 import { EXAMPLE_OUTPUT, expectExampleOutput, settingsOf } from './example-output.js'
+import { REPOSITORY } from './foreign-project.js'
 import { INSTALL_MS } from './tarball.js'
 import { unpackTodaysPackage } from './unpacked-package.js'
 
@@ -163,9 +164,11 @@ const examples = RELEASES.flatMap((release) =>
       }
     }),
 )
-const distinct = examples.filter(
-  (example) => examples.findLast(({ content }) => content === example.content) === example,
-)
+/** examples.test.ts runs these. */
+const todays = Object.keys(EXAMPLE_OUTPUT).map((name) => codeOf(join(REPOSITORY, 'examples', name)))
+const distinct = examples
+  .filter((example) => examples.findLast(({ content }) => content === example.content) === example)
+  .filter(({ content }) => !todays.includes(content))
 
 /** Defines a test for each example of these releases. */
 export function testExamplesOf(releases: readonly string[]): void {

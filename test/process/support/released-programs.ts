@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { COMMAND } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { unpackPackages } from '../../released/archive.mjs'
-import { wrongExamples, type Example } from './readme.js'
+import { todaysExamples, wrongExamples, type Example } from './readme.js'
 import { distinctPrograms, programsOf, usesAdapter } from './released-manual.js'
 import { INSTALL_MS } from './tarball.js'
 import { unpackTodaysPackage } from './unpacked-package.js'
@@ -27,7 +27,9 @@ async function expectStatedOutput(programs: readonly Example[], packages: string
   expect(wrong, wrong.join('\n')).toEqual([])
 }
 
-const distinct = distinctPrograms().filter((program) => !usesAdapter(program))
+/** one-package.test.ts runs these. */
+const todays = new Set(todaysExamples().map(({ code }) => code))
+const distinct = distinctPrograms().filter((program) => !usesAdapter(program) && !todays.has(program.code))
 
 /** The release of the programs, of the packages that they import, and of the servers. The last two may be `today`. */
 type Mix = [release: string, packages: string, servers: string]
@@ -44,7 +46,7 @@ export function testProgramsOf(releases: readonly string[], mixes: readonly Mix[
   test.each(releases)("the programs in the manual of %s run on today's package", SLOW, async (release) => {
     expect(programsOf(release).length).toBeGreaterThan(10)
     const programs = distinct.filter(({ where }) => where.startsWith(`${release}/`))
-    // All programs of a release may be in later releases too, whose tests then run them.
+    // All programs of a release may be in later manuals too, whose tests then run them.
     if (programs.length > 0) await expectStatedOutput(programs, 'today', 'today')
   })
 

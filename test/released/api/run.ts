@@ -4,43 +4,34 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
+import { testsOf } from '../archive.mjs'
 import { problemsOf, type Result } from './compare.js'
 import { CORRECTED, INTERNAL } from './differences.js'
-import { AREAS } from './select.mjs'
 
 const RELEASED = join(import.meta.dirname, '..')
 export const TIMEOUT_MS = 1_200_000
 
-/** These files take about half of the CPU time, so they get one of two cores. */
-const EXPENSIVE = [
-  'clerk/exactly-once',
-  'embedded/copies',
-  'embedded/write-order',
-  'machine/simulate',
-  'machine/topic-watch',
-  'machine/troubled-calls',
-  'mergeable/large-values',
-  'mergeable/laws',
-  'mergeable/offline-copies',
-].map((name) => `${name}.test.ts`)
-
-/** Expects all tests of the release to pass, except for the listed differences. */
-export async function expectReleasedTests(release: string): Promise<void> {
-  const halves = [EXPENSIVE, EXPENSIVE.map((file) => `!${file}`)]
-  const [expensive, others] = await Promise.all(halves.map((filters) => runReleasedTests(release, filters)))
-  const listed = [...CORRECTED, ...INTERNAL].filter((each) => each.release === release)
-  expect(problemsOf([...expensive!, ...others!], listed)).toEqual([])
-  expect(new Set(expensive!.map(({ file }) => file))).toEqual(new Set(EXPENSIVE))
-  expect(new Set(others!.map(({ file }) => file.split('/')[0]))).toEqual(new Set(Object.keys(AREAS)))
+/**
+ * Expects the tests of the release to pass, except for the listed differences. A file is left out if `runsElsewhere` returns
+ * the same source for its path.
+ */
+export async function expectReleasedTests(
+  release: string,
+  runsElsewhere: (path: string) => string | undefined = () => undefined,
+): Promise<void> {
+  const paths = [...testsOf(release)].filter(([path, source]) => runsElsewhere(path) !== source).map(([path]) => path)
+  // Results and differences name a file without the folder of its stage.
+  const files = new Set(paths.map((path) => path.split('/').slice(2).join('/')))
+  const results = paths.length === 0 ? [] : await runReleasedTests(release, paths)
+  const listed = [...CORRECTED, ...INTERNAL].filter((each) => each.release === release && files.has(each.file))
+  expect(problemsOf(results, listed)).toEqual([])
+  expect(new Set(results.map(({ file }) => file))).toEqual(files)
 }
 
-/** vitest-main.mjs describes the filters. */
-async function runReleasedTests(release: string, filters: readonly string[]): Promise<Result[]> {
-  const advice = `run node test/released/api/make.mjs ${release} COMMIT`
-  expect(existsSync(join(RELEASED, release, 'tests.json.gz')), advice).toBe(true)
+async function runReleasedTests(release: string, paths: readonly string[]): Promise<Result[]> {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-released-api-'))
   try {
-    const { err } = await runNode([join(RELEASED, 'api/vitest-main.mjs'), release, dir, ...filters], {
+    const { err } = await runNode([join(RELEASED, 'api/vitest-main.mjs'), release, dir, ...paths], {
       timeoutMs: TIMEOUT_MS,
     })
     expect(existsSync(join(dir, 'results.json')), err).toBe(true)

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 
 /** For each folder of tests, the text by which a file shows that it calls the product as an application does. */
-export const AREAS = {
+const AREAS = {
   // The other files of this folder apply encoded operations to the server's state machine.
   vkv: /\.client\(\)|startEmbedded|fake-cluster/,
   embedded: /'@coppice\/embedded'/,

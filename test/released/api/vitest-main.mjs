@@ -1,6 +1,6 @@
 // Runs archived tests against today's built packages, and writes their results to DIRECTORY/results.json:
 // `node test/released/api/vitest-main.mjs VERSION DIRECTORY [FILTER...]`. DIRECTORY must be new or empty. A filter is a
-// part of the path of the files to run, or `!` and the end of the path of a file to leave out.
+// part of the path of the files to run.
 //
 // Every package entry point resolves to today's build. Only private modules, and the constants and wire codecs of the
 // `internal` entry points, come from the release's own build, so that today's can be moved, renamed or deleted.
@@ -71,14 +71,11 @@ const reporter = {
 
 await startVitest(
   'test',
-  filters.filter((filter) => !filter.startsWith('!')),
+  filters,
   {
     config: false,
     root,
-    exclude: [
-      'node_modules',
-      ...filters.filter((filter) => filter.startsWith('!')).map((filter) => `**/${filter.slice(1)}`),
-    ],
+    exclude: ['node_modules'],
     watch: false,
     // Without the results of an earlier run, the order of the files is always the same.
     cache: false,

@@ -1,18 +1,24 @@
-// The last release's own tests of the public API, unchanged, against today's built packages.
+// The last release's own tests of the public API, against today's built packages. Only the files that have changed since
+// run here, because CI has the others anyway. The nightly tier runs all of them, with the release's own helpers.
+import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { problemsOf } from '../../released/api/compare.js'
 import { CORRECTED, INTERNAL } from '../../released/api/differences.js'
 import { expectReleasedTests, TIMEOUT_MS } from '../../released/api/run.js'
 import { RELEASES } from '../../released/archive.mjs'
 
-/** The nightly tier runs the tests of the older one. */
 const TESTED = RELEASES.slice(-2)
 const LISTED = [...CORRECTED, ...INTERNAL]
+
+function todaysSource(path: string): string | undefined {
+  const file = new URL(`../../../${path}`, import.meta.url)
+  return existsSync(file) ? readFileSync(file, 'utf8') : undefined
+}
 
 test.each(TESTED.slice(-1))(
   'the tests of %s pass, except for the listed differences',
   { timeout: TIMEOUT_MS },
-  expectReleasedTests,
+  (release) => expectReleasedTests(release, todaysSource),
 )
 
 test('every listed difference belongs to a release whose tests run', () => {
