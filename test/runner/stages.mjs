@@ -63,7 +63,7 @@ async function runChecks({ checks }, report) {
   await Promise.all(Object.entries(checks).map(check))
 }
 
-async function runFolders({ name, folders, node: major, background }, report) {
+async function runFolders({ name, folders, node: major, workers, background }, report) {
   const node = major === undefined ? process.execPath : await nodeOf(major)
   if (node === undefined) return report.skip(`the tests on Node ${major}, which need micromamba`)
   const all = testFiles(folders)
@@ -72,7 +72,8 @@ async function runFolders({ name, folders, node: major, background }, report) {
   for (const serial of [true, false]) {
     const files = all.filter((file) => isSerial(file) === serial)
     if (files.length === 0) continue
-    const result = await runVitest(root, [...(serial ? ['--no-file-parallelism'] : []), ...files], { node, background })
+    const parallelism = serial ? ['--no-file-parallelism'] : workers === undefined ? [] : [`--maxWorkers=${workers}`]
+    const result = await runVitest(root, [...parallelism, ...files], { node, background })
     report.add(name, result, recordedCpuTimes())
     if (result.ok && result.files.length !== files.length)
       throw new Error(`vitest ran ${result.files.length} files instead of ${files.length}; see vitest.config.ts`)

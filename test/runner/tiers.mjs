@@ -9,11 +9,14 @@ import { root } from '../../scripts/setup.mjs'
  * @property {Record<string, string[]>} [checks] Node programs that must exit with 0, by name.
  * @property {string[]} [folders] The folders below test/ whose tests it runs.
  * @property {string[]} [adapters] The folders below adapters/ whose tests it runs. An empty list means all.
+ * @property {number} [workers] The number of files that run side by side. Default: that of vitest.config.ts.
  * @property {boolean} [background] Runs at the lowest priority, beside the later stages. Its tests must use no real time.
  * @property {number} [node] The major version of Node. Default: the running one.
  */
 
 const TSC = 'node_modules/typescript/bin/tsc'
+/** Tests with servers spend much of their time waiting for timeouts, so two of them do not fill two cores. */
+const WAITING_WORKERS = 3
 const folder = (name) => ({ name, folders: [name] })
 
 /** @type {Stage[]} */
@@ -42,9 +45,9 @@ const CI = [
     },
   },
   folder('slow-unit'),
-  { name: 'integration', folders: ['integration', 'conformance'] },
+  { name: 'integration', folders: ['integration', 'conformance'], workers: WAITING_WORKERS },
   { ...folder('simulation'), background: true },
-  folder('process'),
+  { ...folder('process'), workers: WAITING_WORKERS },
   { name: 'adapter-data', adapters: ['released'] },
 ]
 
