@@ -14,7 +14,7 @@ let cluster: Cluster
 let files: number
 
 beforeAll(async () => {
-  cluster = await Cluster.start()
+  cluster = await Cluster.start({ configServers: 1 })
   files = filesOf(TREE).length
 })
 afterAll(() => cluster?.stop())

@@ -7,7 +7,7 @@ import { Load } from '../../process/support/load.js'
 let cluster: Cluster
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ replicas: 4 })
+  cluster = await Cluster.start({ configServers: 1, replicas: 4 })
 })
 afterAll(() => cluster?.stop())
 

@@ -13,7 +13,7 @@ let cluster: Cluster
 let db: Db
 
 beforeAll(async () => {
-  cluster = await Cluster.start()
+  cluster = await Cluster.start({ configServers: 1 })
   db = await cluster.connect()
 })
 afterAll(() => cluster?.stop())

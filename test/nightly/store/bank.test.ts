@@ -22,7 +22,7 @@ let cluster: Cluster
 let db: Db
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ replicas: 3 })
+  cluster = await Cluster.start({ configServers: 1, replicas: 3 })
   db = await cluster.connect()
   const bank = db.bank()
   for (const account of ACCOUNTS) await bank.open(account, START)

@@ -10,7 +10,7 @@ let cluster: Cluster
 let db: Db
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ replicas: 6 })
+  cluster = await Cluster.start({ configServers: 1, replicas: 6 })
   db = await cluster.connect()
 })
 afterAll(() => cluster?.stop())

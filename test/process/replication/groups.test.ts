@@ -16,7 +16,7 @@ let cluster: Cluster
 const dbs: Db[] = []
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ replicas: 3 })
+  cluster = await Cluster.start({ configServers: 1, replicas: 3 })
 })
 afterAll(async () => {
   await Promise.all(dbs.map((db) => db.close()))
