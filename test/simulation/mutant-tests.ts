@@ -50,10 +50,10 @@ const VIOLATIONS: Readonly<Record<string, string>> = {
 }
 
 /** The real code must pass the scenarios of these mutants. */
-export function testScenariosOf(names: readonly string[]): void {
+export function testScenariosOf(names: readonly string[], seeds: readonly number[]): void {
   const used = MUTANTS.filter(({ name }) => names.includes(name)).map(({ scenario }) => scenario)
   describe.each(MUTANT_SCENARIOS.filter(({ name }) => used.includes(name)))('$name', (scenario) => {
-    test.each([1, 2])('holds every invariant on the real code with seed %i', async (seed) => {
+    test.each(seeds)('holds every invariant on the real code with seed %i', async (seed) => {
       await runCleanScenario(scenario, seed)
     })
   })

@@ -39,5 +39,5 @@ test('every mutant applies to the built code, also if only the nightly tier runs
   expect(stale.map(({ name }) => name)).toEqual([])
 })
 
-testScenariosOf(CENTRAL_MUTANTS)
+testScenariosOf(CENTRAL_MUTANTS, [1, 2])
 testMutants(CENTRAL_MUTANTS)

@@ -1,5 +1,10 @@
-// The real code passes the scenario of every mutant. These tests find the product's faults, so they do not rotate.
+// The real code passes the scenario of every mutant. These tests find the product's faults, so each scenario
+// runs every night, and only its second seed rotates.
 import { MUTANTS } from '@coppice/sim'
+import { rotatingShare } from '../../kit/index.mjs'
 import { testScenariosOf } from '../../simulation/mutant-tests.js'
 
-testScenariosOf(MUTANTS.map(({ name }) => name))
+const names = MUTANTS.map(({ name }) => name)
+
+testScenariosOf(names, [1])
+testScenariosOf(rotatingShare(names, 4), [2])

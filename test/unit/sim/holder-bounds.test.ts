@@ -35,7 +35,8 @@ test('the ttl counts again after an outage or a storm, and for a lease also afte
 
 test('a dead holder is freed a minute late at most, not counting the time in which nobody is served', () => {
   expect(boundsAfter(storms(5_000, 100_000))).toEqual([70_001, 70_001])
-  const aroundStall = (from: number) => boundsAfter([...storms(5_000, from), [from, 30_000], ...storms(30_000, 100_000)])
+  const aroundStall = (from: number) =>
+    boundsAfter([...storms(5_000, from), [from, 30_000], ...storms(30_000, 100_000)])
   expect(aroundStall(20_000)).toEqual([77_001, 80_001])
   // This stall begins before the expiry, so the minute begins at its end.
   expect(aroundStall(10_000)).toEqual([87_001, 90_000])

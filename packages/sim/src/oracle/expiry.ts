@@ -195,7 +195,9 @@ export class Endings {
       .map((t) => sessionOf(t.topic))
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
     const sessions = [...this.#sessions]
-      .filter(([id, session]) => (ended.includes(id) ? this.#bounds.earliest(session) : this.#bounds.latest(session)) <= now)
+      .filter(
+        ([id, session]) => (ended.includes(id) ? this.#bounds.earliest(session) : this.#bounds.latest(session)) <= now,
+      )
       .map(([id]) => id)
     if (keys.length + sessions.length < ENDS_PER_TICK) this.#ends(index, keys, sessions, published)
   }
