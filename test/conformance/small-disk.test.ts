@@ -1,5 +1,5 @@
-// Stores on a disk without room, which is a small one in memory: what a first start could not
-// finish is no obstacle to the next one.
+// Stores on a small file system in memory that is full. What a first start could not finish is no obstacle to the next
+// one, and lmdb stays usable.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -58,4 +58,35 @@ const LOCK = `
 test.runIf(canMount)('a directory lock of another container is refused on a disk without room for a socket', () => {
   const script = 'mount -o remount,nr_inodes=16 "$1" && "$2" --input-type=module -e "$3" "$1/data" "$3"'
   expect(onSmallDisk(script, process.execPath, LOCK).stdout).toBe('locked\nDIRECTORY_IN_USE\n')
+})
+
+/** Commits batches of many sizes, each on a full disk that is freed at the first warning. Then it reads them all back. */
+const REPEAT = `
+  import { appendFileSync, rmSync } from 'node:fs'
+  import { openLmdb, SpaceWait } from '@coppice/runtime/server'
+  const [path, filler] = ['/store', '/filler'].map((name) => process.argv[1] + name)
+  const options = { tables: ['t'], onFailure: console.log }
+  const space = new SpaceWait()
+  const store = openLmdb(path, { ...options, retry: (transact) => space.retry(path, transact) })
+  let refusals = 0
+  space.begin(() => (refusals++, rmSync(filler)))
+  const valueOf = (n) => new Uint8Array(60000 * n).fill(n)
+  const keys = [1, 2, 3, 4, 5, 6]
+  for (const n of keys) {
+    // Space for only a part of the value makes lmdb report EIO instead of ENOSPC.
+    appendFileSync(filler + 'gap', Buffer.alloc(n % 2 * 40000))
+    try { appendFileSync(filler, Buffer.alloc(5e6)) } catch (error) { if (error.code !== 'ENOSPC') throw error }
+    rmSync(filler + 'gap')
+    await Promise.all([n, -n].map((key) => new Promise((done) => store.commit(() => store.table('t').put(key, valueOf(n)), done))))
+  }
+  await store.close()
+  const table = openLmdb(path, options).table('t')
+  const isIntact = keys.every((n) => [n, -n].every((key) => Buffer.compare(table.get(key), valueOf(n)) === 0))
+  console.log(JSON.stringify({ refusals, isIntact }))
+  process.exit()
+`
+
+test.runIf(canMount)('lmdb commits a refused transaction, and those behind it, once the disk has space', () => {
+  const { stdout } = onSmallDisk('"$2" --input-type=module -e "$3" "$1"', process.execPath, REPEAT)
+  expect(stdout).toBe('{"refusals":6,"isIntact":true}\n')
 })

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.js'
+import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.js'
 
 const MiB = 1024 * 1024
 const FULL_SIZE_NUMBER = 5
@@ -28,7 +29,7 @@ async function prepare(maxBytes = Infinity, fullAt = Infinity) {
     seen.largest = Math.max(seen.largest, length)
     return result
   })
-  const files = new SegmentFiles(dir, 'store')
+  const files = new SegmentFiles(dir, 'store', new StoreSpace())
   ;(await files.prepare(FULL_SIZE_NUMBER)).close()
   return { ...seen, content: readFileSync(files.pathOf(FULL_SIZE_NUMBER)) }
 }

@@ -122,10 +122,10 @@ test('a replica whose disk fails stops with exit code 1', async () => {
   let store: ReplicaStorage | undefined
   const { replica, journal } = await start(config.address, { storage: (opened) => (store = opened) })
   await journal.seen('activated')
-  store!.onFailed('replica.lmdb: ENOSPC: no space left on device')
+  store!.onFailed('replica.lmdb: Input/output error')
   const { exitCode, reason } = await replica.stopped
   expect(exitCode).toBe(1)
-  expect(reason).toMatch(/^replica.lmdb: ENOSPC: no space left on device \(\d+ MiB free on its disk\)$/)
+  expect(reason).toBe('replica.lmdb: Input/output error')
 })
 
 /** Writes less than makes a snapshot due, stops the replica and starts it again. Returns what the restart found. */

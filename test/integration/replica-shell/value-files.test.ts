@@ -58,7 +58,7 @@ function storeOf({ values, end }: Snapshot, journalId = 1) {
 async function reclaim(files: ValueFiles, snapshot: Snapshot, pause = async () => {}): Promise<void> {
   const store = storeOf(snapshot)
   const compaction = await markFiles(files, store.journal, store, pause)
-  await compaction!.sweep(0.6, pause, () => true)
+  await compaction!.sweep(0.6, pause)
 }
 
 const unlessFull = (work: Promise<void>) =>

@@ -10,6 +10,7 @@ import { fenceKindOf, fenceOf, setFence } from '@coppice/runtime/server'
 import { afterAll, expect, test, vi } from 'vitest'
 import { readyRoute } from '../../../packages/lookout/src/routes/health.js'
 import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.js'
+import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.js'
 import { FreeSpace } from '../../../packages/replica/src/shell/monitor/free-space.js'
 import { DiskProbe } from '../../../packages/replica/src/shell/monitor/disk-probe.js'
 import { startTimeFromPs } from '../../../packages/server/src/process/processes.js'
@@ -73,10 +74,12 @@ test('a quota is detected before the store meets it, and so is its end', async (
 })
 
 test('a disk counts as full for as long as a quota refuses the next log segment', async () => {
-  const files = new SegmentFiles(mkdtempSync(join(dir, 'log-')), 'store')
+  const files = new SegmentFiles(mkdtempSync(join(dir, 'log-')), 'store', new StoreSpace())
+  files.space.serve({ ballast: undefined, warn: () => undefined })
   const space = new FreeSpace(dir)
-  const quota = vi.spyOn(files, 'prepare').mockRejectedValue(QUOTA_ERROR)
-  const prepared = files.prepareIfSpace(1)
+  await using file = await open(join(dir, 'any'), 'w')
+  const quota = vi.spyOn(Object.getPrototypeOf(file), 'write').mockRejectedValue(QUOTA_ERROR)
+  const prepared = files.prepare(1)
   await expect.poll(() => space.refusal).toBe('has reached its disk quota')
   quota.mockRestore()
   ;(await prepared).close()

@@ -91,7 +91,7 @@ test('writes leave space for a copy of the value files, which a snapshot does no
   const space = new Space()
   space.look(1_100 * MiB, undefined, new Log(0), { bytes: 10 * MiB, spareBytes: 0 }, 2_000 * MiB)
   expect(space.shortage).toBeDefined()
-  expect(space.fitsSnapshot).toBe(true)
+  expect(space.fitsSnapshot(false)).toBe(true)
 })
 
 test('the part of a copy that has arrived needs no further space, until it has been removed', () => {

@@ -120,6 +120,7 @@ class ConfigHost implements LivingServer {
     this.logger = logger
     this.dataDir = options.dataDir
     store.onFailed = (reason) => this.life.halt(reason)
+    store.outlastFullDisk?.((message) => logger.warn(message))
     this.#successors = new SuccessorCheck({
       dataDir: options.dataDir,
       transport,

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { acceptedSchema, ballotSchema, configStateSchema, readU32, writeU32 } from '@coppice/protocol'
 import type { Accepted, NodeId, StoreId } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
-import { hasStore, STORE_NAMES, StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
+import { hasStore, SpaceWait, STORE_NAMES, StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { DataDirLock, Lmdb, LmdbTable } from '@coppice/runtime/server'
 import { ZERO_BALLOT } from '../core/register/ballot.js'
 import type { RecoveredRegister, RegisterWrite } from '../core/io.js'
@@ -38,6 +38,8 @@ export interface RegisterStore {
   readonly recovered: RecoveredRegister
   /** Called once when a commit failed: the process must stop. Set by the host. */
   onFailed: (reason: string) => void
+  /** From now on, a write that the disk refuses for lack of space waits, instead of failing the store. */
+  outlastFullDisk?(warn: (message: string) => void): void
   /** Makes `writes` durable in the order of the calls, then calls `durable`. */
   write(writes: readonly RegisterWrite[], durable: () => void): void
   /** Waits for queued writes and closes. */
@@ -68,11 +70,13 @@ export async function openRegisterStore(dir: string, id: NodeId): Promise<Regist
       refuse(unusable(`store ${path} cannot be opened: ${reason}`))
       store?.onFailed(reason)
     }
-    const db = openLmdb(path, { tables: [TABLE], onFailure, remedy: REMEDY })
+    const space = new SpaceWait()
+    const retry = (transact: () => Promise<void>): Promise<void> => space.retry(path, transact)
+    const db = openLmdb(path, { tables: [TABLE], onFailure, retry, remedy: REMEDY })
     lock.watchFiles(() => [db.file])
     lock.onLost = (reason) => store?.onFailed(reason)
     try {
-      store = await Promise.race([openIn(db, lock, path, id), failed])
+      store = await Promise.race([openIn(db, lock, space, path, id), failed])
       return store
     } catch (error) {
       await db.close()
@@ -84,7 +88,7 @@ export async function openRegisterStore(dir: string, id: NodeId): Promise<Regist
   }
 }
 
-async function openIn(db: Lmdb, lock: DataDirLock, path: string, id: NodeId): Promise<RegisterStore> {
+async function openIn(db: Lmdb, lock: DataDirLock, space: SpaceWait, path: string, id: NodeId): Promise<RegisterStore> {
   const table = db.table(TABLE)
   let recovered = readAll(table, path, id)
   if (recovered === undefined) {
@@ -96,12 +100,14 @@ async function openIn(db: Lmdb, lock: DataDirLock, path: string, id: NodeId): Pr
   }
   let abandoned = false
   const close = async (): Promise<void> => {
+    space.end()
     await db.close()
     lock.release()
   }
   return {
     recovered,
     onFailed: () => undefined,
+    outlastFullDisk: (warn) => space.begin(warn),
     write: (writes, durable) => {
       // The writes are encoded now, because the core's state may change before the transaction runs.
       const puts = writes.flatMap(entriesOf)

@@ -275,8 +275,8 @@ export type ReplicaInput =
       readonly bareDiskBytes?: number | undefined
       /** The reason why the disk takes no new data whatever its free space. The disk then counts as full. */
       readonly diskRefusal?: string | undefined
-      /** Whether the disk has no space for the next file of the log. */
-      readonly logAwaitsSpace?: boolean | undefined
+      /** The size of the ballast, which a snapshot that frees space may use. Default: 0. */
+      readonly ballastBytes?: number | undefined
       /** The free memory and the memory limit, or undefined if they are unknown. */
       readonly memory?: MemoryRoom | undefined
       /** The duration of a small durable write, or undefined if unknown. */

@@ -523,13 +523,10 @@ export const SPACE = {
    * system's free memory, because another process may use up the system's free memory.
    */
   maxSpare: 4,
-  /**
-   * A snapshot is written only if this many bytes will remain free after it, because a store stops when its disk is
-   * full.
-   */
+  /** A snapshot that frees no space begins only if this many bytes will remain free after it. */
   minBesideSnapshot: FREE_DISK_WATERMARK_BYTES / 8,
-  /** Freeing deleted values needs this much beside a snapshot, which is enough to rewrite one value file. */
-  freeingBytes: 48 * MiB,
+  /** Beside its chunks, a snapshot needs about this much for its header and the journal. */
+  snapshotHeaderBytes: 4 * MiB,
   /** The log is shortened to this fraction of its usual length when no space is left. */
   shortestLog: 1 / 8,
   /** The forecast looks days ahead, so rare samples suffice. */

@@ -7,18 +7,20 @@
 // `flushed` promise then never settles, while the next put succeeds.
 // - There is no writemap, because with a writemap a full disk causes SIGBUS instead of an error.
 // - There is no cache and no compression, and values are binary, because lmdb-reader.ts does all reading.
-// - Only one transaction runs at a time, and none runs after a failure, so an acknowledgement never depends on the
+// - Only one transaction runs at a time, and no other runs after a failure, so an acknowledgement never depends on the
 // success of a later transaction.
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { open, type RootDatabase } from 'lmdb'
+import { open, type Database, type RootDatabase } from 'lmdb'
 import { makeDirectory } from '../process/make-directory.js'
 import { StartupError } from '../process/startup-error.js'
 import type { OpenFile } from './directory-watch.js'
 import { checkLmdbFile, lmdbPaths, prepareLmdbFile, WrittenMark } from './lmdb-file.js'
 import { LmdbLockFile } from './lmdb-lock-file.js'
 import { LmdbReader, type LmdbKey, type LmdbTableReader } from './lmdb-reader.js'
+import { repeatable } from './lmdb-refusals.js'
 import { LmdbDamaged } from './lmdb-tree.js'
+import { explainNoSpace } from './no-space.js'
 import { setImmediate } from '../time/timers.js'
 
 export type { LmdbKey }
@@ -38,6 +40,8 @@ export interface LmdbOptions {
    * Called once when a commit has failed. Unacknowledged writes may or may not be on disk, so the process must stop.
    */
   onFailure(reason: string): void
+  /** Runs every transaction, and may repeat one that the disk has refused for lack of space. Later ones wait meanwhile. */
+  readonly retry?: (transact: () => Promise<void>) => Promise<void>
 }
 
 /** @internal */
@@ -78,6 +82,13 @@ export interface Lmdb {
 type ReadOnlyOptions = Pick<LmdbOptions, 'used' | 'remedy'> & { readonly isReadOnly: true }
 type ReadableLmdb = Pick<Lmdb, 'table' | 'close'>
 
+/** A put, or a remove if it has no value. */
+interface Change {
+  readonly db: Database<Uint8Array, LmdbKey>
+  readonly key: LmdbKey
+  readonly value?: Uint8Array
+}
+
 interface Commit {
   readonly writes: () => void
   readonly durable: () => void
@@ -115,7 +126,7 @@ export function openLmdb(path: string, options: LmdbOptions | ReadOnlyOptions): 
     }
   } catch (error) {
     lockFile?.close()
-    throw unusable(path, options, error)
+    throw unusable(path, options, explainNoSpace(path, error))
   }
   // Leave the environment open. The other process may have the same pid in its own container, and closing the
   // environment would then release that process's reader slots too.
@@ -158,7 +169,10 @@ class LmdbEnvironment implements Lmdb {
   readonly #tables = new Map<string, LmdbTable>()
   readonly #reader: LmdbReader
   readonly #onFailure: (reason: string) => void
+  readonly #retry: NonNullable<LmdbOptions['retry']>
   #waiting: Commit[] = []
+  /** The changes of the running transaction. */
+  readonly #changes: Change[] = []
   #running = false
   #failed = false
   #closed: Promise<void> | undefined
@@ -166,6 +180,7 @@ class LmdbEnvironment implements Lmdb {
 
   constructor(path: string, options: LmdbOptions, wasWritten: boolean, onClosed: () => void) {
     this.#onFailure = options.onFailure
+    this.#retry = options.retry ?? ((transact) => transact())
     this.wasWritten = wasWritten
     this.#onClosed = onClosed
     this.#root = open<Uint8Array, LmdbKey>({
@@ -182,8 +197,12 @@ class LmdbEnvironment implements Lmdb {
     this.#reader = new LmdbReader(path)
     for (const name of options.tables) {
       const db = this.#root.openDB<Uint8Array, LmdbKey>({ name, encoding: 'binary' })
-      const put: LmdbTable['put'] = (key, value) => void db.put(key, value)
-      this.#tables.set(name, { ...this.#reader.table(name), put, remove: (key) => void db.remove(key) })
+      const put: LmdbTable['put'] = (key, value) => void this.#changes.push({ db, key, value })
+      this.#tables.set(name, {
+        ...this.#reader.table(name),
+        put,
+        remove: (key) => void this.#changes.push({ db, key }),
+      })
     }
     this.#written = new WrittenMark(path)
     const { data } = lmdbPaths(path)
@@ -207,11 +226,10 @@ class LmdbEnvironment implements Lmdb {
     const group = this.#waiting
     this.#waiting = []
     this.#running = true
-    const run = (): void => {
-      for (const { writes } of group) writes()
-    }
-    // A put outside the batch callback could end up in another transaction.
-    const committed: Promise<unknown> = this.#root.batch(run)
+    for (const { writes } of group) writes()
+    const changes = this.#changes.splice(0)
+    const bytes = (): number => changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
+    const committed = this.#retry(repeatable(this.file.path, bytes, () => this.#transact(changes)))
     // On macOS, flush explicitly. lmdb writes a commit's header with O_DSYNC, which on macOS leaves the header in the
     // drive's cache.
     const flushed = process.platform === 'darwin' ? committed.then(() => this.#written.flushData()) : committed
@@ -219,6 +237,19 @@ class LmdbEnvironment implements Lmdb {
       () => this.#onDurable(group),
       (error: unknown) => this.#onFailed(error),
     )
+  }
+
+  async #transact(changes: readonly Change[]): Promise<void> {
+    try {
+      // A put outside the batch callback could end up in another transaction.
+      await this.#root.batch(() => {
+        for (const { db, key, value } of changes) void (value === undefined ? db.remove(key) : db.put(key, value))
+      })
+    } catch (error) {
+      // lmdb-js gives the cause as a promise that rejects a little later.
+      await (error as { commitError?: Promise<never> }).commitError
+      throw error
+    }
   }
 
   #onDurable(group: Commit[]): void {
@@ -234,10 +265,7 @@ class LmdbEnvironment implements Lmdb {
     this.#running = false
     this.#failed = true
     this.#waiting = []
-    let { message } = error as Error
-    // lmdb-js gives the cause as a promise that rejects a little later.
-    const { commitError } = error as { commitError?: Promise<never> }
-    commitError?.catch((cause: Error) => (message = cause.message))
+    const { message } = error as Error
     setImmediate(() => this.#onFailure(`writing to the store failed: ${message}`))
     this.#maybeIdle()
   }

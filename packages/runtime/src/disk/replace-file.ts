@@ -3,6 +3,7 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { explainNoSpace } from './no-space.js'
 import { syncDirectoryNow } from './sync-directory.js'
 
 /** @internal */
@@ -27,7 +28,7 @@ export function replaceFile(path: string, text: string, { mode, isDurable = true
     } catch {
       // The first error names the cause, and the next replacement overwrites what is left.
     }
-    throw error
+    throw explainNoSpace(path, error)
   }
   if (isDurable) syncDirectoryNow(dirname(path))
 }
@@ -40,6 +41,6 @@ export async function replaceFileInBatch(path: string, text: string): Promise<vo
     await rename(next, path)
   } catch (error) {
     await rm(next, { force: true }).catch(() => undefined)
-    throw error
+    throw explainNoSpace(path, error)
   }
 }

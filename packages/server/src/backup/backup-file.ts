@@ -4,7 +4,7 @@ import { createReadStream, readFileSync, statSync } from 'node:fs'
 import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { whenAborted } from '@coppice/protocol'
-import { syncDirectory } from '@coppice/runtime/server'
+import { explainNoSpace, syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import { inParts } from './parts.js'
 import type { S3Location } from './s3.js'
@@ -131,7 +131,7 @@ function toStdout(part: Uint8Array, signal: AbortSignal): Promise<void> {
 async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
   const unfinished = `${path}${UNFINISHED}`
   const fail = (error: unknown): never => {
-    throw notWritten(path, error)
+    throw notWritten(path, explainNoSpace(path, error))
   }
   let file: FileHandle
   try {

@@ -22,29 +22,24 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     '[]',
   ]),
   mutant('V4', 'a full disk keeps the log before the snapshot', 'a-full-disk-compacts-the-log', [
-    'parts/snapshots/full-disk',
-    'this.#cutCoveredLog();',
+    'node/dispatch/health',
+    'parts.snapshots.onHealth();',
     ';',
   ]),
   mutant('V4', 'a full disk compacts the log after the snapshot too', 'a-full-disk-compacts-the-log', [
-    'parts/snapshots/full-disk',
-    "{ kind: 'cutPrefix', below }",
-    "{ kind: 'cutPrefix', below: log.nextIndex }",
-  ]),
-  mutant('V4', 'a full disk uses its reserve before any delete', 'a-full-disk-compacts-the-log', [
-    'parts/snapshots/full-disk',
-    'this.#neededUntil !== undefined',
-    'true',
+    'parts/snapshots/snapshots',
+    "disk.write([{ kind: 'cutPrefix', below }]",
+    "disk.write([{ kind: 'cutPrefix', below: log.nextIndex }]",
   ]),
   mutant('V4', 'a removed member keeps its disk full', 'a-removed-member-frees-its-full-disk', [
     'parts/snapshots/snapshots',
-    '|| this.fullDisk.freesSpaceToReturn',
+    '|| this.#freesSpaceToReturn',
     '',
   ]),
-  mutant('V4', 'a snapshot races with the program that fills the disk', 'a-snapshot-waits-for-space-that-stays', [
-    'parts/snapshots/full-disk',
-    'STAYS_FREE_MS = 2_500',
-    'STAYS_FREE_MS = 0',
+  mutant('V4', 'a block that a full disk has refused is forgotten', 'the-journal-waits-for-a-full-disk', [
+    'journal/journal-writes',
+    'isNoSpace === true',
+    'false',
   ]),
   mutant('V4', 'a removed member is judged by its outdated state', 'a-removed-member-returns-after-deletes', [
     'parts/health/report',

@@ -73,24 +73,16 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       const { freeDiskBytes } = members[0]!
       while (!members.every(({ store }) => store.snapshot?.values !== undefined)) await fill(s, 1)
       await fill(s, 1)
-      const kv = await storeSurplus(s)
-      // Some of the overwrites have shrunk the values, which counts as deleting for 30 s.
-      await s.sleep(35_000)
-      const bases = (): string => members.map(({ view }) => view!.base).join()
-      const before = bases()
+      const bases = members.map(({ view }) => view!.base)
+      // No snapshot fits.
       for (const member of members) member.freeDiskBytes = 2_000_000
-      await s.sleep(3_000)
-      check(bases() === before, 'V4', () => 'a full disk has compacted the log before any delete')
-      await kv.delete('surplus')
-      await expectSoon(s, 'each log begins at its snapshot', () =>
-        members.every(({ view, store }) => view!.base === store.snapshot!.index),
-      )
+      await expectSoon(s, 'each log is compacted', () => members.every(({ view }, i) => view!.base > bases[i]!))
       await s.sleep(s.c.random.int(50))
       await Promise.all(members.map((member) => restart(s, member)))
       for (const member of members) member.freeDiskBytes = freeDiskBytes
       await fill(s, 1)
     },
-    { ...PLAN, minLogBytesKept: 1_000_000, healMs: 70_000 },
+    { ...PLAN, minLogBytesKept: 32_000 },
   ),
   scripted(
     'a-removed-member-frees-its-full-disk',
@@ -108,7 +100,7 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       for (const member of members.slice(0, 2)) member.freeDiskBytes = freeDiskBytes
       await expectSoon(s, 'the full member is removed', () => !s.members.includes(full))
       await s.sleep(1_000)
-      // Its reserve is free only now.
+      // Only a snapshot that frees space fits into this.
       full.freeDiskBytes = 20_000_000
       await expectSoon(s, 'it takes a snapshot', () => full.store.snapshot?.index === full.view!.nextIndex)
       full.freeDiskBytes = freeDiskBytes
@@ -117,32 +109,26 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
-  // Another program takes the free space again every second.
   scripted(
-    'a-snapshot-waits-for-space-that-stays',
+    'the-journal-waits-for-a-full-disk',
     async (s) => {
-      await fill(s, 3)
+      await fill(s, 1)
       const { members } = s
-      const { freeDiskBytes } = members[0]!
-      const kv = await storeSurplus(s)
-      const setFree = (bytes: number): void => members.forEach((member) => (member.freeDiskBytes = bytes))
-      setFree(0)
-      await s.sleep(1_000)
-      await kv.delete('surplus')
-      for (let n = 0; n < 40; n++) await kv.delete(`absent/${n}`)
+      for (const member of members) member.journalDisk.isFull = true
+      // A snapshot holds the open block itself, so a block must end first.
+      const { journal } = members[0]!.view!
+      for (const { end } = journal; journal.blocks.at(-1)!.at < end;) await fill(s, 1)
+      await s.sleep(100)
       const indexes = (): string => members.map(({ store }) => store.snapshot?.index).join()
       const before = indexes()
-      for (let n = 0; n < 10; n++) {
-        setFree(n % 2 === 0 ? 20_000_000 : 0)
-        await s.sleep(1_000)
-      }
-      check(indexes() === before, 'V4', () => 'a snapshot has begun although its space was being taken')
-      setFree(20_000_000)
-      await expectSoon(s, 'a snapshot frees the deleted value', () => indexes() !== before)
-      setFree(freeDiskBytes)
-      await fill(s, 1)
+      await fill(s, 4)
+      check(indexes() === before, 'V4', () => 'a snapshot was committed without its journal')
+      for (const member of members) member.journalDisk.isFull = false
+      await expectSoon(s, 'a snapshot is committed', () => indexes() !== before)
+      await Promise.all(members.map((member) => restart(s, member)))
+      for (const member of members) expectIntact(member)
     },
-    { ...PLAN, healMs: 50_000 },
+    { ...PLAN, valueFiles: false },
   ),
   scripted(
     'a-removed-member-returns-after-deletes',

@@ -5,6 +5,7 @@
 import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
 import { BlockReader, type LocalBlock, type LocalBlocks } from './block-reader.js'
 import type { Journal } from './journal.js'
+import { JournalWrites } from './journal-writes.js'
 import { encodeMark, type Block } from './mark.js'
 import { Outline } from './outline.js'
 import { changeOf, type Position } from './record.js'
@@ -47,6 +48,7 @@ export class JournalIo {
   #effects: JournalEffect[] = []
   readonly #callbacks = new Map<number, OnDone>()
   #token = 0
+  readonly #writes = new JournalWrites((request, then) => this.request(request, then))
   /** The newest written blocks, which stay in memory, and their size. */
   readonly #tail: Block[] = []
   #tailBytes = 0
@@ -104,7 +106,8 @@ export class JournalIo {
     const token = ++this.#token
     this.#effects.push({ kind: 'journal', token, request })
     this.#callbacks.set(token, (done) => {
-      if (request.op === 'append' || request.op === 'sync') this.#noteWrite(done.error)
+      const isRepeated = request.op === 'append' && request.id === this.#journal.id && done.isNoSpace === true
+      if ((request.op === 'append' || request.op === 'sync') && !isRepeated) this.#noteWrite(done.error)
       then?.(done)
     })
     this.onWork?.()
@@ -128,7 +131,7 @@ export class JournalIo {
     const mark = journal.mark(elapsedMs)
     const { open } = mark
     const values = journal.values?.mark(open?.stored?.gaps)
-    this.request({ op: 'sync', id }, () => {
+    this.#writes.add({ op: 'sync', id }, () => {
       if (values === undefined) return durable({ journal: encodeMark(mark) })
       const onFilled = (isFilled: boolean): void =>
         isFilled
@@ -245,12 +248,13 @@ export class JournalIo {
   }
 
   /**
-   * Fits the journal into the disk, and frees the cached and the pinned blocks that nobody needs any more. Call it
-   * regularly. `freeBytes` is the free space beyond the next snapshot, including what the journal could give up.
+   * Fits the journal into the disk, repeats refused writes, and frees the cached and the pinned blocks that nobody needs.
+   * Call it regularly. `freeBytes` is the free space beyond the next snapshot, including what the journal could give up.
    */
   trim(now: Millis, freeBytes: number): void {
     if (this.#journal.id === undefined) return
     this.#journal.fitInto(freeBytes - JOURNAL.reservedBytes)
+    this.#writes.retry(this.#droppedTo)
     this.#quietSince ??= now
     if (now - this.#quietSince >= JOURNAL.cacheIdleMs) while (this.#cache.length > 0) this.#evictRead()
     this.reader.trim(now)
@@ -271,14 +275,14 @@ export class JournalIo {
       const whole = block.bytes!.subarray(0, length)
       block.crc = crcWithGaps(this.#crc32, whole, length, stored?.gaps)
       const bytes = stored === undefined ? whole : pack(whole, stored.gaps)
-      this.request({ op: 'append', id, at, bytes, holeBytes: length - bytes.length }, ({ error }) => {
+      this.#writes.add({ op: 'append', id, at, bytes, holeBytes: length - bytes.length }, (error) => {
         if (error !== undefined) this.#failedTo = at + length
         this.#onWritten(block)
       })
     }
   }
 
-  /** A block whose write has failed leaves memory like any other. A reader or the scrub has it copied later. */
+  /** A block that a failing disk has not taken leaves memory like any other. A reader or the scrub has it copied later. */
   #onWritten(block: Block): void {
     this.#journal.writtenTo = block.at + block.length
     const damaged = this.#damaged && block.stored?.gaps.filter(({ address }) => this.#damaged!.has(address))

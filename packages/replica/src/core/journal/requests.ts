@@ -5,12 +5,7 @@ import type { ScrubRequest } from './scrub-ports.js'
 import type { ValueRequest } from './values/ports.js'
 
 /** @internal */
-export type JournalRequest =
-  | BlockRequest
-  | ValueRequest
-  | ScrubRequest
-  /** Gives up the disk space that the store holds for a snapshot on a full disk (V4). */
-  | { readonly op: 'releaseReserve' }
+export type JournalRequest = BlockRequest | ValueRequest | ScrubRequest
 
 /** @internal One operation on the files of the journal `id`. */
 export type BlockRequest =
@@ -66,4 +61,6 @@ export interface JournalDone {
   /** The result of a read. */
   readonly bytes?: Uint8Array | undefined
   readonly error?: string | undefined
+  /** Whether the disk has refused the request for lack of space, so that it may succeed later. */
+  readonly isNoSpace?: boolean
 }

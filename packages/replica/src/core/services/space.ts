@@ -1,7 +1,6 @@
 // Tracks free space (PROTOCOL 5 R4) on this server's disk, in its memory, and at the other members as reported by the
 // config leader. When space is short, the primary admits only operations that need no additional space, such as
-// deletes. A part of each disk is reserved for those operations, and for the snapshot that allows the log to be
-// compacted.
+// deletes.
 import { memoryWatermark, roomOf, shortageOf } from '@coppice/protocol'
 import type { MemoryRoom, Room } from '@coppice/protocol'
 import type { Log } from '../storage/log/log.js'
@@ -22,12 +21,12 @@ export class Space implements Room {
   freeDiskBytes = Number.MAX_SAFE_INTEGER
   /** The free disk space that is set aside for that copy. Undefined if the state machine reports no size. */
   copyBytes: number | undefined
-  /** The free disk space that would remain after the next snapshot, which does not copy the value files. */
+  /** The free disk space that would remain after the next snapshot, which does not copy the value files. May be negative. */
   #besideSnapshot = Number.MAX_SAFE_INTEGER
   /** The reason why the disk takes no new data whatever its free space. */
   diskRefusal: string | undefined
-  /** Whether the disk has no space for the next file of the log. */
-  logAwaitsSpace = false
+  /** The space that only the writes that free space may use (V4). */
+  ballastBytes = 0
   memory: MemoryRoom | undefined
   /** The result of `historyGrowthOf`, or Infinity if the free memory is unknown. */
   historyGrowthBytes = Infinity
@@ -52,9 +51,9 @@ export class Space implements Room {
     valueBytes = 0,
   ): void {
     const snapshotBytes = size?.bytes ?? log.snapshotBytes + log.bytesSinceSnapshot
-    this.#besideSnapshot = this.diskRefusal !== undefined ? 0 : Math.max(0, Math.floor(freeDiskBytes - snapshotBytes))
-    this.freeDiskBytes = Math.max(0, this.#besideSnapshot - valueBytes)
     const usableBytes = this.diskRefusal === undefined ? freeDiskBytes : 0
+    this.#besideSnapshot = Math.floor(usableBytes - snapshotBytes)
+    this.freeDiskBytes = Math.max(0, this.#besideSnapshot - valueBytes)
     this.copyBytes = size && Math.floor(Math.min(usableBytes, size.bytes + valueBytes))
     if (memory === undefined) this.memory = undefined
     else {
@@ -69,9 +68,11 @@ export class Space implements Room {
     }
   }
 
-  /** Whether the next snapshot, or the rest of one that is being written, fits on the disk. */
-  get fitsSnapshot(): boolean {
-    return this.#besideSnapshot >= SPACE.minBesideSnapshot
+  /** Whether the next snapshot fits on the disk. One that frees space may use the ballast, and fill the disk. */
+  fitsSnapshot(freesSpace: boolean): boolean {
+    return (
+      this.#besideSnapshot >= (freesSpace ? SPACE.snapshotHeaderBytes - this.ballastBytes : SPACE.minBesideSnapshot)
+    )
   }
 
   /**

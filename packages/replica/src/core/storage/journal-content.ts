@@ -21,7 +21,7 @@ export class JournalContent {
   /** Executes a request. A read returns its bytes, or undefined if some are missing. */
   execute(request: JournalRequest): Uint8Array | undefined {
     if (request.op === 'saveScrub') this.scrubProgress = { ...this.scrubProgress, ...request.progress }
-    if (request.op === 'releaseReserve' || isScrubRequest(request)) return undefined
+    if (isScrubRequest(request)) return undefined
     if (!('id' in request)) return void this.values.execute(request)
     const { id } = request
     const extents = this.extentsById.get(id) ?? []

@@ -2,6 +2,7 @@
 // replica.
 import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, StoreId } from '@coppice/protocol'
 import { makeDirectory, monotonicMs, randomSeed, wallMs } from '@coppice/runtime'
+import { explainNoSpace } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../../core/io.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { restoredTimeline } from '../../core/services/time/timeline.js'
@@ -84,6 +85,8 @@ export async function restoreReplica(options: RestoreReplicaOptions): Promise<Re
   try {
     const loaded = await loadBackup(options, files)
     return await createStore(loaded, files, options).finally(() => closeMachine(loaded.state))
+  } catch (error) {
+    throw explainNoSpace(options.dataDir, error)
   } finally {
     await files.discard()
   }

@@ -78,7 +78,7 @@ export class RestoredFiles {
       await Promise.all(
         effects.map(async ({ request }) => {
           if ('id' in request) await blocks.execute(request)
-          else if (request.op !== 'releaseReserve' && !isScrubRequest(request)) await this.#values.execute(request)
+          else if (!isScrubRequest(request)) await this.#values.execute(request)
         }),
       )
       for (const { token } of effects) io.onDone({ kind: 'journalDone', token })

@@ -1,7 +1,7 @@
 // Builds a core from the disk, at startup and again on `reload`.
 import { readsValueFiles, THIS_RELEASE } from '@coppice/protocol'
 import { monotonicMs, nextTurn, nodeBytes, systemClock, wallMs } from '@coppice/runtime'
-import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
+import { freeMemory, noSpaceCodeOf, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
 import type { JournalDone, JournalEffect } from '../../core/journal/requests.js'
 import { historyGrowthOf } from '../../core/services/space.js'
@@ -164,7 +164,12 @@ function sinkInto(
 export function executeJournal(files: JournalStorage, { token, request }: JournalEffect): Promise<JournalDone> {
   return files.execute(request).then(
     (bytes) => ({ kind: 'journalDone', token, bytes }),
-    (error: Error) => ({ kind: 'journalDone', token, error: error.message }),
+    (error: Error) => ({
+      kind: 'journalDone',
+      token,
+      error: error.message,
+      isNoSpace: noSpaceCodeOf(error) !== undefined,
+    }),
   )
 }
 

@@ -63,7 +63,6 @@ import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
 import { TimelineFile } from '../store/timeline-file.js'
 import type { LogSlice, ReplicaStorage, SnapshotPiece } from '../store/storage.js'
 
-const MiB = 1024 * 1024
 /** An additional group quiesces after this long without work, ms. */
 const REST_AFTER_MS = 10_000
 /** The first group of a process quiesces after this long without work, ms. */
@@ -263,9 +262,8 @@ export class ReplicaHost implements LivingServer {
     this.#wire = this.#own?.wire ?? sharedHost!.join(onWire)
     this.#machine = this.#own?.watch ?? sharedHost!.machine
     store.onWritten = (token) => this.#onWritten(token)
-    // The message includes the free space, because a full disk is the most likely cause.
-    store.onFailed = (reason) =>
-      this.life.halt(`${reason} (${Math.floor(this.#machine.diskBytes / MiB)} MiB free on its disk)`)
+    store.onFailed = (reason) => this.life.halt(reason)
+    store.outlastFullDisk?.({ ballast: this.#machine.ballast, warn: running.warn })
   }
 
   /** Listens, loads the core and starts it. Rejects if the port is in use or the store is corrupt. */
@@ -282,7 +280,7 @@ export class ReplicaHost implements LivingServer {
     this.#own?.wire.guard?.start()
     this.#confirmList(stored)
     this.#own?.successors.start()
-    await this.#own?.watch.start()
+    await this.#own?.watch.start((message) => this.logger.warn(message))
     this.#refuseEnded()
     const core = await this.#load()
     this.#refuseEnded()
@@ -653,7 +651,7 @@ export class ReplicaHost implements LivingServer {
       freeDiskBytes: this.#machine.diskBytes,
       bareDiskBytes: this.#machine.bareDiskBytes,
       diskRefusal: this.#machine.diskRefusal,
-      logAwaitsSpace: this.store.logAwaitsSpace,
+      ballastBytes: this.#machine.ballast?.bytes,
       memory: this.#machine.memory,
       diskMs: this.#machine.diskMs,
       hasBacklog: hasBacklog(),

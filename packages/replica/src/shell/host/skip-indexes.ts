@@ -45,7 +45,7 @@ export async function skipIndexes(
     marks = found && { ...found, summaries: encodeSummaries(journal.blocks) }
   })
   await flush()
-  if (marks === undefined) return giveUp('a value is damaged')
+  if (marks === undefined) return giveUp('a value is damaged, or the disk is full')
   timeline?.keep(withSkip(timeline.spans, log.nextIndex, index))
   await timeline?.written
   const identity = { snapshotId: `${SKIPPED}${index}.${randomSeed().toString(36)}`, lineage: meta.lineage }

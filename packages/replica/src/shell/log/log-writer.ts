@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterSending } from '@coppice/runtime/server'
 import type { Index } from '@coppice/protocol'
-import { DurableWriter } from './durable-write.js'
+import { DurableWriter, type Retry } from './durable-write.js'
 import { FRAME_BYTES, TRAILER_BYTES, writeFrameHead, writeTrailer } from './segment-format.js'
 import type { Segment } from './segment.js'
 
@@ -17,8 +17,10 @@ const MAX_GROUP_RECORDS = 256
 const MAX_GROUP_BYTES = 4 * 1024 * 1024
 
 export interface WriterPorts {
-  /** Returns segment `number` once it is durably prepared. Rejects on a disk error. */
-  readonly next: (number: number) => Promise<Segment>
+  /** Returns segment `number` once it is durably prepared. `isNeeded` says whether records wait for it. */
+  readonly next: (number: number, isNeeded: () => boolean) => Promise<Segment>
+  /** Repeats a write for as long as the disk has no space for it. */
+  readonly retry: Retry
   /** Called when records start going to this segment. */
   readonly opened: (segment: Segment) => void
   /** Called at most once. Nothing is written afterwards. */
@@ -38,7 +40,7 @@ export class LogWriter {
   commitIndex: Index = 0
   readonly #trailer = new Uint8Array(TRAILER_BYTES)
   readonly #ports: WriterPorts
-  readonly #disk = new DurableWriter()
+  readonly #disk: DurableWriter
   #segment: Segment
   #queue: Waiting[] = []
   #head = 0
@@ -54,6 +56,7 @@ export class LogWriter {
   constructor(segment: Segment, ports: WriterPorts) {
     this.#segment = segment
     this.#ports = ports
+    this.#disk = new DurableWriter(ports.retry)
   }
 
   /**
@@ -169,7 +172,7 @@ export class LogWriter {
   }
 
   #prepare(): void {
-    this.#upcoming = this.#ports.next(this.#segment.number + 1)
+    this.#upcoming = this.#ports.next(this.#segment.number + 1, () => this.#busy && !this.#writing)
     this.#upcoming.catch((error: Error) => this.#fail(error))
   }
 

@@ -1,23 +1,13 @@
 // Manages the log's segment files: finds them, prepares the next file before it is needed, and reuses obsolete files.
 // Preparing is slow, because the file is filled with zeros and made durable.
-import {
-  closeSync,
-  existsSync,
-  fdatasyncSync,
-  openSync,
-  readdirSync,
-  readSync,
-  rmSync,
-  statSync,
-  writeSync,
-} from 'node:fs'
+import { closeSync, existsSync, fdatasyncSync, openSync, readdirSync, readSync, rmSync, writeSync } from 'node:fs'
 import { open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import { makeDirectory, randomSeed } from '@coppice/runtime'
 import { noSpaceCodeOf, retryWhileOutOfFiles } from '@coppice/runtime/server'
 import { noteRefusal } from '../monitor/space-refusals.js'
+import type { StoreSpace } from '../store/store-space.js'
 import { damaged } from '../store/store-metadata.js'
 import { fillWithZeros } from './fill-with-zeros.js'
 import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } from './segment-format.js'
@@ -37,17 +27,9 @@ const AMPLE = { freeBytes: 4096 * MiB, idleFiles: 80, decay: 0.05 }
 const NAME = /^(\d{8})\.log$/
 const IDLE = /\.idle$/
 
-/** The interval at which a full disk is checked again. */
-const LOOK_AGAIN_MS = 500
-/**
- * After the disk was full, preparing a segment is retried only once the free space is this multiple of the segment's
- * size, because other processes write to the disk too.
- */
-const ROOMY_FACTOR = 2
-
 async function hasSpace(dir: string, bytes: number): Promise<boolean> {
-  const { bavail, bsize } = await statfs(dir)
-  return bavail * bsize >= ROOMY_FACTOR * bytes
+  const { bavail, bfree, bsize } = await statfs(dir)
+  return (process.getuid?.() === 0 ? Math.max(bavail, bfree) : bavail) * bsize >= bytes
 }
 
 /** The minimum size of a segment's file. */
@@ -133,24 +115,19 @@ export class SegmentDirectory {
 }
 
 export class SegmentFiles extends SegmentDirectory {
-  /** Whether `prepareIfSpace` is waiting. */
-  awaitsSpace = false
+  readonly space: StoreSpace
   readonly #idle: { readonly path: string; readonly bytes: number }[] = []
   #idleNumber = 0
   #isAmple = false
   #mostFreed = 0
-  #closed = false
 
-  /** Keeps about `keptBytes` of the obsolete files that an earlier process has left, and deletes the others. */
-  constructor(dir: string, storeId: string, keptBytes = 0) {
+  /** Deletes the obsolete files that an earlier process has left. */
+  constructor(dir: string, storeId: string, space: StoreSpace) {
     super(dir, storeId, false)
+    this.space = space
+    space.dropIdleFile = () => this.#dropIdle()
     makeDirectory(dir)
-    for (const name of readdirSync(dir).filter((each) => IDLE.test(each))) {
-      const path = join(dir, name)
-      this.#idleNumber = Math.max(this.#idleNumber, parseInt(name) || 0)
-      if (this.idleBytes < keptBytes) this.#idle.push({ path, bytes: statSync(path).size })
-      else rmSync(path)
-    }
+    for (const name of readdirSync(dir)) if (IDLE.test(name)) rmSync(join(dir, name))
   }
 
   /** The total size of the obsolete segment files that the log is sure to reuse, in bytes. */
@@ -170,46 +147,23 @@ export class SegmentFiles extends SegmentDirectory {
   }
 
   /**
-   * Prepares segment `number` for writing, and resolves when its existence is durable. If the disk is full, the method
-   * waits for space. Waiting loses no data, and the other servers notice that this server is not writing.
+   * Prepares segment `number` for writing, and resolves when its existence is durable. On a full disk it waits for space,
+   * which loses no data. Deletes pass through the log, so it may use the ballast once `isNeeded` says that records wait.
    */
-  async prepareIfSpace(number: number): Promise<Segment> {
-    try {
-      for (;;) {
-        try {
-          return await this.prepare(number)
-        } catch (error) {
-          if (noSpaceCodeOf(error) === undefined) throw error
-          this.awaitsSpace = true
-          await this.#waitForSpace(number, error)
-        }
-      }
-    } finally {
-      this.awaitsSpace = false
-      noteRefusal(this.dir, undefined)
+  async prepare(number: number, isNeeded: () => boolean = () => false): Promise<Segment> {
+    let refusal: unknown
+    const attempt = async (): Promise<Segment> => {
+      // An attempt that cannot succeed would fill the disk for everybody else.
+      if (refusal !== undefined && this.#idle.length === 0 && !(await hasSpace(this.dir, sizeOf(number)))) throw refusal
+      return retryWhileOutOfFiles(() => this.#prepare(number)).catch(async (error: unknown) => {
+        const code = noSpaceCodeOf(error)
+        if (code === undefined) throw error
+        await rm(this.pathOf(number), { force: true })
+        noteRefusal(this.dir, (await hasSpace(this.dir, sizeOf(number))) ? code : undefined)
+        throw (refusal = error)
+      })
     }
-  }
-
-  async #waitForSpace(number: number, error: unknown): Promise<void> {
-    // The partly written file is removed to free its space.
-    await rm(this.pathOf(number), { force: true })
-    const fits = (): Promise<boolean> => hasSpace(this.dir, sizeOf(number))
-    noteRefusal(this.dir, (await fits()) ? noSpaceCodeOf(error) : undefined)
-    while (this.#idle.length === 0) {
-      if (this.#closed) throw error
-      await pause(LOOK_AGAIN_MS)
-      if (await fits()) return
-    }
-  }
-
-  /** Like `prepareIfSpace`, but rejects if the disk is full. */
-  prepare(number: number): Promise<Segment> {
-    return retryWhileOutOfFiles(() => this.#prepare(number))
-  }
-
-  /** Stops waiting for space. */
-  close(): void {
-    this.#closed = true
+    return this.space.retry(this.dir, attempt, isNeeded).finally(() => noteRefusal(this.dir, undefined))
   }
 
   async #prepare(number: number): Promise<Segment> {
@@ -243,30 +197,30 @@ export class SegmentFiles extends SegmentDirectory {
     segment.close()
     this.#mostFreed = Math.max(together, this.#mostFreed - AMPLE.decay)
     const most = this.#isAmple ? Math.min(Math.ceil(this.#mostFreed) + MAX_IDLE_FILES, AMPLE.idleFiles) : MAX_IDLE_FILES
-    while (this.#idle.length > most) await this.dropIdle()
+    while (this.#idle.length > most) await this.#dropIdle()
     // Removing a file of this size takes milliseconds, so it must not run on the event loop.
     if (this.#idle.length >= most || segment.capacity > SEGMENT_BYTES) return rm(segment.path)
     const path = join(this.dir, `${++this.#idleNumber}.idle`)
-    await rename(segment.path, path)
-    this.#idle.push({ path, bytes: segment.capacity })
+    try {
+      await rename(segment.path, path)
+      this.#idle.push({ path, bytes: segment.capacity })
+    } catch (error) {
+      if (noSpaceCodeOf(error) === undefined) throw error
+      await rm(segment.path)
+    }
   }
 
   /** Takes a measurement of the free space, and deletes the obsolete files that are kept only while it is ample. */
   async dropSurplus(freeBytes: number): Promise<void> {
     this.#isAmple = freeBytes >= AMPLE.freeBytes
-    while (!this.#isAmple && this.#idle.length > MAX_IDLE_FILES) await this.dropIdle()
+    while (!this.#isAmple && this.#idle.length > MAX_IDLE_FILES) await this.#dropIdle()
   }
 
   /** Deletes one of the files that are kept for reuse. The last one stays, so that the log can take deletes. */
-  async dropIdle(): Promise<void> {
-    if (this.#idle.length > 1) await rm(this.#idle.pop()!.path)
-  }
-
-  /** Deletes any one of those files before it returns. Returns the file's size, or 0 if there is none. */
-  dropIdleSync(): number {
-    const file = this.#idle.pop()
-    if (file !== undefined) rmSync(file.path, { force: true })
-    return file?.bytes ?? 0
+  async #dropIdle(): Promise<boolean> {
+    if (this.#idle.length <= 1) return false
+    await rm(this.#idle.pop()!.path, { force: true })
+    return true
   }
 
   /** Deletes a segment file that is obsolete, or that an earlier process created but never used. */

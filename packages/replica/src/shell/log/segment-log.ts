@@ -59,12 +59,10 @@ export class SegmentLog {
    */
   static async open(path: string, files: SegmentFiles, marks: LogMarks, ports: SegmentLogPorts): Promise<SegmentLog> {
     const ready = new Map<number, Promise<Segment>>()
-    let isOpen = false
-    const next = async (number: number): Promise<Segment> => {
+    const next = async (number: number, isNeeded?: () => boolean): Promise<Segment> => {
       const known = ready.get(number)
       if (known !== undefined) return known
-      // While the store is being opened, a full disk is reported instead of waited for.
-      const preparing = isOpen ? files.prepareIfSpace(number) : files.prepare(number)
+      const preparing = files.prepare(number, isNeeded)
       ready.set(number, preparing)
       const segment = await preparing
       await ports.prepared(number)
@@ -79,8 +77,8 @@ export class SegmentLog {
       segments.push(segment)
     }
     if (segments.length === 0) opened(await next(marks.prepared + 1))
-    isOpen = true
-    const writer = new LogWriter(segments.at(-1)!, { next, opened, failed: ports.failed })
+    const retry = (write: () => Promise<void>): Promise<void> => files.space.retry(files.dir, write, () => true)
+    const writer = new LogWriter(segments.at(-1)!, { next, opened, retry, failed: ports.failed })
     for (const segment of segments) writer.commitIndex = Math.max(writer.commitIndex, segment.readCommitIndex())
     writer.goOnAt(lastGeneration(marks.manifest))
     return new SegmentLog(path, files, segments, ready, writer)
@@ -105,13 +103,6 @@ export class SegmentLog {
   first(m: Manifest): Index | undefined {
     for (const { header } of this.records(m, m.below)) return header.firstIndex
     return undefined
-  }
-
-  /** Returns the size of the files that a compaction up to the snapshot would free. */
-  coveredBytes(m: Manifest): number {
-    const index = m.snapshot?.header.index ?? 0
-    const covered = this.#segments.slice(0, -1).filter(({ empty, end }) => !empty && end <= index)
-    return covered.reduce((sum, { capacity }) => sum + capacity, 0)
   }
 
   /** Whether a live record begins at `index`. */
@@ -187,7 +178,6 @@ export class SegmentLog {
 
   /** Waits for the write in flight and closes all files. Nothing is written afterwards. */
   async close(): Promise<void> {
-    this.#files.close()
     await this.writer.stop()
     await this.#retiring
     for (const segment of this.#segments) segment.close()

@@ -45,7 +45,7 @@ export class DiskProbe {
     await Promise.all([this.#file?.close(), this.#growing?.close()])
   }
 
-  /** Allocates a block and frees it. At a quota no snapshot may begin, because lmdb does not survive a refused write. */
+  /** Allocates a block and frees it. At a quota, the replica then refuses the requests that need space. */
   async checkQuota(): Promise<void> {
     if (this.#dir === undefined || this.#stopped) return
     try {

@@ -1,7 +1,8 @@
 // Monitors the replica's host: free disk space, free memory and disk latency. The groups of one process share the
-// measurements.
-import type { MemoryRoom } from '@coppice/protocol'
-import type { DiskSpace } from '../store/storage.js'
+// measurements, and the ballast.
+import { FREE_DISK_WATERMARK_BYTES, type MemoryRoom } from '@coppice/protocol'
+import type { DiskSpace, SpaceHost } from '../store/storage.js'
+import { Ballast } from './ballast.js'
 import { DiskProbe } from './disk-probe.js'
 import { FreeMemory } from './free-memory.js'
 import { FreeSpace } from './free-space.js'
@@ -13,6 +14,7 @@ export interface MachineView {
   readonly bareDiskBytes?: number
   /** The reason why the disk takes no new data whatever its free space, such as a quota. */
   readonly diskRefusal?: string | undefined
+  readonly ballast?: SpaceHost['ballast']
   readonly memory: MemoryRoom | undefined
   /** The duration of a small durable write. Undefined if it is not known yet, or if there is no disk. */
   readonly diskMs: number | undefined
@@ -23,19 +25,29 @@ export function spaceOf({ diskBytes, bareDiskBytes = diskBytes, diskRefusal }: M
 }
 
 export class HostMonitor implements MachineView {
+  readonly ballast: Ballast | undefined
   readonly #freeSpace: FreeSpace
   readonly #memory: FreeMemory | undefined
   readonly #probe: DiskProbe
 
   /** `heldBytes` returns the disk space that the store has reserved and will reuse. */
   constructor(dir: string | undefined, heldBytes: (freeBytes: number) => Promise<number>) {
-    this.#freeSpace = new FreeSpace(dir, heldBytes)
+    this.ballast = dir === undefined ? undefined : new Ballast(dir)
+    this.#freeSpace = new FreeSpace(dir, (freeBytes) => {
+      if (this.diskRefusal === undefined) void this.ballast!.refill(freeBytes)
+      return heldBytes(freeBytes)
+    })
     this.#memory = dir === undefined ? undefined : new FreeMemory()
     this.#probe = new DiskProbe(dir)
   }
 
   get diskBytes(): number {
-    return this.#freeSpace.diskBytes
+    return this.#freeSpace.diskBytes + this.#ballastCredit
+  }
+
+  /** The ballast is a part of the space that must stay free. A full disk reports only what every write can get. */
+  get #ballastCredit(): number {
+    return this.bareDiskBytes < FREE_DISK_WATERMARK_BYTES / 2 ? 0 : (this.ballast?.bytes ?? 0)
   }
 
   get bareDiskBytes(): number {
@@ -58,8 +70,12 @@ export class HostMonitor implements MachineView {
   get forOthers(): MachineView {
     const watch = this
     return {
+      ballast: this.ballast,
       get diskBytes() {
-        return watch.#freeSpace.bareDiskBytes
+        return watch.bareDiskBytes + watch.#ballastCredit
+      },
+      get bareDiskBytes() {
+        return watch.bareDiskBytes
       },
       get diskRefusal() {
         return watch.diskRefusal
@@ -73,13 +89,15 @@ export class HostMonitor implements MachineView {
     }
   }
 
-  async start(): Promise<void> {
+  async start(warn: (message: string) => void): Promise<void> {
     this.#memory?.start()
     await Promise.all([this.#freeSpace.start(), this.#probe.checkQuota()])
     this.#probe.start()
+    this.ballast?.start(warn)
   }
 
   stop(): void {
+    this.ballast?.stop()
     this.#memory?.stop()
     this.#freeSpace.stop()
     // Stopping does not wait for a hung disk.

@@ -1,8 +1,8 @@
 // The journal's files and the value files of a store on disk (PROTOCOL 7), which depend on each other: blocks name values,
 // and dropping blocks makes values obsolete.
 import { join } from 'node:path'
-import { CHANGE_LOG_BYTES, FREE_DISK_WATERMARK_BYTES, type Index } from '@coppice/protocol'
-import { Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
+import { CHANGE_LOG_BYTES, type Index } from '@coppice/protocol'
+import { explainNoSpace, Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
 import { decodeMark, storedEnd } from '../../core/journal/mark.js'
 import type { Position } from '../../core/journal/record.js'
 import type { JournalRequest } from '../../core/journal/requests.js'
@@ -12,10 +12,10 @@ import { withHistory } from '../backup/held-history.js'
 import { withValues } from '../backup/held-values.js'
 import { ValueFileCheck } from '../values/file-check.js'
 import { Reclaimer } from '../values/reclaimer.js'
-import type { Reserve } from '../values/reserve.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
 import type { CommittedSnapshot, HeldStore, JournalStorage, ScrubStorage, ValueHost, ValueStorage } from './storage.js'
+import type { StoreSpace } from './store-space.js'
 
 const UPKEEP_MS = 1_000
 
@@ -24,11 +24,9 @@ interface Store extends CommittedSnapshot {
   unfinishedChunks(): Iterable<Uint8Array>
   /** Returns the space of its other files that it does not need, given this much free space. */
   upkeep(freeBytes: number): Promise<void>
-  /** Removes a file that the log would have reused, if there is one. */
-  giveUpSpace(): Promise<void>
-  /** The size of the committed snapshot, without the values that it names. */
-  snapshotBytes(): number
-  readonly reserve: Reserve
+  readonly space: StoreSpace
+  /** Whether a snapshot of the replica's own state is being written. It waits for the journal and the values. */
+  readonly writesSnapshot: () => boolean
   readonly scrub: ScrubStorage & {
     readonly cured: readonly number[]
     execute(request: ScrubRequest): Promise<Uint8Array | undefined>
@@ -50,7 +48,6 @@ export class DiskJournal implements JournalStorage {
   readonly #store: Store
   readonly #blocks: JournalFiles
   readonly #values: ValueFiles
-  readonly #reserve: Reserve
   /** Only a running replica reclaims space. */
   #reclaimer: Reclaimer | undefined
   #host: ValueHost | undefined
@@ -60,11 +57,11 @@ export class DiskJournal implements JournalStorage {
 
   constructor(dataDir: string, store: Store) {
     this.#store = store
-    this.#blocks = new JournalFiles(join(dataDir, JOURNAL_DIR), () => store.reserve.release())
+    const dir = join(dataDir, JOURNAL_DIR)
+    this.#blocks = new JournalFiles(dir, (append) => store.space.attempt(dir, append, store.writesSnapshot))
     this.#values = new ValueFiles(join(dataDir, VALUES_DIR))
     this.valueCheck = new ValueFileCheck(this.#values)
     this.scrub = store.scrub
-    this.#reserve = store.reserve
   }
 
   readonly values: ValueStorage = {
@@ -78,28 +75,29 @@ export class DiskJournal implements JournalStorage {
       }
       await this.#values.restart(end)
       this.#host = host
-      const makeRoom = (bytes: number): boolean => this.#reserve.makeRoom(bytes, host.space())
-      this.#reclaimer ??= new Reclaimer(this.#values, this.#blocks, { ...store, ...host, makeRoom })
+      const attempt = (write: () => Promise<void>) => store.space.attempt(this.#values.dir, write, () => true)
+      this.#reclaimer ??= new Reclaimer(this.#values, this.#blocks, { ...store, ...host, attempt })
       if (end > 0) this.#scheduleUpkeep()
       return this.#values
     },
   }
 
-  async open(): Promise<void> {
-    this.#reserve.onLogOpened()
+  open(): Promise<void> {
     return this.#values.open()
   }
 
   async execute(request: JournalRequest): Promise<Uint8Array | undefined> {
     if ('id' in request) return this.#blocks.execute(request)
     if (isScrubRequest(request)) return this.#store.scrub.execute(request)
-    if (request.op === 'releaseReserve') return void this.#reserve.release()
     this.#scheduleUpkeep()
-    await this.#values.execute(request).catch(async (error: Error) => {
-      const isRepeated = request.op === 'appendValues' && noSpaceCodeOf(error) !== undefined
-      // Until these values are written, no snapshot is committed, and so no space is freed.
-      if (isRepeated) await this.#store.giveUpSpace()
-      else if (!this.#isClosed) this.#store.fail(`${this.#values.dir}: ${error.message}`)
+    const { space, writesSnapshot } = this.#store
+    const { dir } = this.#values
+    const execute = (): Promise<void> => this.#values.execute(request)
+    // The core repeats a refused append. A refused sync cannot be repeated, because the kernel has dropped its data.
+    const isAppend = request.op === 'appendValues'
+    await (isAppend ? space.attempt(dir, execute, writesSnapshot) : execute()).catch((error: Error) => {
+      const isRepeated = isAppend && noSpaceCodeOf(error) !== undefined
+      if (!isRepeated && !this.#isClosed) this.#store.fail(`${dir}: ${explainNoSpace(dir, error).message}`)
       throw error
     })
     return undefined
@@ -127,12 +125,9 @@ export class DiskJournal implements JournalStorage {
       this.#scheduleUpkeep()
       this.#reclaimer!.look()
       const { freeBytes, isRefused } = host.space()
-      const usableBytes = isRefused ? 0 : freeBytes
       this.#upkeep ??= this.#store
-        .upkeep(usableBytes)
+        .upkeep(isRefused ? 0 : freeBytes)
         .catch((error: Error) => host.warn(`unused space of the store cannot be freed: ${error.message}`))
-        .then(() => this.#reserve.adjust(this.#store.snapshotBytes(), this.#values.bytesBelow(Infinity), usableBytes))
-        .catch((error: Error) => host.warn(`no space can be reserved for a full disk: ${error.message}`))
         .finally(() => (this.#upkeep = undefined))
     }, UPKEEP_MS)
   }
@@ -141,14 +136,7 @@ export class DiskJournal implements JournalStorage {
   heldBytes(freeDiskBytes: number): number {
     const holeBytes = this.values.isInUse() ? this.#blocks.holeBytes : 0
     const blockBytes = Math.max(0, this.#blocks.bytes - holeBytes - CHANGE_LOG_BYTES)
-    // On a full disk the reserve does not count, so that only a snapshot that frees space uses it up.
-    const reserveBytes = freeDiskBytes < FREE_DISK_WATERMARK_BYTES / 2 ? 0 : this.#reserve.fileBytes
-    return blockBytes + reserveBytes + (this.#reclaimer?.creditBytes(freeDiskBytes) ?? 0)
-  }
-
-  /** The core counts `heldBytes` as free, so a snapshot that it writes may need the reserve. */
-  beforeSnapshotWrite(): void {
-    if (this.#host !== undefined) this.#reserve.releaseIfFull(this.#host.space())
+    return blockBytes + (this.#reclaimer?.creditBytes(freeDiskBytes) ?? 0)
   }
 
   /** Reports the files that have been deleted or truncated. */

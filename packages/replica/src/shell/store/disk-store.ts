@@ -1,24 +1,26 @@
 // The replica's store (PROTOCOL 7). Log records go to the segment files of the write-ahead log, the journal and the large
 // values to their own files, and metadata and snapshots to lmdb. Log writes become durable in order. Snapshot chunks have
 // their own queue, called the bulk lane, so that the log never waits for a snapshot. The first failure stops the store.
+import { rmSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { assert, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
 import { StartupError, type OpenFile } from '@coppice/runtime/server'
 import { isBulk } from '../../core/storage/disk-lanes.js'
 import type { DiskWrite, ReplicaMeta, UnfinishedSnapshot } from '../../core/io.js'
-import { Reserve } from '../values/reserve.js'
+import { ballastPathIn } from '../monitor/ballast.js'
 import { DiskJournal } from './disk-journal.js'
 import { removeDead } from './dead-ranges.js'
 import type { SegmentFiles } from '../log/segment-files.js'
 import { SegmentLog } from '../log/segment-log.js'
 import { lastGeneration, type Manifest } from './manifest.js'
 import { recoverStore } from './recovery.js'
-import { setAside } from './set-aside.js'
+import { SET_ASIDE_DIR, setAside } from './set-aside.js'
 import type { ShrinkableLmdb } from './shrinkable-lmdb.js'
 import { sliceLog } from './slice-log.js'
 import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
+import type { SpaceHost } from './storage.js'
 import { headerOf, storedBytesOf, StoreImage, viewWith, type StoreView } from './store-image.js'
 import { needChunk, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import { StoreScrub } from './store-scrub.js'
@@ -120,9 +122,8 @@ export class DiskStore implements ReplicaStorage {
       hold: () => (this.#holds > 0 || this.#closing ? undefined : this.#holdStored()),
       unfinishedChunks: () => this.#image.unfinishedChunks(),
       upkeep: (freeBytes) => files.dropSurplus(freeBytes).then(() => this.#shrink(freeBytes)),
-      giveUpSpace: () => files.dropIdle(),
-      snapshotBytes: () => storedBytesOf(this.#durable),
-      reserve: new Reserve(files, () => this.#segments.coveredBytes(this.#durable.manifest)),
+      space: files.space,
+      writesSnapshot: () => this.#image.manifest.unfinished.some(({ origin }) => origin === undefined),
       hasValuesFormat: () => this.#image.format === VALUES_STORE_FORMAT,
       fail: (reason) => this.fail(reason),
     })
@@ -173,8 +174,11 @@ export class DiskStore implements ReplicaStorage {
     return this.#image.unfinished
   }
 
-  get logAwaitsSpace(): boolean {
-    return this.#files.awaitsSpace
+  outlastFullDisk(host: SpaceHost): void {
+    this.#files.space.serve(host)
+    // Under release 0.8.0, every additional group has a file of its own.
+    const own = ballastPathIn(dirname(this.path))
+    if (host.ballast !== undefined && host.ballast.path !== own) rmSync(own, { force: true })
   }
 
   async heldBytes(freeDiskBytes = Infinity): Promise<number> {
@@ -183,7 +187,7 @@ export class DiskStore implements ReplicaStorage {
     // Value files cannot use lmdb's free pages. Only the next snapshot can.
     const unusedBytes = Math.min(
       Math.max(0, size - snapshotBytes),
-      this.journal.values.isInUse() ? snapshotBytes : Infinity,
+      this.journal.values.isInUse() ? Math.max(snapshotBytes, this.#image.unfinishedBytes) : Infinity,
     )
     return unusedBytes + this.#files.idleBytes + this.journal.heldBytes(freeDiskBytes)
   }
@@ -198,10 +202,7 @@ export class DiskStore implements ReplicaStorage {
       this.onWritten(token)
       this.#wake()
     }
-    if (lane === 'bulk') {
-      if (writes.some(({ kind }) => kind !== 'cutPrefix')) this.journal.beforeSnapshotWrite()
-      return this.commit(writes, {}, written)
-    }
+    if (lane === 'bulk') return this.commit(writes, {}, written)
     this.#lane.push({ writes, written })
     this.#pump()
   }
@@ -293,6 +294,7 @@ export class DiskStore implements ReplicaStorage {
 
   async close(): Promise<void> {
     this.#closing = true
+    this.#files.space.close()
     // A failure has been reported to onFailed. The files are closed anyway.
     await this.#markEnd().catch(() => undefined)
     await this.scrub.close()
@@ -304,6 +306,7 @@ export class DiskStore implements ReplicaStorage {
 
   async abandon(): Promise<void> {
     this.#closing = true
+    this.#files.space.close()
     this.onFailed = () => undefined
     // No queued write is started any more.
     this.fail(`the store ${this.path} is no longer in use`)
@@ -365,10 +368,14 @@ export class DiskStore implements ReplicaStorage {
   #afterSettingAside(writes: readonly DiskWrite[], write: () => void): void {
     const from = writes.find((w) => w.kind === 'cutSuffix')?.setAsideFrom
     if (from === undefined) return write()
-    setAside(dirname(this.path), this.#segments.records(this.#durable.manifest, from)).then(
-      () => this.#failure === undefined && write(),
-      (error: Error) => this.fail(`${this.path}: the end of the log could not be set aside: ${error.message}`),
-    )
+    const dir = dirname(this.path)
+    const save = (): Promise<void> => setAside(dir, this.#segments.records(this.#durable.manifest, from))
+    this.#files.space
+      .retry(join(dir, SET_ASIDE_DIR), save, () => false)
+      .then(
+        () => this.#failure === undefined && write(),
+        (error: Error) => this.fail(`${this.path}: the end of the log could not be set aside: ${error.message}`),
+      )
   }
 
   #writeMarked(writes: readonly DiskWrite[], records: readonly RecordWrite[], done: () => void): void {

@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, read, readdirSync, statSync } from 'no
 import { link, mkdir, open, rename, rm, stat, writeFile, type FileHandle } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
-import { noSpaceCodeOf, retryWhileOutOfFiles } from '@coppice/runtime/server'
+import { retryWhileOutOfFiles } from '@coppice/runtime/server'
 import { contiguousStart } from '../../core/storage/journal-content.js'
 import type { Position } from '../../core/journal/record.js'
 import type { BlockRequest } from '../../core/journal/requests.js'
@@ -63,7 +63,7 @@ export interface HeldJournal {
 
 export class JournalFiles {
   readonly #dir: string
-  readonly #releaseReserve: (() => void) | undefined
+  readonly #attempt: (append: () => Promise<void>) => Promise<void>
   /** The files of all journals. Those of one journal are in ascending order. */
   #files: JournalFile[]
   /** The file that was written last. */
@@ -78,9 +78,10 @@ export class JournalFiles {
   #isClosed = false
   #nextMeasured = 0
 
-  constructor(dir: string, releaseReserve?: () => void) {
+  /** `attempt` runs every append, and may repeat it after making room. */
+  constructor(dir: string, attempt = (append: () => Promise<void>) => append()) {
     this.#dir = dir
-    this.#releaseReserve = releaseReserve
+    this.#attempt = attempt
     this.#files = (existsSync(dir) ? readdirSync(dir).sort() : []).flatMap((name) => {
       const [, id, at] = NAME.exec(name) ?? []
       if (id === undefined) return []
@@ -196,7 +197,7 @@ export class JournalFiles {
     if (batch?.id !== id || batch.end !== at || at - batch.at >= FILE_BYTES) {
       const written = this.#queued(async () => {
         if (this.#batch === batch) this.#batch = undefined
-        await this.#append(batch!).catch((error: unknown) => this.#appendIntoReserve(batch!, error))
+        await this.#attempt(() => this.#append(batch!))
         return undefined
       })
       batch = this.#batch = { id, at, end: at, writes: [], written }
@@ -246,14 +247,6 @@ export class JournalFiles {
     file.writtenBytes = writes.at(-1)!.end - file.at
     const usedBytes = writes.reduce((sum, write) => sum + write.end - write.at + PAGE_BYTES, 0)
     file.holeBytes = (file.holeBytes ?? 0) + Math.max(0, end - at - usedBytes)
-  }
-
-  /** V4: deleted values need the reserve anyway, and the packed blocks that name them are small. */
-  async #appendIntoReserve(batch: Batch, error: unknown): Promise<void> {
-    const isPacked = batch.writes[0]!.end < batch.end
-    if (!isPacked || noSpaceCodeOf(error) === undefined || this.#releaseReserve === undefined) throw error
-    this.#releaseReserve()
-    await this.#append(batch)
   }
 
   /** Overwrites the files that overlap the bytes, and creates a file for each gap between them. */

@@ -15,7 +15,6 @@ import { randomId } from '@coppice/runtime'
 import { STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
 import { formatMeta } from '../../core/storage/meta.js'
 import { recordsIn, SegmentFiles } from '../log/segment-files.js'
-import { reservedIdleBytes } from '../values/reserve.js'
 import { VALUES_DIR } from '../values/value-files.js'
 import { DiskStore } from './disk-store.js'
 import { JOURNAL_DIR } from './journal-files.js'
@@ -32,6 +31,7 @@ import {
   SWITCHED_STORE_FORMAT,
   VALUES_STORE_FORMAT,
 } from './store-metadata.js'
+import { StoreSpace } from './store-space.js'
 import { TABLES, tablesOf, type StoreTables } from './store-tables.js'
 
 /** @internal The lmdb file in a data directory, which holds the metadata and the snapshots. */
@@ -76,7 +76,11 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
     // Once the store is open, it reports its own failures.
     failed.catch(() => undefined)
     const logDir = join(dataDir, LOG_DIR)
-    const lmdb = new ShrinkableLmdb(path, { tables: TABLES, onFailure, used: () => recordsIn(logDir), remedy: REMEDY })
+    const space = new StoreSpace()
+    // The store's own snapshots and their metadata free space. The snapshot of another replica only takes it.
+    const retry = (transact: () => Promise<void>) => space.retry(path, transact, () => store?.unfinished === undefined)
+    const used = () => recordsIn(logDir)
+    const lmdb = new ShrinkableLmdb(path, { tables: TABLES, onFailure, retry, used, remedy: REMEDY })
     const tables = tablesOf(lmdb, path)
     try {
       if (isFresh(tables)) {
@@ -85,7 +89,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
         await Promise.race([formatted, failed])
       }
       refuseForeign(tables, dataDir, identity)
-      const files = new SegmentFiles(logDir, needMark(tables, 'meta').storeId, reservedIdleBytes(logDir))
+      const files = new SegmentFiles(logDir, needMark(tables, 'meta').storeId, space)
       store = await Promise.race([DiskStore.open(lmdb, tables, files, () => lock.release()), failed])
       lock.watchFiles(
         () => [lmdb.file, ...store!.logFiles],

@@ -30,7 +30,13 @@ export async function setAside(dataDir: string, tail: Iterable<LogRecord>, bound
   }
   const { epoch, firstIndex } = records[0]!.header
   const name = `${numberOf(newestFirst[0] ?? '0') + 1}-epoch-${epoch}-index-${firstIndex}.records`
-  await writeFile(join(dir, name), Buffer.concat(records.map(({ record }) => record)), { mode: 0o600, flush: true })
+  try {
+    await writeFile(join(dir, name), Buffer.concat(records.map(({ record }) => record)), { mode: 0o600, flush: true })
+  } catch (error) {
+    // The remains of repeated attempts would displace the earlier files.
+    await rm(join(dir, name), { force: true })
+    throw error
+  }
   await syncDirectory(dir)
 }
 

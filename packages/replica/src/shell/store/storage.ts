@@ -70,6 +70,13 @@ export interface DiskSpace {
   readonly isRefused: boolean
 }
 
+/** @internal What a store needs from its server to outlast a full disk. */
+export interface SpaceHost {
+  /** `release` frees a part of it, and resolves to false if nothing is left. */
+  readonly ballast: { readonly path: string; readonly bytes: number; release(): Promise<boolean> } | undefined
+  readonly warn: (message: string) => void
+}
+
 /** @internal What the value files need from the replica that uses them. */
 export interface ValueHost {
   readonly cacheBytes: number | undefined
@@ -134,8 +141,8 @@ export interface ReplicaStorage {
    * history. `freeDiskBytes` is the disk's free space. Without this method, the number is taken to be 0.
    */
   heldBytes?(freeDiskBytes?: number): Promise<number>
-  /** @internal Whether the disk has no space for the next file of the log. */
-  readonly logAwaitsSpace?: boolean
+  /** From now on, a write that the disk refuses for lack of space waits, instead of failing the store. */
+  outlastFullDisk?(host: SpaceHost): void
   /**
    * Called once per `write`, in the order of the calls, when the writes are durable. Set once,
    * before the first write.

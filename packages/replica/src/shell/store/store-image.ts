@@ -63,6 +63,8 @@ export class StoreImage implements StoreView {
   summaries: Uint8Array | undefined
   log: LogMark
   format: number
+  /** The size of the chunks that have been written since a snapshot was last committed or dropped. */
+  unfinishedBytes = 0
   /**
    * The numbers of the chunks that have been written so far for each unfinished snapshot, keyed by the snapshot's slot
    * (its key prefix in lmdb).
@@ -189,6 +191,7 @@ export class StoreImage implements StoreView {
         return this.#commitSnapshot(write.header)
       case 'snapshotDrop':
         this.manifest = dropSnapshot(this.manifest, write.snapshotId)
+        this.unfinishedBytes = 0
         return
       default:
         return unreachable(write)
@@ -214,6 +217,7 @@ export class StoreImage implements StoreView {
     this.manifest = manifest
     pieces.push([[slot, chunk], bytes])
     this.#piecesOf(slot).add(chunk)
+    this.unfinishedBytes += bytes.length
   }
 
   #commitSnapshot({ journal, summaries, ...header }: SnapshotHeader): void {
@@ -225,6 +229,7 @@ export class StoreImage implements StoreView {
       assert(pieces.has(chunk), `snapshot ${header.snapshotId} has piece ${chunk} of ${header.chunks}`)
     }
     this.#piecesBySlot.clear()
+    this.unfinishedBytes = 0
   }
 
   #piecesOf(slot: number): Set<number> {

@@ -1,7 +1,10 @@
 // Writes buffers to a file, continuing after a short write.
-import type { FileHandle } from 'node:fs/promises'
 
-export async function writeAll(handle: FileHandle, buffers: readonly Uint8Array[], offset: number): Promise<void> {
+interface Writable {
+  writev(buffers: Uint8Array[], offset: number): Promise<{ bytesWritten: number }>
+}
+
+export async function writeAll(handle: Writable, buffers: readonly Uint8Array[], offset: number): Promise<void> {
   for (const left = buffers.filter(({ length }) => length > 0); left.length > 0;) {
     let { bytesWritten: done } = await handle.writev(left, offset)
     offset += done

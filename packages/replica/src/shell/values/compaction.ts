@@ -2,6 +2,7 @@
 // Files without any are then removed, and files with few are rewritten. Addresses do not change, so nothing that refers
 // to a value is involved, and a crash at any moment loses nothing.
 import { assert } from '@coppice/protocol'
+import { noSpaceCodeOf } from '@coppice/runtime/server'
 import { bytesIn } from '../../core/journal/values/packing.js'
 import { Sweep, type KeptRun, type Run } from '../../core/journal/values/sweep.js'
 import { encodeIndex, type ValueFile } from './value-file.js'
@@ -9,6 +10,8 @@ import type { ValueFiles } from './value-files.js'
 
 /** A file is copied in pieces of this size. */
 const PIECE_BYTES = 2 * 1024 * 1024
+
+type Attempt = (write: () => Promise<void>) => Promise<void>
 
 export class Compaction {
   readonly #files: ValueFiles
@@ -29,19 +32,21 @@ export class Compaction {
   /**
    * Rewrites the files of which at most `maxKeptPart` is needed. `pause` is awaited between steps, and may reject to end
    * the cycle. A file that cannot be rewritten does not keep the others from it; the first error is thrown at the end.
+   * `attempt` runs every write, and may repeat it after making room.
    */
-  async sweep(maxKeptPart: number, pause: () => Promise<void>, fits: (bytes: number) => boolean): Promise<void> {
+  async sweep(maxKeptPart: number, pause: () => Promise<void>, attempt: Attempt = (write) => write()): Promise<void> {
     let failure: unknown
     for (const step of this.#sweep.steps(maxKeptPart)) {
       if (step.op === 'remove') await this.#files.remove([step.file])
       await pause()
       if (step.op !== 'rewrite') continue
       const { files, runs } = step
-      if (!fits(bytesIn(runs.flat()))) throw failure ?? new Error('the disk has no space for rewriting a file')
       try {
-        await this.#files.replace(files, (target) => copy(files, runs, target, pause))
+        await this.#files.replace(files, (target) => copy(files, runs, target, pause, attempt))
       } catch (error) {
         failure ??= error
+        // The later files are larger.
+        if (noSpaceCodeOf(error) !== undefined) break
       }
     }
     if (failure !== undefined) throw failure
@@ -54,9 +59,10 @@ async function copy(
   lists: readonly KeptRun[][],
   target: ValueFile,
   pause: () => Promise<void>,
+  attempt: Attempt,
 ): Promise<void> {
   const index = encodeIndex(lists.flat())
-  await target.append([index])
+  await attempt(() => target.append([index]))
   const piece = new Uint8Array(PIECE_BYTES)
   for (const [i, file] of files.entries()) {
     const runs = lists[i]!
@@ -73,7 +79,7 @@ async function copy(
         kept += end - start
         if (offset + length > to) break
       }
-      await target.append([piece.subarray(0, kept)])
+      await attempt(() => target.append([piece.subarray(0, kept)]))
       await pause()
     }
   }

@@ -19,15 +19,13 @@ const TIGHT_BYTES = JOURNAL.reservedBytes + FREE_DISK_WATERMARK_BYTES
 const CREDIT_FACTOR = 16
 /** After working for this long, a cycle rests for as long, unless the disk is tight. */
 const WORK_MS = 5
-/** A rewrite leaves this much for the other files of the host. */
-const SPARED_BYTES = 8 * 1024 * 1024
 const RETRY_MS = 10_000
 
 interface ReclaimedStore extends CommittedSnapshot {
   warn(message: string): void
   space(): DiskSpace
-  /** Returns whether this many bytes are free, after giving up the reserve if necessary. */
-  makeRoom(bytes: number): boolean
+  /** Runs a write, for which it gives up the ballast if necessary. */
+  readonly attempt: (write: () => Promise<void>) => Promise<void>
 }
 
 export class Reclaimer {
@@ -88,7 +86,7 @@ export class Reclaimer {
     this.#restedAt = monotonicMs()
     const compaction = await markFiles(files, this.#journal, this.#store, pause)
     if (compaction === undefined) return
-    await compaction.sweep(rule.keptPart, pause, (bytes) => this.#store.makeRoom(bytes + SPARED_BYTES))
+    await compaction.sweep(rule.keptPart, pause, this.#store.attempt)
     this.#left = { bytes: files.bytesBelow(end) - needed, rule }
   }
 

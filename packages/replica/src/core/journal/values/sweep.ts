@@ -7,6 +7,8 @@ import { bytesIn } from './packing.js'
 const LENGTHS = 2 ** 25
 /** A file below this fraction of the usual size is merged with its neighbours. */
 const SMALL_PART = 1 / 8
+/** Files are merged up to this fraction of the usual size, so that the ballast holds the result and a snapshot. */
+const MERGED_PART = 1 / 2
 
 /** Consecutive addresses. */
 export interface Run {
@@ -90,7 +92,7 @@ export class Sweep<File extends SweptFile> {
     for (const source of this.#sources) {
       if (source.count === 0) continue
       const isRewritten = isSparse(source) || source.file.size < SMALL_PART * fileBytes
-      if (!isRewritten || keptIn(groups.at(-1)!) + source.keptBytes > fileBytes) groups.push([])
+      if (!isRewritten || keptIn(groups.at(-1)!) + source.keptBytes > MERGED_PART * fileBytes) groups.push([])
       if (isRewritten) groups.at(-1)!.push(source)
     }
     return groups.filter((group) => group.length > 1 || group.some(isSparse))

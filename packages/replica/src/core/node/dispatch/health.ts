@@ -10,12 +10,13 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   const { now } = s.step
   const { wallMs, wallAfter = now, doubtMs = 0, sleptMs, lateMs = sleptMs, cpuUsage = 0, cpuMs } = health
   s.space.diskRefusal = health.diskRefusal
-  s.space.logAwaitsSpace = health.logAwaitsSpace === true
+  s.space.ballastBytes = health.ballastBytes ?? 0
   const copyBytes = s.recovered.changes.values?.copyBytes(now)
   s.space.look(health.freeDiskBytes, health.memory, s.log, s.state.machineSize, copyBytes)
   s.state.limitHistory(s.space.historyGrowthBytes)
   s.space.forecast.look(now, s.space)
   s.recovered.journalIo.trim(now, s.space.freeDiskBytes)
+  parts.snapshots.onHealth()
   parts.conversion.onHealth(health.bareDiskBytes ?? health.freeDiskBytes)
   parts.valueWaits.onHealth()
   parts.fetch.onHealth()

@@ -9,7 +9,6 @@ import { SNAPSHOT, SPACE } from '../../tuning.js'
 import type { Replication } from '../writes/replication.js'
 import { CapturePace } from './capture-pace.js'
 import { decide, ruleOf, type Demand, type Reason } from './demands.js'
-import { FullDisk } from './full-disk.js'
 import { intervalBytes, isWorthEarlySnapshot, type Replay } from './snapshot-schedule.js'
 import { NO_VALUES, SnapshotWriter, type WriterNeeds } from './snapshot-writer.js'
 
@@ -20,7 +19,6 @@ type Needs = WriterNeeds &
 const SOONEST = SPACE.shortestLog * (1 - SNAPSHOT.stagger / 2)
 
 export class Snapshots implements Task {
-  readonly fullDisk: FullDisk
   readonly #s: Needs
   readonly #replication: Replication
   /** At most one demand for each reason. It stays until the snapshot that meets it is durable. */
@@ -37,10 +35,11 @@ export class Snapshots implements Task {
   #commitBy: Millis | undefined
   /** `JobValues.uses` at the committed snapshot. */
   #valueUses = 0
+  /** Whether the state is that of a member, and no transfer has begun to change it. */
+  #hasMemberState = false
 
   constructor(s: Needs, replication: Replication) {
     this.#s = s
-    this.fullDisk = new FullDisk(s)
     this.#drawStagger()
     this.#replication = replication
   }
@@ -92,27 +91,47 @@ export class Snapshots implements Task {
     if (recovered.applier.continued.isOpenIn(role.meta.epoch)) return false
     // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
     // so that a restart with a higher limit can replay it.
-    return (role.running || this.fullDisk.freesSpaceToReturn) && this.#fits && versions.poisonedEntry === undefined
+    return (role.running || this.#freesSpaceToReturn) && this.#fits && versions.poisonedEntry === undefined
+  }
+
+  /** V4: a snapshot that is due frees log or values. One that has begun holds space until it ends. */
+  get #freesSpace(): boolean {
+    return this.#writer !== undefined || this.#grownBytes >= this.#dueBytes
   }
 
   get #fits(): boolean {
-    return this.#s.space.fitsSnapshot || this.fullDisk.fitsSnapshot
+    return this.#s.space.fitsSnapshot(this.#freesSpace)
   }
 
-  /** `freeDiskBytes` excludes any space that the store could give up. */
-  onHealth(freeDiskBytes: number): void {
-    this.fullDisk.onHealth(freeDiskBytes, {
-      isDue: this.#grownBytes >= this.#dueBytes,
-      writtenBytes: this.#writer?.writtenBytes,
-      isShipping: this.#isCopied,
-      retainsLog: this.#retainsLog,
-    })
+  /** A member that is removed for its full disk could never return unless it freed the values that have been deleted. */
+  get #freesSpaceToReturn(): boolean {
+    const { log, recovered, role, space } = this.#s
+    if (space.shortage === undefined || recovered.changes.values?.isInUse !== true) return false
+    return this.#hasMemberState && !role.reloading && role.commitIndex >= log.nextIndex && this.#freesSpace
   }
 
-  /** A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch. */
-  get #retainsLog(): boolean {
-    const { sealed, configuration, meta } = this.#s.role
-    return sealed && (configuration?.epoch ?? 0) <= meta.epoch
+  onFetchBegun(): void {
+    this.#hasMemberState = false
+  }
+
+  /** V4: a full disk shortens the log before the snapshot at once, because the next snapshot may need that space. */
+  onHealth(): void {
+    const { disk, log, role, space, step } = this.#s
+    this.#hasMemberState ||= role.running
+    if (space.logPart > SPACE.shortestLog || role.reloading || disk.writesSnapshot || this.#isCopied) return
+    const below = this.#usualCut
+    if (below <= log.base) return
+    log.cutBelow(below)
+    disk.write([{ kind: 'cutPrefix', below }], -1)
+    step.event('logCut', { below })
+  }
+
+  /** The index below which the log can go. The rest lets an absent member catch up. */
+  get #usualCut(): Index {
+    const { log, options, role, space } = this.#s
+    // A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch.
+    const isRetained = role.sealed && (role.configuration?.epoch ?? 0) <= role.meta.epoch
+    return isRetained ? log.base : log.cutPoint(options.minLogBytesKept * space.logPart)
   }
 
   /**
@@ -164,7 +183,6 @@ export class Snapshots implements Task {
     const { quiescent } = this.#s.activity
     const grownBytes = this.#grownBytes
     if (!quiescent && grownBytes < SOONEST * this.#s.options.snapshotEveryBytes) return false
-    if (this.fullDisk.postponesSnapshot) return false
     return grownBytes >= this.#dueBytes || (quiescent && !this.#isCopied && this.#isWorthEarly)
   }
 
@@ -233,7 +251,7 @@ export class Snapshots implements Task {
   }
 
   #commit(writer: SnapshotWriter, header: SnapshotHeader, cutsLog: boolean): void {
-    const { counts, disk, log, options, recovered, space, step, versions } = this.#s
+    const { counts, disk, log, recovered, step, versions } = this.#s
     const { index, chunks } = header
     const met = this.#asked.filter((demand) => demand.index <= index)
     this.#writer = undefined
@@ -242,8 +260,7 @@ export class Snapshots implements Task {
     const { values } = recovered.changes
     if (values !== undefined) [values.atSnapshot, values.incoming] = [writer.valueTotals, undefined]
     log.snapshotCommitted(index, header.totalBytes, writer.logBytes)
-    const usualCut = this.#retainsLog ? log.base : log.cutPoint(options.minLogBytesKept * space.logPart)
-    const below = cutsLog ? index : usualCut
+    const below = cutsLog ? index : this.#usualCut
     const cut: DiskWrite[] = below > log.base ? [{ kind: 'cutPrefix', below }] : []
     disk.write([{ kind: 'snapshotCommit', header }, ...cut], -1, () => {
       // The old entries remain available for transfers until the snapshot that replaces them is durable.

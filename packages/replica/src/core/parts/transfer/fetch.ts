@@ -149,7 +149,7 @@ export class Fetch implements Task {
 
   begin(goal: Goal): void {
     this.stop()
-    this.#snapshots.fullDisk.onFetchBegun()
+    this.#snapshots.onFetchBegun()
     this.#goal = goal
     this.#progress = new BulkProgress(this.#s.step.now)
     this.#logLeft = 0

@@ -43,7 +43,6 @@ export class ValueConversion implements Task {
     const { values } = recovered.changes
     if (values === undefined) return
     values.freeDiskBytes = space.diskRefusal === undefined ? freeDiskBytes : 0
-    this.#snapshots.onHealth(values.freeDiskBytes)
     values.allowCache(space.historyGrowthBytes > 0)
     const { failure } = values.writer
     if (failure !== undefined && this.#failure === undefined) step.event('valuesNotWritten', { reason: failure })

@@ -1,0 +1,147 @@
+// Fills a real file system below a cluster while it makes one kind of write, frees it again, and checks that nothing
+// was lost.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { Db } from '@coppice/vkv'
+import { expect, onTestFinished } from 'vitest'
+import { Cluster } from '../../kit/cluster.mjs'
+import { runCommand } from '../../kit/command.mjs'
+import { until } from '../../kit/index.mjs'
+import { countOf, upTo, ValueModel } from './large-values.js'
+
+const MiB = 2 ** 20
+const VALUE_BYTES = 2 ** 15
+
+export const canMount = process.platform === 'linux' && spawnSync('unshare', ['--mount', 'true']).status === 0
+
+/** With `fill`, another program takes the rest of the disk, and with `free` it returns what it took. */
+export function mountDisk(mib: number) {
+  const parent = mkdtempSync(join(tmpdir(), 'coppice-full-'))
+  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${mib}m,mode=700`, 'none', parent])
+  onTestFinished(() => {
+    execFileSync('umount', ['-l', parent])
+    rmSync(parent, { recursive: true })
+  })
+  const fill = (leftMib: number) =>
+    until('a full disk', () => {
+      const { bavail, bsize } = statfsSync(parent)
+      const bytes = bavail * bsize - leftMib * MiB
+      if (bytes > 0) spawnSync('fallocate', ['-l', String(bytes), join(parent, `filler-${randomUUID()}`)])
+      return bytes <= 0
+    })
+  const free = () => {
+    for (const name of readdirSync(parent)) if (name.startsWith('filler-')) rmSync(join(parent, name))
+  }
+  return { parent, fill, free }
+}
+
+interface Kind {
+  /** Matches the path that a server names when the disk refuses this write. */
+  readonly path: RegExp
+  /** Whether the servers must believe that there is space, because they would not attempt the write otherwise. */
+  readonly isUnforeseen: boolean
+  /** Causes such writes. It is called again until one is refused, and may end only when the disk has space. */
+  provoke(db: Db, cluster: Cluster): Promise<unknown>
+}
+
+const putMany = (db: Db, count: number, bytes: number) =>
+  Promise.all(upTo(count).map(() => db.kv.put(`other/${randomUUID()}`, 'x'.repeat(bytes))))
+
+export const WRITES = {
+  log: {
+    path: /\/log$/,
+    isUnforeseen: true,
+    provoke: (db) => Promise.all(upTo(500).map((n) => db.kv.delete(String(n).padEnd(1_000, 'x')))),
+  },
+  // The deletes that every round begins with are enough.
+  journal: { path: /\/journal$/, isUnforeseen: false, provoke: async () => undefined },
+  values: { path: /\/values$/, isUnforeseen: true, provoke: (db) => putMany(db, 8, VALUE_BYTES) },
+  snapshot: {
+    path: /\/replica\.lmdb$/,
+    isUnforeseen: true,
+    async provoke(db, { addresses }) {
+      await putMany(db, 1_000, 400)
+      // A backup without the history asks for a snapshot.
+      const dir = mkdtempSync(join(tmpdir(), 'coppice-backup-'))
+      await runCommand(['backup', join(dir, 'file'), '--no-history', '--config', addresses.join()])
+      rmSync(dir, { recursive: true })
+    },
+  },
+  // Every epoch is stored by the replicas, and lengthens the config server's record.
+  metadata: {
+    path: /\/(register|replica\.lmdb)$/,
+    isUnforeseen: false,
+    async provoke(_, cluster) {
+      const { members } = (await cluster.view()).state
+      await cluster.admin.reconfigure(members.toReversed(), randomUUID())
+    },
+  },
+} satisfies Record<string, Kind>
+
+/** Runs one round for each kind of write, on a cluster whose servers all share one disk. */
+export async function expectToOutlastFullDisk(replicas: number, dataMib: number, kinds: (keyof typeof WRITES)[]) {
+  const disk = mountDisk(400 + replicas * (100 + 4 * dataMib))
+  const cluster = await Cluster.start({
+    configServers: 1,
+    replicas,
+    wanted: replicas,
+    parent: disk.parent,
+    command: fileURLToPath(new URL('stale-statfs.mjs', import.meta.url)),
+    // A small store uses value files only if its cache is smaller still.
+    replicaFlags: kinds.includes('values') ? ['--value-cache', '1MiB'] : [],
+  })
+  onTestFinished(() => cluster.stop())
+  const refused: string[] = []
+  for (const server of cluster.processes)
+    server.onLine = (line) => refused.push(/no space for (\S+) \(ENOSPC, \d+ MiB free\)/.exec(line)?.[1] ?? '')
+  const db = await cluster.connect({ timeout: '120s' })
+  const model = new ValueModel(VALUE_BYTES)
+  await model.write(db, upTo((dataMib * MiB) / VALUE_BYTES + 1))
+  const flags = ['--config', cluster.addresses.join()]
+  const ample = join(cluster.dir, 'ample')
+
+  for (const name of kinds) {
+    const kind: Kind = WRITES[name]
+    const { version } = await db.kv.put('round', name)
+    if (kind.isUnforeseen) writeFileSync(ample, '')
+    refused.length = 0
+    // The other program also takes the ballast, and whatever a server gives up.
+    const fill = () => {
+      for (const { dataDir } of cluster.replicas) rmSync(join(dataDir, 'log/reserve'), { force: true })
+      return disk.fill(0)
+    }
+    await fill()
+    const deleted = db.kv.deleteRange({ prefix: 'big/0000' })
+    let isRefused = false
+    const provoked = (async () => {
+      await deleted
+      await until('the last write', () => isRefused || kind.provoke(db, cluster).then(() => false), 120_000)
+    })()
+    const hasEnded = () => cluster.processes.some(({ isRunning }) => !isRunning)
+    await until(`a refused write: ${name}`, () =>
+      fill().then(() => hasEnded() || refused.some((path) => kind.path.test(path))),
+    )
+    isRefused = true
+    disk.free()
+    rmSync(ample, { force: true })
+
+    expect(
+      cluster.processes.filter(({ isRunning }) => !isRunning).map(({ stderr }) => stderr),
+      name,
+    ).toEqual([])
+    await provoked
+    await until('a write', () => db.kv.put('round', 'ended'))
+    await cluster.whole()
+    expect(await runCommand(['verify', ...flags]), name).toMatchObject({ code: 0 })
+    const undo = ['kv', 'undo', '--prefix', 'big/', '--to', String(version), '--yes', ...flags]
+    expect(await runCommand(undo), name).toMatchObject({ code: 0 })
+    await model.check(db)
+  }
+  for (const replica of cluster.replicas)
+    expect(countOf(replica, 'historyLost') + countOf(replica, 'historyDamaged')).toBe(0)
+  return { cluster, db, model }
+}
