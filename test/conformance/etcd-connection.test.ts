@@ -88,41 +88,78 @@ test('requests whose frames are cut between two reads of the socket are all serv
   expect((await client.call('range', { key: b64('cut') })).kvs[0].version).toBe('100')
 })
 
-test('lists that are not read delay no other call, and end with the keys of their revision', async () => {
+const SMALL_LIST = encodeFrame(pb.RangeRequest, { key: Buffer.from('small/'), rangeEnd: Buffer.from('small0') })
+/** The form of the transaction with which etcd's clients take a lock. */
+const LOCK = encodeFrame(pb.TxnRequest, {
+  success: [
+    { requestPut: { key } },
+    { requestRange: { key, rangeEnd: Buffer.from('kez'), limit: 1, sortOrder: 1, sortTarget: 2 } },
+  ],
+} as never)
+
+async function expectSmallCallsAnswered(session: ClientHttp2Session): Promise<void> {
+  const calls = [open(session, 'KV/Range', SMALL_LIST), open(session, 'KV/Txn', LOCK), open(session, 'KV/Put', PUT)]
+  for (const { outcome } of calls) expect((await outcome()).status).toBe('0')
+}
+
+test('lists that are not read delay no small list and no lock, and end with the keys of their revision', async () => {
   const session = dial()
-  const lists = Array.from({ length: 20 }, () => open(session, 'KV/Range', LIST))
-  await Promise.all(lists.map(({ stream }) => once(stream, 'response')))
+  const begun = Array.from({ length: 16 }, () => open(session, 'KV/Range', LIST))
+  await Promise.all(begun.map(({ stream }) => once(stream, 'readable')))
+  // Sixteen lists have used up the memory. The others wait for it, and a cancelled list gives it back.
+  const waiting = Array.from({ length: 20 }, () => open(session, 'KV/Range', LIST))
+  await Promise.all(waiting.map(({ stream }) => once(stream, 'response')))
+  await expectSmallCallsAnswered(session)
   const addition = { key: Buffer.from('large/99') }
-  expect((await open(session, 'KV/Put', encodeFrame(pb.PutRequest, addition)).outcome()).status).toBe('0')
+  await client.call('put', addition)
   onTestFinished(() => client.call('deleteRange', addition))
-  // Sixteen lists have begun. The others wait for their memory, which a cancelled list gives back.
-  for (const { stream } of lists.splice(1, 15)) stream.close(constants.NGHTTP2_CANCEL)
-  const responses = await Promise.all(lists.map(({ outcome }) => outcome()))
+  for (const { stream } of [...waiting.splice(2), ...begun.splice(1)]) stream.close(constants.NGHTTP2_CANCEL)
+  const responses = await Promise.all([...begun, ...waiting].map(({ outcome }) => outcome()))
   const counts = responses.map(({ status, data }) => [status, pb.RangeResponse.decode(data.subarray(5)).kvs.length])
-  expect(counts).toEqual([10, 11, 11, 11, 11].map((count) => ['0', count]))
+  expect(counts).toEqual([10, 11, 11].map((count) => ['0', count]))
 })
 
-test('JSON lists and large values wait for the memory of their HTTP/2 connection, up to their deadline', async () => {
+test('streamed lists that are not read delay no other call, and are complete although their pages become short', async () => {
+  const names = Array.from({ length: 150 }, (_, i) => `medium/${100 + i}`)
+  await client.call('txn', { success: names.map((name) => ({ request_put: { key: b64(name), value: Buffer.alloc(10_000) } })) })
+  const request = encodeFrame(pb.RangeRequest, { key: Buffer.from('medium/'), rangeEnd: Buffer.from('medium0') })
+  const session = dial()
+  const streams = Array.from({ length: 80 }, () => open(session, 'KV/RangeStream', request))
+  await Promise.all(streams.map(({ stream }) => once(stream, 'readable')))
+  await expectSmallCallsAnswered(session)
+  expect((await open(session, 'KV/Range', LIST).outcome()).status).toBe('0')
+  const chunksOf = async ({ outcome }: (typeof streams)[number]) => {
+    const { status, data } = await outcome()
+    const chunks = new FrameReader(Infinity).push(data).map((each) => pb.RangeStreamResponse.decode(each as Buffer))
+    expect([status, chunks.flatMap(({ rangeResponse }) => rangeResponse!.kvs.map((kv) => String(kv.key)))]).toEqual(['0', names])
+    return chunks.length
+  }
+  expect(await chunksOf(streams.at(-1)!)).toBeGreaterThan(20)
+  await chunksOf(streams[0]!)
+  for (const { stream } of streams) stream.close(constants.NGHTTP2_CANCEL)
+  await expect.poll(() => chunksOf(open(session, 'KV/RangeStream', request))).toBe(2)
+})
+
+test('large JSON responses wait for the memory of their HTTP/2 connection, up to their deadline', async () => {
   const session = dial()
   const path = '/v3/kv/range'
   const range = (request: object, headers = {}) => onSession(session, { path, headers, body: JSON.stringify(request) })
   const value = { key: b64('large/3') }
-  const unread = Array.from({ length: 16 }, (_, i) =>
-    session.request({ ':method': 'POST', ':path': path }).end(JSON.stringify(i < 8 ? value : { ...LARGE, limit: 1 })),
+  const unread = Array.from({ length: 16 }, () =>
+    session.request({ ':method': 'POST', ':path': path }).end(JSON.stringify({ ...LARGE, limit: 5 })),
   )
   await Promise.all(unread.map((stream) => once(stream, 'response')))
-  const waiting = [SMALL, value, SMALL].map((request) => range(request))
-  expect((await range({ key: b64('small/1') })).status).toBe(200)
-  for (const request of [SMALL, value]) expect((await range(request, { 'grpc-timeout': '300m' })).status).toBe(504)
+  const waiting = [{ ...LARGE, limit: 2 }, value].map((request) => range(request))
+  expect((await range({ ...SMALL, limit: 20 })).status).toBe(200)
+  expect((await range(value, { 'grpc-timeout': '300m' })).status).toBe(504)
   unread[0]!.close(constants.NGHTTP2_CANCEL)
-  expect((await Promise.all(waiting)).map(({ body }) => JSON.parse(body).kvs.length)).toEqual([200, 1, 200])
-  expect((await range(SMALL)).status).toBe(200)
+  expect((await Promise.all(waiting)).map(({ body }) => JSON.parse(body).kvs.length)).toEqual([2, 1])
 })
 
 test('more gets of large values than a connection has memory for are all answered', async () => {
   const session = dial()
   const get = encodeFrame(pb.RangeRequest, { key: Buffer.from('large/3') })
-  const responses = await Promise.all(Array.from({ length: 24 }, () => open(session, 'KV/Range', get).outcome()))
+  const responses = await Promise.all(Array.from({ length: 80 }, () => open(session, 'KV/Range', get).outcome()))
   for (const { data } of responses)
     expect(Buffer.alloc(MiB, 3).equals(pb.RangeResponse.decode(data.subarray(5)).kvs[0]!.value)).toBe(true)
 })
@@ -134,8 +171,9 @@ test('gets beyond the 64 that a connection runs at once are answered too', async
   expect(responses.map(({ data }) => pb.RangeResponse.decode(data.subarray(5)).count)).toEqual(Array(200).fill(1))
 })
 
-test('at most 64 writes of a connection hold a previous value, and other calls do not wait for them', async () => {
+test('without memory for unread responses, at most 64 writes hold a previous value, and other calls go on', async () => {
   const session = dial()
+  await Promise.all(Array.from({ length: 16 }, () => once(open(session, 'KV/Range', LIST).stream, 'readable')))
   const swapped = Buffer.from('swapped')
   const version = async () => (await client.call('range', { key: swapped })).kvs[0].version
   await client.call('put', { key: swapped, value: Buffer.alloc(300_000) })
@@ -312,7 +350,32 @@ test('a replica that is cut off says "no leader" to those who ask, answers Statu
   const json = await fetch(`http://${address}/v3/kv/range`, { method: 'POST', headers, body: '{}' })
   expect([json.status, await json.json()]).toMatchObject([503, { message: 'etcdserver: no leader' }])
   const { data } = await open(session, 'Maintenance/Status', encodeFrame(pb.Empty, {})).outcome()
-  expect(StatusResponse.decode(data.subarray(5))).toMatchObject({ leader: 0n, errors: ['etcdserver: no leader'] })
+  const status = StatusResponse.decode(data.subarray(5))
+  expect(status).toMatchObject({ leader: 0n, errors: ['etcdserver: no leader'], storageVersion: '3.7.0' })
+  expect(Math.min(status.dbSize, status.dbSizeQuota)).toBeGreaterThan(0)
+  const liveness = ['/livez', '/health?serializable=true', '/readyz?exclude=linearizable_read', '/readyz/serializable_read']
+  const readiness = ['/health', '/health?serializable=false', '/readyz', '/readyz/linearizable_read']
+  const probe = async (path: string) => (await fetch(`http://${address}${path}`)).status
+  await expect.poll(() => Promise.all(readiness.map(probe))).toEqual([503, 503, 503, 503])
+  expect(await Promise.all(liveness.map(probe))).toEqual([200, 200, 200, 200])
   for (const each of others) await cluster.resume(each)
   await expect.poll(put).toBe('0')
+})
+
+test('a replica that stops lets lists finish, be they streamed or JSON, and ends watches', async () => {
+  const { cluster, address } = await started(1)
+  const json = jsonClient(address)
+  onTestFinished(json.close)
+  for (let i = 0; i < 5; i++) await json.call('put', { key: b64(`large/${i}`), value: b64('v'.repeat(MiB)) })
+  const session = dial(address)
+  const lists = [open(session, 'KV/Range', LIST), open(session, 'KV/RangeStream', LIST, { hasleader: 'true' })]
+  const asJson = session.request({ ':method': 'POST', ':path': '/v3/kv/range' }).end(JSON.stringify(LARGE))
+  const watch = open(session, 'Watch/Watch', watchOf('quiet'))
+  await Promise.all([asJson, ...[...lists, watch].map(({ stream }) => stream)].map((each) => once(each, 'readable')))
+  const stopped = cluster.close()
+  expect((await watch.outcome()).status).toBe('14 etcdserver: server stopped')
+  const [text, ...outcomes] = await Promise.all([asJson.toArray(), ...lists.map(({ outcome }) => outcome())])
+  expect(outcomes.map(({ status, data }) => [status, data.length > 5 * MiB])).toEqual(Array(2).fill(['0', true]))
+  expect(JSON.parse(String(Buffer.concat(text))).kvs).toHaveLength(5)
+  await stopped
 })

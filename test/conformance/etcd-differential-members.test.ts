@@ -1,14 +1,17 @@
-// Three members of Debian's etcd and three replicas go through the same changes of leader and the same failure. Their
+// Three members of etcd 3.5 and three replicas go through the same changes of leader and the same failure. Their
 // Cluster and Maintenance services must answer alike, over each protocol.
 import { startEmbedded } from '@coppice/embedded'
 import { expect, onTestFinished, test } from 'vitest'
 import { until } from '../kit/index.mjs'
-import { isInstalled, startEtcd } from '../kit/servers.mjs'
+import { findEtcd35, NO_ETCD_35, startEtcd } from '../kit/servers.mjs'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
 
+const program = findEtcd35()
 const QUESTIONS = ['memberList', 'status', 'alarm', 'hash', 'hashKv']
 /** Their values differ between the two systems, but both must set them. */
 const OWN_VALUES = /^(cluster_id|revision|raft.*|version|dbSize.*|hash|name|peerURLs)$/
+/** etcd 3.6 has added these fields. */
+const NEWER_FIELDS = ['dbSizeQuota', 'storageVersion', 'downgradeInfo', 'hash_revision']
 
 /** Returns the answers by question. Members appear in them by their position in `addresses`. */
 async function answersOf(addresses: string[], kill: (member: number) => unknown): Promise<Record<string, unknown>> {
@@ -20,16 +23,15 @@ async function answersOf(addresses: string[], kill: (member: number) => unknown)
   const terms = [0, 0, 0]
 
   const comparable = (name: string, value: never): unknown => {
+    if (NEWER_FIELDS.includes(name)) return undefined
     if (name === 'members') return (value as { ID: string }[]).toSorted((a, b) => ids.indexOf(a.ID) - ids.indexOf(b.ID))
     if (name === 'clientURLs') return addresses.indexOf(String(value).replace('http://', ''))
     return ids.includes(value) ? `member ${ids.indexOf(value)}` : OWN_VALUES.test(name) ? 'set' : value
   }
   const ask = async (when: string, member: number, name: string, request = {}): Promise<void> => {
     for (const [protocol, all] of Object.entries(clients)) {
-      // etcd 3.4 has no JSON path for this method.
-      if (name === 'hashKv' && protocol === 'json') continue
       const answer = await all[member]!.call(name, request)
-      // etcd 3.4 sends no header here, although its proto file has one.
+      // etcd 3.5 sends no header here, although its proto file has one.
       if (name === 'alarm') delete answer.header
       answers[`${when}: ${name} at ${member} over ${protocol}`] = JSON.parse(
         JSON.stringify(answer, comparable as never),
@@ -63,8 +65,8 @@ async function answersOf(addresses: string[], kill: (member: number) => unknown)
 }
 
 test('the Cluster and Maintenance services answer as in etcd while members are down', async ({ skip }) => {
-  skip(!isInstalled('etcd'), 'etcd is not installed; Debian has it as etcd-server')
-  const etcd = await startEtcd(3)
+  skip(program === undefined, NO_ETCD_35)
+  const etcd = await startEtcd(3, { program })
   onTestFinished(etcd.close)
   const cluster = await startEmbedded({ listen: true, params: { failMs: 1_000 } })
   onTestFinished(() => cluster.close())

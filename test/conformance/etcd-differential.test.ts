@@ -1,4 +1,4 @@
-// Coppice and Debian's etcd get the same random requests, over each protocol, and must answer alike.
+// Coppice and etcd 3.5 get the same random requests, over each protocol, and must answer alike.
 // ETCD_REQUESTS and ETCD_SEED choose a longer or another run.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,10 +7,11 @@ import { expect, onTestFinished, test } from 'vitest'
 import { grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
 import { compareWithEtcd } from '../oracles/etcd/differential.mjs'
 import { Cluster } from '../kit/cluster.mjs'
-import { isInstalled, startEtcd } from '../kit/servers.mjs'
+import { findEtcd35, NO_ETCD_35, startEtcd } from '../kit/servers.mjs'
 import { RandomUsers } from '../oracles/etcd/random-users.mjs'
 import { addRoot, startSecured } from './secured-kit.js'
 
+const program = findEtcd35()
 const requests = Number(process.env['ETCD_REQUESTS'] ?? 3_000)
 const firstSeed = Number(process.env['ETCD_SEED'] ?? 1)
 
@@ -19,8 +20,8 @@ for (const [protocol, connect] of Object.entries({ json: jsonClient, grpc: grpcC
     `random requests over ${protocol} are answered as by etcd`,
     { timeout: 120_000 + 100 * requests },
     async ({ skip }) => {
-      skip(!isInstalled('etcd'), 'etcd is not installed; Debian has it as etcd-server')
-      const server = await startEtcd()
+      skip(program === undefined, NO_ETCD_35)
+      const server = await startEtcd(1, { program })
       onTestFinished(server.close)
       const cluster = await startEmbedded({ listen: true })
       onTestFinished(() => cluster.close())
@@ -40,8 +41,8 @@ for (const [protocol, connect] of Object.entries({ json: jsonClient, grpc: grpcC
     `random users, roles and ranges over ${protocol} are answered as by etcd`,
     { timeout: 120_000 + 100 * requests },
     async ({ skip }) => {
-      skip(!isInstalled('etcd'), 'etcd is not installed; Debian has it as etcd-server')
-      const server = await startEtcd()
+      skip(program === undefined, NO_ETCD_35)
+      const server = await startEtcd(1, { program })
       onTestFinished(server.close)
       const cluster = await startSecured()
       onTestFinished(cluster.close)
@@ -62,8 +63,8 @@ test(
   'random requests for values on disk, behind a tiny cache, are answered as by etcd',
   { timeout: 120_000 + 100 * requests },
   async ({ skip }) => {
-    skip(!isInstalled('etcd'), 'etcd is not installed; Debian has it as etcd-server')
-    const server = await startEtcd()
+    skip(program === undefined, NO_ETCD_35)
+    const server = await startEtcd(1, { program })
     onTestFinished(server.close)
     const cluster = await Cluster.start({
       configServers: 1,

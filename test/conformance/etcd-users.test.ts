@@ -1,5 +1,6 @@
 // etcd's users and roles on a secured cluster: what the comparison with Debian's etcd cannot show.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
 import { startEmbedded } from '@coppice/embedded'
 import { userCertificateToken } from '@coppice/runtime'
 import { serveReplica } from '@coppice/server'
@@ -8,6 +9,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../kit/index.mjs'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
 import { overHttp1 } from './http-kit.js'
+import { openJsonSocket } from './json-socket-kit.js'
 import { addRoot, serverOptions, startSecured } from './secured-kit.js'
 import { TestCa, type Issued } from './tls-kit.js'
 
@@ -89,6 +91,47 @@ test('a new password ends the old logins at every replica, and keeps the leases'
     const { token } = await client.call('authenticate', { name: 'mover', password: 'another' })
     expect(await client.call('keepAlive', { ID }, token)).toMatchObject({ TTL: '600' })
   }
+})
+
+test('all calls that share an old login are told that its token is invalid', async () => {
+  const before = await addUser('sharer', 'sharer')
+  const { ID } = await call('grant', { TTL: 600 }, before)
+  const idle = clients[1]!.open('keepAlive', before)
+  idle.write({ ID })
+  await once(idle, 'data')
+  await manage('userChangePassword', { name: 'sharer', password: 'another' })
+  const requests = [
+    ['put', { key: b64('sharer/a') }],
+    ['range', { key: b64('sharer/a') }],
+    ['range', prefix('sharer')],
+    ['grant', { TTL: 600 }],
+  ] as const
+  const codes = new Set<unknown>()
+  const ask = async (_: unknown, i: number): Promise<void> => {
+    for (const [name, request] of [...requests.slice(i % 4), ...requests])
+      codes.add((await call(name, request, before)).error?.code)
+  }
+  await Promise.all(Array.from({ length: 24 }, ask))
+  idle.write({ ID })
+  codes.add((await once(idle, 'error'))[0].code)
+  expect([...codes]).toEqual([INVALID_TOKEN.error.code])
+})
+
+test('a WebSocket takes its token from a header or from its subprotocols, and ends with the login', async () => {
+  const token = await addUser('socket', 'socket')
+  const watch = async (options: object, protocols: string[] = []) => {
+    const socket = await openJsonSocket(`wss://${cluster.addresses[1]}/v3/watch`, { ...cluster.tls, ...options }, protocols)
+    socket.send({ create_request: prefix('socket') })
+    return socket
+  }
+  const admitted = [await watch({ headers: { authorization: token } }), await watch({}, ['Bearer', token])]
+  for (const { next } of admitted) expect(await next()).toMatchObject({ result: { created: true } })
+  const refused = [await watch({}), await watch({}, ['Bearer', 'wrong']), await watch({ headers: { cookie: `token=${token}` } })]
+  const errors = await Promise.all(refused.map(async ({ next }) => (await next()).error.grpc_code))
+  expect(errors).toEqual([3, 16, 3])
+  await manage('userChangePassword', { name: 'socket', password: 'another' })
+  for (const { next } of admitted) expect(await next()).toMatchObject({ error: { grpc_code: 16 } })
+  await Promise.all([...admitted, ...refused].map(({ closed }) => closed))
 })
 
 test('a user needs the permission for all keys of a lease, whoever has granted it', async () => {

@@ -19,6 +19,16 @@ export function isInstalled(program) {
   return spawnSync('sh', ['-c', 'command -v "$0"', program]).status === 0
 }
 
+/** The reason for skipping a test that needs `findEtcd35`. */
+export const NO_ETCD_35 = 'etcd 3.5 is not installed; .ci/install takes it from Debian trixie'
+
+/** Returns the program of etcd 3.5: the one that .ci/install has unpacked, or else the one on the PATH. */
+export function findEtcd35() {
+  return [join(tmpdir(), 'coppice-ops-tools', 'bin', 'etcd-3.5'), 'etcd'].find((program) =>
+    spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout?.includes('Version: 3.5.'),
+  )
+}
+
 /** Runs a program, and returns its standard output. Rejects with its standard error if it fails. */
 export async function run(program, args, options = {}) {
   const running = promisify(execFile)(program, args, { maxBuffer: 2 ** 28, ...options })
@@ -46,10 +56,10 @@ async function untilHealthy(addresses, ca) {
 /**
  * Starts an etcd cluster on loopback. `addresses` are those of its client ports. With `tls`, those ports serve TLS with a
  * self-signed certificate.
- * @param {{ tls?: boolean, flags?: object } & import('./cluster.mjs').Placement} [options]
+ * @param {{ tls?: boolean, flags?: object, program?: string | undefined } & import('./cluster.mjs').Placement} [options]
  */
 export async function startEtcd(members = 1, options = {}) {
-  const { tls = false, parent = tmpdir(), forward, detached = false } = options
+  const { tls = false, parent = tmpdir(), forward, detached = false, program = 'etcd' } = options
   const dir = mkdtempSync(join(parent, 'etcd-'))
   const all = []
   for (let i = 0; i < members; i++)
@@ -70,7 +80,7 @@ export async function startEtcd(members = 1, options = {}) {
       'initial-cluster': all.map((each) => `${each.name}=http://${each.peer}`).join(),
     }
     const args = Object.entries({ ...flags, ...options.flags, ...more }).map(([flag, value]) => `--${flag}=${value}`)
-    const child = spawn('etcd', args, { stdio: 'ignore', detached })
+    const child = spawn(program, args, { stdio: 'ignore', detached })
     void supervise(child)
     return child
   }

@@ -1,7 +1,7 @@
 // The gRPC and JSON servers. This module is loaded on demand, so a group that receives no etcd requests never loads it.
 import type { Call as HttpCall, Metric } from '@coppice/lookout'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import type { Http2Connection } from '@coppice/runtime/server'
+import type { Http2Connection, WebSocketOffer } from '@coppice/runtime/server'
 import { GrpcServer } from './grpc/server.js'
 import { JsonServer, sendError } from './json/serve.js'
 import { CallMetrics } from './metrics/call-metrics.js'
@@ -12,6 +12,8 @@ import { unsupported } from './services/unsupported.js'
 export interface Servers {
   /** Serves one JSON request. `path` is the request's path without the version prefix, such as /kv/range. */
   json(path: string, call: HttpCall): Promise<void>
+  /** Serves a stream of the JSON API over a WebSocket. */
+  webSocket(path: string, offer: WebSocketOffer): Promise<void>
   grpc(connection: Http2Connection): void
   /** Called periodically. While `isWanted`, the connections to the other members stay open even without callers. */
   stayConnected(isWanted: boolean): void
@@ -31,6 +33,11 @@ export function createServers(access: GroupAccess, readLocal: ReadAs, version: s
       if (method !== undefined) return json.serve(method, call)
       call.request.resume()
       sendError(call.response, unsupported(path))
+    },
+    webSocket: async (path, offer) => {
+      const method = byPath.get(path)
+      if (method !== undefined && 'stream' in method) return json.serveWebSocket(method, offer)
+      offer.refuse(400, 'only the streams of the etcd API take a WebSocket; send this request with POST')
     },
     grpc: (connection) => grpc.accept(connection),
     stayConnected: (isWanted) => void gateway.connections.stayConnected(isWanted),

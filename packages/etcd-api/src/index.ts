@@ -4,7 +4,8 @@ import { HTTP2_PATH, sendJson, type Route } from '@coppice/lookout'
 import { withRoutes, type GroupAccess, type GroupParts, type ReadAs } from '@coppice/replica/server'
 import type { Servers } from './gateway.js'
 import type { EtcdImport, EtcdSource, UsersTarget } from './import/types.js'
-import { DEFAULT_ETCD_VERSION, JSON_PATHS } from './paths.js'
+import { DEFAULT_ETCD_VERSION, JSON_PATHS, minorVersionOf } from './paths.js'
+import { healthRoute } from './probes.js'
 import { UNSUPPORTED_PATHS } from './services/unsupported.js'
 
 export type { EtcdImport, EtcdSource }
@@ -55,25 +56,16 @@ export function etcdRoutes(
       method: 'POST',
       auditsItself: true,
       answer: async (call) => (await servers()).json(path, call),
+      webSocket: async (offer) => (await servers()).webSocket(path, offer),
     }
     for (const prefix of PREFIXES) routes.set(prefix + path, route)
   }
+  const minor = minorVersionOf(etcdVersion)
   routes.set('/version', {
     for: 'anybody',
-    answer: ({ response }) =>
-      sendJson(response, { etcdserver: etcdVersion, etcdcluster: etcdVersion.replace(/\d+$/, '0') }),
+    answer: ({ response }) => sendJson(response, { etcdserver: etcdVersion, etcdcluster: minor, storage: minor }),
   })
-  routes.set('/health', {
-    for: 'anybody',
-    answer: async ({ response }) => {
-      const reason = await access.whyNotReady()
-      sendJson(
-        response,
-        { health: String(reason === undefined), reason: reason ?? '' },
-        reason === undefined ? 200 : 503,
-      )
-    },
-  })
+  routes.set('/health', healthRoute(access))
   routes.set(HTTP2_PATH, {
     for: 'anybody',
     answer: ({ response }) => void response.writeHead(400).end(),

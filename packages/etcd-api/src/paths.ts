@@ -7,13 +7,18 @@
  */
 export const DEFAULT_ETCD_VERSION = '3.7.0'
 
+/** etcd names the version of a cluster and of its storage by the first release of their minor version. */
+export function minorVersionOf(version: string): string {
+  return version.replace(/\d+$/, '0')
+}
+
 /** The JSON paths of all methods, without the version prefix. A test checks that this list matches the method table. */
 export const JSON_PATHS: readonly string[] = [
   ...['range', 'put', 'deleterange', 'txn', 'compaction'].map((name) => `/kv/${name}`),
   ...['grant', 'keepalive'].map((name) => `/lease/${name}`),
   ...['revoke', 'timetolive', 'leases'].flatMap((name) => [`/lease/${name}`, `/kv/lease/${name}`]),
   ...['campaign', 'proclaim', 'resign', 'leader', 'observe'].map((name) => `/election/${name}`),
-  ...['status', 'alarm', 'defragment', 'hash', 'hashkv', 'transfer-leadership'].map((name) => `/maintenance/${name}`),
+  ...['status', 'alarm', 'defragment', 'hash', 'hashkv', 'snapshot', 'transfer-leadership'].map((name) => `/maintenance/${name}`),
   '/watch',
   '/lock/lock',
   '/lock/unlock',

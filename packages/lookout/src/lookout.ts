@@ -10,8 +10,9 @@ import type {
   ObservedClient,
   OnRequest,
   CallerCredentials,
+  WebSocketOffer,
 } from '@coppice/runtime/server'
-import { HttpError, requireOwnPage, router, statusOf, type Exchange } from '@coppice/runtime/server'
+import { HttpError, requireOwnPage, router, statusOf, urlOf, type Exchange } from '@coppice/runtime/server'
 import { actorOf, fingerprintOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'
@@ -31,7 +32,7 @@ import { backupRoute } from './routes/backup.js'
 import { eventsRoute } from './routes/events.js'
 import { formatsRoute } from './routes/formats.js'
 import { statsRoute } from './routes/stats.js'
-import { liveRoute, readyRoute } from './routes/health.js'
+import { LIVE_ROUTES, readyRoutes } from './routes/health.js'
 import { historyRoute } from './routes/history.js'
 import { livenessOf, livenessRoute } from './routes/liveness.js'
 import { metricsRoute } from './routes/metrics.js'
@@ -95,7 +96,15 @@ export class Lookout {
       taking?.catch((error: unknown) => connection.socket.destroy(error as Error))
       return taking !== undefined
     }
-    this.requests = Object.assign(requests, { http2 })
+    const webSocket = (offer: WebSocketOffer): boolean => {
+      const url = urlOf(offer.request.url)
+      const route = url && routes.get(url.pathname)
+      if (route?.webSocket === undefined) return false
+      if (groupElsewhere(server, url!) !== undefined) offer.refuse(404, 'this server does not host that group')
+      else route.webSocket(offer).catch((error: unknown) => offer.request.socket.destroy(error as Error))
+      return true
+    }
+    this.requests = Object.assign(requests, { http2, webSocket })
   }
 
   /** Wraps the server's logger, so that its events are served over HTTP as well. */
@@ -154,8 +163,8 @@ export class Lookout {
     const additional = (): Lookout[] => [...this.#additionalGroups]
     const hosted = (): ObservedServer[] => [server, ...additional().map((each) => each.#server)]
     return new Map<string, Route>([
-      ['/livez', liveRoute],
-      ['/readyz', readyRoute(server, hosted)],
+      ...LIVE_ROUTES,
+      ...readyRoutes(server, hosted),
       ['/formats', formatsRoute(hosted)],
       ['/status', statusRoute(server)],
       ['/stats', stats],
@@ -247,7 +256,7 @@ export class Lookout {
       if (route.isPageAction === true) requireOwnPage(exchange)
       const other = groupElsewhere(server, url)
       // Reject a request for a group that is not hosted here, except on /livez, which reports on the whole process.
-      if (other !== undefined && route !== liveRoute)
+      if (other !== undefined && !LIVE_ROUTES.has(url.pathname))
         throw new HttpError(404, `${server.id} does not host group ${other}`)
       await route.answer({ request, response, url, who, auditDetails: details, authenticated: asker.authenticated })
     } catch (error) {

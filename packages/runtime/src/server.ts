@@ -51,6 +51,7 @@ export { ServerWire } from './server/server-wire.js'
 export type { PeerLink } from './link/peer.js'
 export { plainTransport, wsTransport, type ListenOptions } from './websocket/listener.js'
 export { connectionOf, type Asker, type Http2Connection, type OnRequest } from './http/request.js'
+export type { TextSocket, WebSocketOffer } from './http/request.js'
 export { sendJson, sendText } from './http/responses.js'
 export {
   HttpError,

@@ -8,7 +8,7 @@ import { isRegisterFile } from '@coppice/configsvc/server'
 import { isReplicaFile } from '@coppice/replica/server'
 import { fenceKindOf, fenceOf, setFence } from '@coppice/runtime/server'
 import { afterAll, expect, test, vi } from 'vitest'
-import { readyRoute } from '../../../packages/lookout/src/routes/health.js'
+import { readyRoutes } from '../../../packages/lookout/src/routes/health.js'
 import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.js'
 import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.js'
 import { FreeSpace } from '../../../packages/replica/src/shell/monitor/free-space.js'
@@ -93,14 +93,14 @@ test.each([
 ])('the readiness of a host follows its config server that %s', async (_, configServer, status) => {
   const server = { id: 'r1', role: 'replica', group: 'main', supervisor: { by: 'run', configServer } } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
-  await readyRoute(server, () => [server]).answer({ response, url: new URL('http://host/readyz?all') } as never)
+  await readyRoutes(server, () => [server]).get('/readyz')!.answer({ response, url: new URL('http://host/readyz?all') } as never)
   expect(response.writeHead.mock.calls[0]![0]).toBe(status)
 })
 
 test('a host is not ready for the next restart while it copies the history', async () => {
   const server = { id: 'r2', role: 'replica', group: 'main' } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
-  await readyRoute(server, () => [server]).answer({ response, url: new URL('http://host/readyz?all') } as never)
+  await readyRoutes(server, () => [server]).get('/readyz')!.answer({ response, url: new URL('http://host/readyz?all') } as never)
   expect(response.writeHead.mock.calls[0]![0]).toBe(503)
 })
 

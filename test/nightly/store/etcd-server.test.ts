@@ -25,6 +25,7 @@ test('a replica reports the etcd version that its operator has set', async () =>
   expect(await (await fetch(`http://${address}/version`)).json()).toEqual({
     etcdserver: '3.4.40',
     etcdcluster: '3.4.0',
+    storage: '3.4.0',
   })
   expect(await client.call('status', {})).toMatchObject({ version: '3.4.40' })
 })

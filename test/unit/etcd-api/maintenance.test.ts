@@ -1,8 +1,13 @@
-// The answers of the Maintenance service that depend on a full disk or on a large backup file.
+// The answers of the Maintenance service and of the probes that depend on a full disk or on a large backup file.
+import { readFileSync } from 'node:fs'
+import type { Route } from '@coppice/lookout'
+import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
+import { healthRoute } from '../../../packages/etcd-api/src/probes.js'
 import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
 import { numericId } from '../../../packages/etcd-api/src/services/members.js'
 import type { Call, StreamingMethod, UnaryMethod } from '../../../packages/etcd-api/src/services/method.js'
+import { LIVE_ROUTES, readyRoutes } from '../../../packages/lookout/src/routes/health.js'
 
 const methodOf = (name: string) =>
   METHODS.find((each) => each.name === `/etcdserverpb.Maintenance/${name}`) as UnaryMethod & StreamingMethod
@@ -14,12 +19,13 @@ function callWith(access: object): Call {
     leader: { isReachable: async () => true },
     group: { learn: () => undefined, configuration: async () => undefined },
     header: () => ({}),
+    version: '3.7.1',
   }
   return { gateway, token: '', withStore: (work: (store: object) => unknown) => work(store) } as unknown as Call
 }
 
 test('Alarm and Status report NOSPACE only while the group refuses writes', async () => {
-  const stats = { refusesForRoom: 1 }
+  const stats = { refusesForRoom: 1, freeDiskBytes: 0 }
   const call = callWith({ stats: () => stats })
   const memberId = numericId('r1')
   // The types of alarms are NONE, which selects all, NOSPACE and CORRUPT.
@@ -33,6 +39,46 @@ test('Alarm and Status report NOSPACE only while the group refuses writes', asyn
   stats.refusesForRoom = 0
   expect(await ask()).toMatchObject([none, none, none, { errors: [] }])
 })
+
+test('the status of an empty store has a size, and a quota that is the size plus the usable space', async () => {
+  const statusWith = (freeDiskBytes: number) => methodOf('Status').unary(callWith({ stats: () => ({ freeDiskBytes }) }), {})
+  const versions = { version: '3.7.1', storageVersion: '3.7.0', downgradeInfo: {} }
+  expect(await statusWith(0)).toMatchObject({ ...versions, dbSize: 4_096, dbSizeInUse: 4_096, dbSizeQuota: 4_096 })
+  expect(await statusWith(FREE_DISK_WATERMARK_BYTES + 1_000)).toMatchObject({ dbSizeQuota: 5_096 })
+})
+
+test.each([
+  ['', 'ALARM NOSPACE'],
+  ['?serializable=true', 'ALARM NOSPACE'],
+  ['?exclude=CORRUPT', 'ALARM NOSPACE'],
+  ['?exclude=CORRUPT&exclude=NOSPACE', 'no lease'],
+  ['?exclude=NOSPACE&serializable=true', ''],
+])('/health%s at a full replica that is cut off reports "%s"', async (query, reason) => {
+  const access = { stats: () => ({ refusesForRoom: 1 }), whyNotReady: async () => 'no lease' }
+  const body = `${JSON.stringify({ health: String(reason === ''), reason })}\n`
+  expect(await answerOf(healthRoute(access as never), `/health${query}`)).toEqual([reason === '' ? 200 : 503, body])
+})
+
+test('the probes of the chart and of the image pass on a full disk', async () => {
+  const server = {
+    role: 'replica',
+    figures: () => ({ replica: { isMember: 1, refusesForRoom: 1 } }),
+    whyNotReady: async () => undefined,
+  } as never
+  const routes = new Map([...LIVE_ROUTES, ...readyRoutes(server, () => [server])])
+  const files = ['helm/coppice/templates/statefulset.yaml', 'alive.mjs']
+  const text = files.map((file) => readFileSync(new URL(`../../../deploy/${file}`, import.meta.url), 'utf8')).join()
+  const paths = [...text.matchAll(/(?:httpGet: \{ path: '?|\$\{address\})(\/[\w?=&]+)/g)].map(([, path]) => path!)
+  expect(paths).toHaveLength(4)
+  for (const path of paths) expect(await answerOf(routes.get(path.split('?')[0]!)!, path)).toEqual([200, 'ok\n'])
+})
+
+async function answerOf(route: Route, path: string): Promise<unknown[]> {
+  const answer: unknown[] = []
+  const response = { writeHead: (status: number) => ({ end: (body: string) => answer.push(status, body) }) }
+  await route.answer({ response, url: new URL(path, 'http://replica') } as never)
+  return answer
+}
 
 test("a snapshot's remaining bytes are a lower bound, which is 0 only in the last response", async () => {
   async function* backup() {

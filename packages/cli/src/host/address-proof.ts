@@ -20,7 +20,7 @@ import type { Place } from './place.js'
 const RETRY_MS = { refused: 6_000, silent: 6_000, stranger: 35_000, unresolved: 35_000 }
 const PAUSE_MS = 1_000
 /** These pass, so that a load balancer forwards the dial. `/readyz?all` does not, because a rollout would continue. */
-const HEALTH_CHECKS = new Set(['/livez', '/readyz', '/health'])
+const HEALTH_CHECK = /^\/(livez|readyz|health)(\/\w+)?($|\?(?!(.*&)?all\b))/
 
 export class AddressProof {
   readonly #line: JoinLine
@@ -78,7 +78,7 @@ export class AddressProof {
         const { host, port } = parseHostPort(address)!
         const listener = createServer(this.#credentials[i]?.contextOptions ?? certificate, ({ url = '' }, response) => {
           if (url === DIAL_BACK_PATH) response.end(proof)
-          else response.writeHead(HEALTH_CHECKS.has(url) ? 200 : 503).end()
+          else response.writeHead(HEALTH_CHECK.test(url) ? 200 : 503).end()
         })
         listener.on('connection', (socket) => sockets.push(socket))
         // A probe that only connects derives no keys.

@@ -1,24 +1,22 @@
 // One gRPC call on an HTTP/2 stream.
-import { whenAborted } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
-import { mayWrite, type TxnRequest } from '@coppice/vkv/etcd'
 import { type ServerConnection, ErrorCode, headerOf, readU32, type RequestHead } from '@coppice/runtime/server'
 import { tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import { RequestBuffer } from '../request-budget.js'
+import { lengthOf } from '../schema/paged-list.js'
 import {
   admit,
   auditRefusal,
   isLongLived,
   maxRequestBytes,
   reserveMemory,
-  whileLeaderExists,
+  runStream,
 } from '../services/admission.js'
 import { LOGIN_METHOD } from '../services/auth.js'
 import { startDeadline } from '../services/grpc-timeout.js'
 import type { Call, Gateway, Method, StreamingMethod, UnaryMethod } from '../services/method.js'
-import { GETS, LISTS, poolFor, SMALL_RESPONSE_BYTES } from '../services/slots.js'
-import type { ConnectionSlots, Pool, Slots } from '../services/slots.js'
+import { CallSlots, PAGED_RESPONSE_BYTES, poolFor, type ConnectionSlots } from '../services/slots.js'
 import { whenReady } from '../store/connections.js'
 import type { Store } from '../store/store.js'
 import { runDirectly, type Response } from './direct.js'
@@ -75,10 +73,9 @@ export class GrpcCall implements Call {
   #messageTimer: Timer | undefined = undefined
   #bytesSinceTimer = 0
   #onReadable: (() => void) | undefined = undefined
-  /** Resumes a method that waits until the client has read, or for a slot. */
+  /** Resumes a method that waits until the client has read. */
   #onWritable: (() => void) | undefined = undefined
-  /** The slot that the call has, or waits for. */
-  #slot: { readonly of: Slots; readonly resume: () => void } | undefined = undefined
+  #slots: CallSlots | undefined = undefined
   #releases: (() => void)[] | undefined = undefined
   #isClosed = false
   /** Whether the response has ended. After a deadline, the method may still be running. */
@@ -118,6 +115,11 @@ export class GrpcCall implements Call {
 
   get isCanceled(): boolean {
     return this.#isClosed || this.#hasStatus
+  }
+
+  get slots(): CallSlots {
+    // Some clients read no response until all their calls have headers.
+    return (this.#slots ??= new CallSlots(this, this.#owner.slots, () => this.#write(undefined)))
   }
 
   withStore<T>(work: (store: Store) => Promise<T>): Promise<T> {
@@ -172,7 +174,7 @@ export class GrpcCall implements Call {
 
   onClosed(): void {
     this.#isClosed = true
-    if (this.#phase === 'over') this.#releaseSlot()
+    if (this.#phase === 'over') this.#slots?.release()
     else this.#abort(CANCELED)
   }
 
@@ -207,47 +209,27 @@ export class GrpcCall implements Call {
     if (message === undefined) return
     const method = this.#method as UnaryMethod
     const request = method.request.decode(this.#frames.open(message))
-    const txn = method.transaction?.of(request)
     this.#phase = 'running'
     try {
-      this.#run(method, request, txn).then((response) => this.#onResponse(response, method, txn), this.#fail)
+      this.#run(method, request).then((response) => this.#onResponse(response, method), this.#fail)
     } catch (error) {
       this.#fail(error)
     }
   }
 
-  #run(method: UnaryMethod, request: unknown, txn: TxnRequest | undefined): Promise<Response | undefined> {
+  #run(method: UnaryMethod, request: unknown): Promise<Response> {
+    const txn = method.transaction?.of(request)
     if (txn === undefined) return method.unary(this, request).then((response) => encodeFrame(method.response, response))
     const pool = poolFor(txn)
-    if (pool === LISTS) return this.#serveList(method, txn)
-    if (pool === undefined || this.#takeSlot(pool)) return runDirectly(this, method, txn)
-    return this.#untilSlotIsFree().then(() => runDirectly(this, method, txn))
+    const run = (): Promise<Response> => runDirectly(this, method, txn)
+    return pool === undefined ? run() : this.slots.respond(txn, pool, run, bytesOf)
   }
 
-  /** `response` is undefined if it has been sent. */
-  #onResponse(response: Response | undefined, method: UnaryMethod, txn: TxnRequest | undefined): void {
-    if (response === undefined) return this.#finish(OK_TRAILERS)
-    if (this.#slot?.of.pool === GETS) this.#releaseSlot()
-    const isEncoded = response instanceof Uint8Array
-    const isSmall = isEncoded && response.length <= SMALL_RESPONSE_BYTES
-    const mayBeKept = isSmall || txn === undefined || this.#slot !== undefined || this.#takeSlot(LISTS)
-    // There is no memory for a large value now. A read is dropped, and repeated when there is. A write cannot be.
-    const mustRepeat = !mayBeKept && !mayWrite(txn)
-    if (!mayBeKept) this.#releaseSlot()
-    if (isEncoded && !mustRepeat) {
-      this.#write(response)
-      return this.#finish(OK_TRAILERS)
-    }
-    const rest = mustRepeat ? this.#serveList(method, txn) : this.#sendInParts(method, response)
-    rest.then(() => this.#finish(OK_TRAILERS), this.#fail)
-  }
-
-  async #serveList(method: UnaryMethod, txn: TxnRequest): Promise<undefined> {
-    if (!this.#takeSlot(LISTS)) await this.#untilSlotIsFree()
-    const response = await runDirectly(this, method, txn)
+  #onResponse(response: Response, method: UnaryMethod): void {
     if (response instanceof Uint8Array) this.#write(response)
     else if (Array.isArray(response)) for (const part of response as Uint8Array[]) this.#write(part)
-    else await this.#sendInParts(method, response)
+    else return void this.#sendInParts(method, response).then(() => this.#finish(OK_TRAILERS), this.#fail)
+    this.#finish(OK_TRAILERS)
   }
 
   #sendInParts(method: UnaryMethod, response: object): Promise<void> {
@@ -264,16 +246,9 @@ export class GrpcCall implements Call {
   }
 
   async #serveStream(method: StreamingMethod): Promise<void> {
-    const { signal } = this
-    signal.throwIfAborted()
-    if (method.isList === true && !this.#takeSlot(LISTS)) await this.#untilSlotIsFree()
     let sent: Promise<void> = Promise.resolve()
     const send = (response: object): Promise<void> =>
-      (sent = sent.then(() => {
-        signal.throwIfAborted()
-        this.#write(encodeFrame(method.response, response))
-        return this.#untilWritable()
-      }))
+      (sent = sent.then(() => write(encodeFrame(method.response, response), true)))
     const write = (bytes: Uint8Array, endsMessage: boolean): Promise<void> => {
       if (this.#abortReason === undefined) {
         this.#isInsideMessage = !endsMessage
@@ -281,8 +256,9 @@ export class GrpcCall implements Call {
       }
       return this.#untilWritable()
     }
-    const aborted = new Promise<never>((_, reject) => whenAborted(signal, () => reject(signal.reason)))
-    await Promise.race([aborted, whileLeaderExists(this, method.stream(this, this.#requests(), send, write))])
+    const stream = (): Promise<void> => method.stream(this, this.#requests(), send, write)
+    // Like a unary call, a list does not ask for `signal`, so a server that stops lets it finish.
+    return method.isList === true ? stream() : runStream(this, stream)
   }
 
   /** Yields the requests of a streaming call. The client may send only as fast as the method consumes them. */
@@ -333,24 +309,6 @@ export class GrpcCall implements Call {
     if (this.#abortReason !== undefined) throw this.#abortReason
   }
 
-  /** Returns false if the call has been queued for a slot. */
-  #takeSlot(pool: Pool): boolean {
-    const slots = this.#owner.slots.ofCaller(this, pool)
-    this.#slot = { of: slots, resume: () => this.#onWritable?.() }
-    return slots.take(this.#slot.resume)
-  }
-
-  #untilSlotIsFree(): Promise<void> {
-    // Some clients read no response until all their calls have headers.
-    this.#write(undefined)
-    return this.#untilWritable()
-  }
-
-  #releaseSlot(): void {
-    this.#slot?.of.release(this.#slot.resume)
-    this.#slot = undefined
-  }
-
   #reset(): void {
     this.#owner.http2.reset(this.#id, ErrorCode.CANCEL)
     this.#owner.flushSoon()
@@ -360,6 +318,7 @@ export class GrpcCall implements Call {
     if (this.#abortReason !== undefined) return
     this.#abortReason = reason
     this.#abortController?.abort(reason)
+    this.#slots?.abort(reason)
     this.#onReadable?.()
     this.#onWritable?.()
     if (this.#phase === 'reading') this.#fail(reason)
@@ -393,13 +352,19 @@ export class GrpcCall implements Call {
     if (this.#abortController !== undefined) this.#abort(CANCELED)
     if (this.#messageTimer !== undefined) clearTimeout(this.#messageTimer)
     this.#cancelDeadline?.()
-    if (this.#isClosed) this.#releaseSlot()
+    if (this.#isClosed) this.#slots?.release()
     this.#releases?.forEach((release) => release())
     this.#frames.release()
     this.#unread?.release()
     this.#sendStatus(lastBlock, code)
     this.#owner.onMethodEnded()
   }
+}
+
+/** The memory that a response takes until its client has read it. */
+function bytesOf(response: Response): number {
+  if (response instanceof Uint8Array) return response.length
+  return Array.isArray(response) ? lengthOf(response as Uint8Array[]) : PAGED_RESPONSE_BYTES
 }
 
 function incompleteRequest(): EtcdError {

@@ -5,12 +5,14 @@ import { Reader, Writer, type Index } from '@coppice/protocol'
 import { decodeEtcdReply, EtcdStatus, ListForm, mayWrite, OP_ETCD_TXN, QUERY_ETCD_TXN } from '@coppice/vkv/etcd'
 import { RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN, writeEtcdRequest } from '@coppice/vkv/etcd'
 import type { StepResult, TxnRequest } from '@coppice/vkv/etcd'
+import { hasPagedList } from '../schema/message.js'
 import type { Call, UnaryMethod } from '../services/method.js'
 import { checkTxn, needsPreparation } from '../store/check-txn.js'
 import { scansValues } from '../store/scans-values.js'
 import { asOps } from '../store/local-reads.js'
-import { completeTxn, runTxn } from '../store/run-txn.js'
+import { completeTxn, runTxn, type TxnOutcome } from '../store/run-txn.js'
 import { checked, needsNewSession, UNORDERED, type Store } from '../store/store.js'
+import { encodeFrame } from './frames.js'
 import { ProtoWriter } from './proto-writer.js'
 
 const BUFFER_BYTES = 64 * 1024
@@ -25,7 +27,7 @@ interface Context {
   readonly store: Store
 }
 
-/** A gRPC message with its prefix, an array of its parts, or a response that the general encoder must send. */
+/** A gRPC message with its prefix, an array of its parts, or a response whose paged lists are read while it is sent. */
 export type Response = Uint8Array | object
 
 /** Throws or rejects if the transaction fails. */
@@ -71,11 +73,11 @@ function isList({ success }: TxnRequest): boolean {
 
 /** The state machine writes the keys of a lone range in protobuf, and they go to the socket from its reply. */
 async function runList(context: Context): Promise<Response> {
-  const { call, method, txn, store } = context
+  const { call, txn, store } = context
   const reply = await store.readList({ kind: QUERY_ETCD_TXN, txn, form: ListForm.PROTOBUF }, call)
   const outcome = await completeTxn(store, txn, reply, call)
   const { protobuf, more, count } = outcome.result.results[0] as StepResult
-  if (protobuf === undefined) return method.transaction!.respond(call, store, outcome)
+  if (protobuf === undefined) return responseOf(context, outcome)
   proto.beginFrame()
   proto.header(call.gateway.header(store, outcome.revision))
   const keysAt = proto.length
@@ -87,15 +89,20 @@ async function runList(context: Context): Promise<Response> {
 
 /** The store submits a write that may read many values in a session of its own. */
 async function runScan(context: Context): Promise<Response> {
-  const { call, method, txn, store } = context
+  const { call, txn, store } = context
   const reply = await store.write({ kind: OP_ETCD_TXN, txn, floor: 0 }, undefined, call)
   const { buffer, at, end } = reply.body
   const message = convert(reply.revision, new Reader(buffer, at, end), context)
-  return message ?? method.transaction!.respond(call, store, await completeTxn(store, txn, reply, call))
+  return message ?? responseOf(context, await completeTxn(store, txn, reply, call))
 }
 
 function runGenerally(call: Call, method: UnaryMethod, txn: TxnRequest): Promise<Response> {
-  return call.withStore(async (store) => method.transaction!.respond(call, store, await runTxn(store, txn, call)))
+  return call.withStore(async (store) => responseOf({ call, method, store }, await runTxn(store, txn, call)))
+}
+
+function responseOf({ call, method, store }: Omit<Context, 'txn'>, outcome: TxnOutcome): Response {
+  const response = method.transaction!.respond(call, store, outcome)
+  return outcome.largeResults.size > 0 && hasPagedList(response) ? response : encodeFrame(method.response, response)
 }
 
 function onReply(b: Uint8Array, start: number, end: number, context: Context): Response | Promise<Response> {
@@ -108,7 +115,7 @@ function onReply(b: Uint8Array, start: number, end: number, context: Context): R
   if (status === EtcdStatus.BLOCKED || status === EtcdStatus.INDEXING) return runGenerally(call, method, txn)
   const reply = decodeEtcdReply(Uint8Array.prototype.slice.call(b, start, end))
   return call.withStore(async () =>
-    method.transaction!.respond(call, store, await completeTxn(store, txn, checked(reply), call)),
+    responseOf(context, await completeTxn(store, txn, checked(reply), call)),
   )
 }
 

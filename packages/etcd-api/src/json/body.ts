@@ -12,9 +12,13 @@ const MAX_VALUES = 16_384
 /** An integer with this many digits may not fit a double. */
 const LONG_INTEGER = /^-?\d{16,}$/
 
-/** `maxRequestBytes` is the limit over gRPC. A body may be a third larger, because values are encoded as base64. */
+/** `maxRequestBytes` is the limit over gRPC. JSON may be a third larger, because values are encoded as base64. */
+export function maxJsonBytes(maxRequestBytes: number): number {
+  return Math.ceil((maxRequestBytes * 4) / 3)
+}
+
 export function readBody(request: IncomingMessage, maxRequestBytes: number): Promise<Buffer> {
-  const maxBytes = Math.ceil((maxRequestBytes * 4) / 3)
+  const maxBytes = maxJsonBytes(maxRequestBytes)
   return new Promise((resolve, reject) => {
     if (request.destroyed) throw CANCELED
     const body = new RequestBuffer()

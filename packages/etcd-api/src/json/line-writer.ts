@@ -1,7 +1,7 @@
 // Writes the responses of a JSON stream, each as one HTTP chunk. OpenStack's etcd3gw parses every chunk as one JSON value.
 import type { ServerResponse } from '../node-types.js'
+import { linesOf } from './lines.js'
 
-const NEWLINE = 0x0a
 /** A chunk begins with its size, so its parts must be held until the last one. A longer response takes several chunks. */
 const MAX_HELD_BYTES = 12 * 1024 * 1024
 
@@ -31,10 +31,7 @@ export class LineWriter {
 
   #writeLines(bytes: Uint8Array): boolean {
     let hasSpace = true
-    for (let start = 0, end = 0; start < bytes.length; start = end) {
-      end = bytes.indexOf(NEWLINE, start) + 1 || bytes.length
-      hasSpace = this.#response.write(bytes.subarray(start, end))
-    }
+    for (const line of linesOf(bytes)) hasSpace = this.#response.write(line)
     return hasSpace
   }
 

@@ -1,6 +1,6 @@
 // The messages of etcd's Lock, Election, Cluster and Maintenance services, and of gRPC's health service.
 import { bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.js'
-import { header, KeyValue } from './kv.js'
+import { Empty, header, KeyValue } from './kv.js'
 import { message, repeated } from './message.js'
 
 export const LockRequest = message({ name: [1, bytes], lease: [2, int64] })
@@ -35,6 +35,9 @@ export const StatusResponse = message({
   raftAppliedIndex: [7, integer, 'raftAppliedIndex'],
   errors: [8, repeated(string)],
   dbSizeInUse: [9, integer, 'dbSizeInUse'],
+  storageVersion: [11, string, 'storageVersion'],
+  dbSizeQuota: [12, integer, 'dbSizeQuota'],
+  downgradeInfo: [13, Empty, 'downgradeInfo'],
 })
 
 export const ALARM_GET = 0
@@ -47,9 +50,9 @@ export const AlarmResponse = message({ header, alarms: [2, repeated(AlarmMember)
 
 export const HashResponse = message({ header, hash: [2, uint32] })
 export const HashKvRequest = message({ revision: [1, integer] })
-export const HashKvResponse = message({ header, hash: [2, uint32], compactRevision: [3, integer] })
+export const HashKvResponse = message({ header, hash: [2, uint32], compactRevision: [3, integer], hashRevision: [4, integer] })
 
-export const SnapshotResponse = message({ header, remainingBytes: [2, integer], blob: [3, bytes] })
+export const SnapshotResponse = message({ header, remainingBytes: [2, integer], blob: [3, bytes], version: [4, string] })
 
 export const SERVING = 1
 export const NOT_SERVING = 2

@@ -1,5 +1,6 @@
 // The checks before a request is read, over both protocols: the caller's token and, if the caller asks for that,
 // whether the group can be reached. The replica checks the token's scopes again for each operation.
+import { whenAborted } from '@coppice/protocol'
 import { isLoginToken, watchMemory } from '@coppice/runtime/internal/helpers'
 import { certifiedUserOf } from '../credentials.js'
 import {
@@ -83,9 +84,15 @@ export function reserveMemory(call: Call, { name }: Method): void {
   })
 }
 
-/** Settles like `stream`, but rejects early if the caller requires a leader and the group becomes unreachable. */
-export function whileLeaderExists(call: Call, stream: Promise<void>): Promise<void> {
-  return call.requiresLeader ? Promise.race([stream, call.gateway.leader.untilLost(call.signal)]) : stream
+/**
+ * Settles like `stream`, but rejects early when the call is aborted, or if the caller requires a leader and the group
+ * becomes unreachable.
+ */
+export async function runStream(call: Call, stream: () => Promise<void>): Promise<void> {
+  const { signal, requiresLeader, gateway } = call
+  signal.throwIfAborted()
+  const aborted = new Promise<never>((_, reject) => whenAborted(signal, () => reject(signal.reason)))
+  await Promise.race([aborted, stream(), ...(requiresLeader ? [gateway.leader.untilLost(signal)] : [])])
 }
 
 /** Records a refusal in the audit log. Only the gateway knows the address of the caller. */

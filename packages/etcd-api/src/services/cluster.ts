@@ -1,10 +1,12 @@
 // The Maintenance service, except for MoveLeader, and gRPC's health service.
 import { createHash } from 'node:crypto'
-import { EMPTY_BYTES } from '@coppice/protocol'
+import { EMPTY_BYTES, usableBytesOf } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { decodeEtcdReply, readStoreStatus } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { Code, EtcdError, noLeader, noToken, permissionDenied } from '../errors.js'
+import { minorVersionOf } from '../paths.js'
+import { alarmOf } from '../probes.js'
 import * as pb from '../schema/cluster.js'
 import { Empty, HeaderOnly } from '../schema/kv.js'
 import type { Encodable } from '../schema/message.js'
@@ -13,13 +15,17 @@ import { STATUS_QUERY } from '../store/tokens.js'
 import { authenticate } from './admission.js'
 import { hashKeys } from './hash-kv.js'
 import { numericId } from './members.js'
-import { method, withHeader, type Call, type Method, type Send } from './method.js'
+import { method, withHeader, type Call, type Gateway, type Method, type Send } from './method.js'
 
 /** A health stream looks for a change of the status this often. */
 const HEALTH_POLL_MS = 1_000
 /** The size of the parts of a snapshot, well below the 4 MiB that gRPC clients accept by default. */
 const SNAPSHOT_PART_BYTES = 256 * 1024
 const SHA256_BYTES = 32
+/** The least size that Status reports. etcdctl divides by the size, and no database file of etcd is empty. */
+const MIN_DB_BYTES = 4_096
+
+type Status = Encodable<typeof pb.StatusResponse>
 
 export const clusterMethods: readonly Method[] = [
   method({
@@ -75,11 +81,14 @@ export const clusterMethods: readonly Method[] = [
   }),
   method({
     name: '/etcdserverpb.Maintenance/Snapshot',
-    paths: [],
+    paths: ['/maintenance/snapshot'],
     request: Empty,
     response: pb.SnapshotResponse,
-    stream: (call, _requests, send) =>
-      sendBackup(call, (part) => send({ header: call.gateway.header(undefined, 0), ...part })),
+    stream: (call, _requests, send) => {
+      const { gateway } = call
+      const version = minorVersionOf(gateway.version)
+      return sendBackup(call, (part) => send({ header: gateway.header(undefined, 0), version, ...part }))
+    },
   }),
   method({
     name: '/grpc.health.v1.Health/Check',
@@ -105,16 +114,15 @@ export const clusterMethods: readonly Method[] = [
   }),
 ]
 
-/** The only alarm is NOSPACE. It concerns the whole group, and ends by itself when there is space again. */
-function alarmsOf({ id, stats }: GroupAccess): { memberId: bigint; alarm: number }[] {
-  return stats()?.refusesForRoom === 1 ? [{ memberId: numericId(id), alarm: pb.ALARM_NO_SPACE }] : []
+function alarmsOf(access: GroupAccess): { memberId: bigint; alarm: number }[] {
+  return alarmOf(access) === undefined ? [] : [{ memberId: numericId(access.id), alarm: pb.ALARM_NO_SPACE }]
 }
 
 async function healthOf({ gateway }: Call): Promise<number> {
   return (await gateway.access.whyNotReady()) === undefined ? pb.SERVING : pb.NOT_SERVING
 }
 
-async function statusOf({ gateway }: Call, store: Store): Promise<Encodable<typeof pb.StatusResponse>> {
+async function statusOf({ gateway }: Call, store: Store): Promise<Status> {
   const { revision, nextIndex, sizeBytes } = await store.status()
   gateway.group.learn(store.clerk.configuration)
   const primary = (await gateway.group.configuration())?.members[0]
@@ -122,29 +130,46 @@ async function statusOf({ gateway }: Call, store: Store): Promise<Encodable<type
   const log = { raftIndex: nextIndex - 1, raftAppliedIndex: nextIndex - 1, raftTerm: gateway.group.term }
   const leader = primary === undefined ? 0n : numericId(primary)
   const header = gateway.header(store, revision)
-  return { header, version: gateway.version, dbSize: sizeBytes, dbSizeInUse: sizeBytes, leader, errors, ...log }
+  return { header, leader, errors, ...log, ...storageOf(gateway, sizeBytes, usableBytesAt(gateway.access)) }
 }
 
 /**
  * Reports this replica's own copy of the state. A replica that is cut off cannot verify a token, so in a secured cluster
- * it reports only what `/version` and `/health` tell anybody.
+ * it reports no revision, and its sizes only to a caller whom it knows.
  */
-async function statusWithoutLeader({ gateway, token }: Call): Promise<Encodable<typeof pb.StatusResponse>> {
-  const { access, version } = gateway
+async function statusWithoutLeader({ gateway, token }: Call): Promise<Status> {
+  const { access } = gateway
+  const caller = callerOf(access, token)
+  const isSecured = access.authMode() === 'closed'
+  const isKnown = !isSecured || access.rightsOf(caller) !== undefined
+  const usableBytes = isKnown ? usableBytesAt(access) : undefined
   const status = {
     header: gateway.header(undefined, 0),
-    version,
     raftTerm: gateway.group.term,
     errors: [noLeader().message],
+    ...storageOf(gateway, isKnown ? (access.stats()?.machineBytes ?? 0) : 0, usableBytes),
   }
-  if (access.authMode() === 'closed') return status
-  const answer = await gateway.readLocal(callerOf(access, token), STATUS_QUERY)
+  if (isSecured) return status
+  const answer = await gateway.readLocal(caller, STATUS_QUERY)
   if ('status' in answer) return status
   const { revision, body } = decodeEtcdReply(answer)
-  const { sizeBytes } = readStoreStatus(body)
+  const storage = storageOf(gateway, readStoreStatus(body).sizeBytes, usableBytes)
   const index = (access.stats()?.commitIndex ?? 1) - 1
-  const log = { raftIndex: index, raftAppliedIndex: index }
-  return { ...status, ...log, header: gateway.header(undefined, revision), dbSize: sizeBytes, dbSizeInUse: sizeBytes }
+  return { ...status, ...storage, raftIndex: index, raftAppliedIndex: index, header: gateway.header(undefined, revision) }
+}
+
+/** The disk space or memory that is left until writes are refused, if that is known. */
+function usableBytesAt(access: GroupAccess): number | undefined {
+  const stats = access.stats()
+  return stats && usableBytesOf(stats)
+}
+
+/** Where no limit is known, the quota is the largest exact integer, because tools divide by it. */
+function storageOf({ version }: Gateway, sizeBytes: number, usableBytes = Infinity): Status {
+  const dbSize = Math.max(MIN_DB_BYTES, sizeBytes)
+  const dbSizeQuota = Math.min(dbSize + usableBytes, Number.MAX_SAFE_INTEGER)
+  const storageVersion = minorVersionOf(version)
+  return { version, storageVersion, downgradeInfo: {}, dbSize, dbSizeInUse: dbSize, dbSizeQuota }
 }
 
 type SendPart = Send<Encodable<typeof pb.SnapshotResponse>>

@@ -29,7 +29,7 @@ export async function hashKeys(call: Call, store: Store, wanted: Revision) {
       hash = crc32(Buffer.concat([Buffer.from(fields), key, value]), hash)
     }
   }
-  return { revision, hash, compactRevision: compacted === 0 ? -1 : compacted }
+  return { revision, hash, compactRevision: compacted === 0 ? -1 : compacted, hashRevision: all.revision }
 }
 
 async function readLocally(call: Call, request: EtcdRequest, mayLag: boolean): Promise<EtcdReply> {

@@ -13,6 +13,7 @@ import type { LeaderMonitor } from '../store/leader-monitor.js'
 import type { TxnOutcome } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
 import type { Tokens } from '../store/tokens.js'
+import type { CallSlots } from './slots.js'
 
 /** The parts that all calls at one replica share. */
 export interface Gateway {
@@ -52,6 +53,8 @@ export interface Call {
   readonly signal: AbortSignal
   /** Whether the caller has disconnected or cancelled the call, or its deadline has passed. */
   readonly isCanceled: boolean
+  /** The memory for the call's response. */
+  readonly slots: CallSlots
   /** Called when the caller has shown a valid token, or needs none. */
   onAuthenticated(): void
   /** Whether the caller's connection may be used by a user who logs in with a password. */
@@ -103,7 +106,7 @@ export interface UnaryMethod<In = unknown, Out = object> extends Signature<In, O
 }
 
 export interface StreamingMethod<In = unknown, Out = object> extends Signature<In, Out> {
-  /** Set if the stream returns many keys, and ends by itself. It then takes the slot of a list. */
+  /** Set if the stream returns many keys, and ends by itself. It is then admitted and drained like a unary call. */
   readonly isList?: boolean
   /** The stream ends when the promise settles. */
   stream(call: Call, requests: AsyncIterable<In>, send: Send<Out>, write: Write): Promise<void>

@@ -1,14 +1,33 @@
 // RangeStream of etcd 3.7: the result of a Range in several messages. Only the last one has the header, `more` and
-// `count`, so the merged messages equal the response of Range.
-import { comparatorOf, isFiltered, limitOf, ListForm, type RangeRequest, type StepResult } from '@coppice/vkv/etcd'
+// `count`, so the merged messages equal the response of Range. A stream holds one page while it waits for its client,
+// and no slot.
+import protobuf from 'protobufjs/minimal.js'
+import { comparatorOf, isFiltered, limitOf, ListForm, QUERY_ETCD_STATUS, readStoreStatus } from '@coppice/vkv/etcd'
+import type { RangeRequest, StepResult } from '@coppice/vkv/etcd'
 import { Code, CompactedRevision, EtcdError } from '../errors.js'
 import { encodeFrameInParts } from '../grpc/frames.js'
 import * as pb from '../schema/kv.js'
-import { keysIn, protobufOf, readPages, type Read } from '../store/pages.js'
+import { keyAfter, keysIn, protobufOf, readPage, type Read } from '../store/pages.js'
 import { listOf } from '../store/read-range.js'
 import { loneStep, runTxn } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
 import { method, type Call, type Write } from './method.js'
+
+/** While the unread pages of all streams of this process take this much memory, further pages are short. */
+const MAX_UNREAD_BYTES = 32 * 1024 * 1024
+/** A short page ends with the key that reaches this size. */
+const SHORT_PAGE_BYTES = 32 * 1024
+
+let unreadBytes = 0
+
+interface Chunk {
+  /** The field `kvs` of a RangeResponse, and the number of its keys. */
+  readonly bytes: Uint8Array
+  readonly keys: number
+  /** The key at which the next chunk begins, or undefined after the last one. */
+  readonly next: Uint8Array | undefined
+  readonly isShort: boolean
+}
 
 export const rangeStream = method({
   name: '/etcdserverpb.KV/RangeStream',
@@ -26,7 +45,8 @@ async function streamRange(call: Call, store: Store, range: RangeRequest, write:
   if (comparatorOf(range) !== undefined)
     throw new EtcdError(Code.UNIMPLEMENTED, 'RangeStream does not support custom sort orders')
   if (isFiltered(range)) throw new EtcdError(Code.UNIMPLEMENTED, 'RangeStream does not support revision filters')
-  const counted = await runTxn(store, loneStep({ requestRange: { ...range, countOnly: true } }), call)
+  const countStep = loneStep({ requestRange: { ...range, countOnly: true } })
+  const counted = await call.slots.readPart(() => runTxn(store, countStep, call))
   const step = counted.result.results[0] as StepResult
   const { count } = counted.largeResults.get(step) ?? step
   const revision = range.revision > 0 ? range.revision : counted.revision
@@ -40,13 +60,41 @@ async function streamRange(call: Call, store: Store, range: RangeRequest, write:
   }
   if (left === 0) return send(new Uint8Array(0))
   const read: Read = (request) => store.readList(request, call)
-  for await (const page of readPages(read, { ...range, revision }, ListForm.PROTOBUF, left)) {
-    left -= keysIn(page)
-    if (keysIn(page) > 0) await send(protobufOf(page))
+  let page = { ...range, sortOrder: 0, sortTarget: 0, revision, limit: left, form: ListForm.PROTOBUF }
+  for (;;) {
+    const { bytes, keys, next, isShort } = await call.slots.readPart(() => readChunk(read, page))
+    left -= keys
+    try {
+      if (keys > 0) await send(bytes)
+    } finally {
+      unreadBytes -= bytes.length
+    }
     if (left === 0) return
+    if (next === undefined) throw new EtcdError(Code.INTERNAL, `the range lacks ${left} of its ${count} keys`)
     // As in etcd, a compaction ends a stream.
-    const { compacted } = await store.status()
+    const { compacted } = readStoreStatus((await read({ kind: QUERY_ETCD_STATUS, asWriter: false })).body)
     if (revision < compacted) throw new CompactedRevision(compacted)
+    // The limit avoids reading keys only to cut them off, and grows again when memory is free.
+    page = { ...page, key: next, limit: Math.min(left, isShort ? keys + 1 : 2 * page.limit) }
   }
-  throw new EtcdError(Code.INTERNAL, `the range lacks ${left} of its ${count} keys`)
+}
+
+/** Counts the chunk as unread. */
+async function readChunk(read: Read, range: RangeRequest): Promise<Chunk> {
+  const page = await readPage(read, range)
+  const whole = { bytes: protobufOf(page), keys: keysIn(page), next: page.next, isShort: false }
+  const chunk = unreadBytes < MAX_UNREAD_BYTES ? whole : shortened(whole)
+  unreadBytes += chunk.bytes.length
+  return chunk
+}
+
+function shortened(chunk: Chunk): Chunk {
+  const r = protobuf.Reader.create(chunk.bytes)
+  for (let keys = 1; keys < chunk.keys; keys++) {
+    const { key } = pb.KeyValue.read(r.skip(1), 0)!
+    // A view would keep the whole page in memory.
+    if (r.pos >= SHORT_PAGE_BYTES)
+      return { bytes: Buffer.from(chunk.bytes.subarray(0, r.pos)), keys, next: keyAfter(key), isShort: true }
+  }
+  return chunk
 }

@@ -12,7 +12,6 @@ const UNSUPPORTED: readonly (readonly [string, string, string])[] = [
   ['Cluster/MemberPromote', '/cluster/member/promote', ADD_MEMBER],
   ['Cluster/MemberRemove', '/cluster/member/remove', '"coppice replica remove" makes a member a spare'],
   ['Cluster/MemberUpdate', '/cluster/member/update', '"coppice run --listen" gives a server another address'],
-  ['Maintenance/Snapshot', '/maintenance/snapshot', '"coppice backup" writes a backup file'],
   ['Maintenance/Downgrade', '/maintenance/downgrade', '"coppice status" shows the versions that the servers run'],
 ]
 

@@ -51,6 +51,10 @@ export function readsPast(txn: TxnRequest): boolean {
   return someStep(txn, ({ requestRange }) => requestRange !== undefined && requestRange.revision > 0)
 }
 
+export function maySort(txn: TxnRequest): boolean {
+  return someStep(txn, ({ requestRange }) => requestRange !== undefined && comparatorOf(requestRange) !== undefined)
+}
+
 /** Whether the gateway may have to ask the group something before it sends the transaction. */
 export function needsPreparation(txn: TxnRequest): boolean {
   if (txn.compare.length + txn.failure.length === 0 && txn.success.length === 1 && !txn.success[0]!.requestTxn)

@@ -42,6 +42,10 @@ export class Connections {
   readonly #access: GroupAccess
   readonly #tokens: Tokens
   readonly #byToken = new Map<string, Connection>()
+  /** The connections that new calls no longer get, because an error has shown that they are of no more use. */
+  readonly #retired = new Set<Connection>()
+  /** The error that has retired each store. */
+  readonly #retiredBy = new WeakMap<Store, unknown>()
   readonly #closing = new AbortController()
   /** The key of the connection that stays open while it is idle. */
   #keptKey: string | undefined
@@ -114,13 +118,18 @@ export class Connections {
     return connection.store
   }
 
-  /** Rejects with etcd's form of an error that `store` has caused, and closes that connection if it is of no more use. */
-  async rethrow(error: unknown, token: string, store: Store | undefined): Promise<never> {
+  /**
+   * Rejects with etcd's form of an error that `store` has caused, and retires that connection if it is of no more use. A
+   * call that finds it closed gets the error that has retired it.
+   */
+  async rethrow(thrown: unknown, token: string, store: Store | undefined): Promise<never> {
     const key = this.#keyOf(token)
+    const isClosed = thrown instanceof CoppiceError && thrown.code === 'CLOSED' && thrown.outcome !== 'unknown'
+    const error = (isClosed && store !== undefined ? this.#retiredBy.get(store) : undefined) ?? thrown
     const failure = await this.#explain(error, key)
     const connection = this.#byToken.get(key)
     if (store !== undefined && connection?.store === store && (isBroken(error) || failure.lacksToken))
-      this.#close(key, connection)
+      this.#retire(key, connection, error)
     // A client with a user's certificate cannot log in again, so etcd reports a denial to it.
     throw failure.lacksToken && certifiedUserOf(token) !== undefined ? toEtcdError(error) : failure
   }
@@ -181,7 +190,21 @@ export class Connections {
     return this.#tokens.verify(token).then(() => toEtcdError(error), toEtcdError)
   }
 
+  /**
+   * The calls that are under way get their own answers first. A client repeats a call after "invalid auth token", so
+   * that error must not go to a write that may have been applied.
+   */
+  #retire(key: string, connection: Connection, error: unknown): void {
+    const store = connection.store!
+    this.#byToken.delete(key)
+    this.#retired.add(connection)
+    this.#retiredBy.set(store, error)
+    clearTimeout(connection.timer)
+    connection.timer = setTimeout(() => this.#close(key, connection), store.clerk.timeoutMs).unref()
+  }
+
   #close(token: string, connection: Connection): void {
+    this.#retired.delete(connection)
     if (this.#byToken.get(token) === connection) this.#byToken.delete(token)
     clearTimeout(connection.timer)
     connection.store?.local?.close()
@@ -193,6 +216,7 @@ export class Connections {
     const all = [...this.#byToken]
     await Promise.allSettled(all.map(([, { connecting }]) => connecting))
     for (const [token, connection] of all) this.#close(token, connection)
+    for (const connection of this.#retired) this.#close('', connection)
   }
 }
 

@@ -19,8 +19,13 @@ export async function readPage(read: Read, range: RangeRequest): Promise<Page> {
   const { kvs, protobuf, more } = readStepResult(body, RESULT_RANGE)
   if (!more || range.rangeEnd.length === 0) return { kvs, protobuf, next: undefined, namesNext: true }
   const namesNext = body.at < body.end
-  const next = Buffer.concat(namesNext ? [body.bytes()] : [kvs.at(-1)!.key, Uint8Array.of(0)])
+  const next = namesNext ? Buffer.from(body.bytes()) : keyAfter(kvs.at(-1)!.key)
   return { kvs, protobuf, next, namesNext }
+}
+
+/** Returns the smallest key above `key`. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  return Buffer.concat([key, Uint8Array.of(0)])
 }
 
 /** The query for a page is always valid, so a replica rejects it only if it needs a lost value. */

@@ -1,5 +1,5 @@
 // An HTTP route on a server's port.
-import type { Http2Connection, CallerCredentials } from '@coppice/runtime/server'
+import type { Http2Connection, CallerCredentials, WebSocketOffer } from '@coppice/runtime/server'
 import type { AuditAction } from '../audit/audit-actions.js'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
 
@@ -38,6 +38,8 @@ export interface Route {
   readonly auditsItself?: boolean
   /** Handles the request. A thrown error is sent with status 500. */
   answer(call: Call): void | Promise<void>
+  /** Only for a route that checks tokens itself: takes a request for a WebSocket. */
+  webSocket?(offer: WebSocketOffer): Promise<void>
   /** Only for the route at `HTTP2_PATH`: starts a new HTTP/2 connection, and serves its gRPC calls. */
   http2?(connection: Http2Connection): Promise<void>
 }

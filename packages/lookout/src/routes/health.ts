@@ -1,30 +1,61 @@
-// /livez and /readyz, for supervisors and load balancers. A full disk or a lost quorum makes a server
-// unready but does not fail /livez, because a restart would not help.
+// /livez and /readyz, for supervisors and load balancers, with the single checks that etcd has below them. A lost quorum
+// makes a server unready but does not fail /livez, because a restart would not help.
 import { historyHolders } from '@coppice/protocol'
 import { sendText, type Route } from '../http/route.js'
 import { itself, type ObservedServer } from '../observed-server.js'
 import { livenessOf } from './liveness.js'
 
-/** Succeeds while the event loop runs. */
-export const liveRoute: Route = {
-  for: 'anybody',
-  answer: ({ response }) => sendText(response, 'ok'),
-}
+const LOADING = 'the server is loading its state'
+
+/** Checks by name. Each returns the problem that fails it. */
+type Checks = Readonly<Record<string, () => string | undefined | Promise<string | undefined>>>
+
+/** These succeed while the event loop runs. */
+export const LIVE_ROUTES: ReadonlyMap<string, Route> = routesOf('/livez', { serializable_read: () => undefined })
 
 /**
- * The route /readyz, which succeeds when the server can serve reads. With `?all`, the check covers every group of the
- * process, and the host's config server.
- * A spare then also counts as ready if its group already has enough members. A rolling restart waits for
- * `?all` to succeed before restarting the next host.
+ * The routes below /readyz, which succeeds when the server can serve reads. With `?all`, it checks every group of the
+ * process and the host's config server instead, and a spare counts as ready if its group has enough members. A rolling
+ * restart waits for `?all` to succeed before restarting the next host.
  */
-export function readyRoute(server: ObservedServer, allGroups: () => readonly ObservedServer[]): Route {
-  return {
+export function readyRoutes(server: ObservedServer, allGroups: () => readonly ObservedServer[]): Map<string, Route> {
+  // The statistics of a core in another thread may be old, and a config server has none. A read overrules them.
+  const unlessServing = async (problem: string): Promise<string | undefined> => (await problemOf(server)) && problem
+  const routes = routesOf('/readyz', {
+    // A replica repairs damage from its peers, and raises no alarm for it.
+    data_corruption: () => undefined,
+    serializable_read: () => (server.figures().replica === undefined ? unlessServing(LOADING) : undefined),
+    linearizable_read: () => problemOf(server),
+    non_learner: () => (server.figures().replica?.isMember === 0 ? unlessServing('it is no member') : undefined),
+  })
+  const ofGroup = routes.get('/readyz')!
+  return routes.set('/readyz', {
     for: 'anybody',
-    answer: async ({ response, url }) => {
-      const problem = await (url.searchParams.has('all') ? problemOfAll(server, allGroups()) : problemOf(server))
-      sendText(response, problem ?? 'ok', problem === undefined ? 200 : 503)
+    answer: async (call) => {
+      if (!call.url.searchParams.has('all')) return ofGroup.answer(call)
+      const problem = await problemOfAll(server, allGroups())
+      sendText(call.response, problem ?? 'ok', problem === undefined ? 200 : 503)
     },
-  }
+  })
+}
+
+/** `root` runs the checks that `?exclude` does not name, and a path below it runs one. `?verbose` lists those that pass. */
+function routesOf(root: string, checks: Checks): Map<string, Route> {
+  const routeOf = (select: (excluded: string[]) => string[]): Route => ({
+    for: 'anybody',
+    answer: async ({ response, url: { searchParams } }) => {
+      const names = select(searchParams.getAll('exclude'))
+      const problems = await Promise.all(names.map(async (name) => checks[name]!()))
+      const lines = names.map((name, i) => (problems[i] ? `[-]${name} failed: ${problems[i]}` : `[+]${name} ok`))
+      if (problems.some((problem) => problem !== undefined)) sendText(response, lines.join('\n'), 503)
+      else sendText(response, [...(searchParams.has('verbose') ? lines : []), 'ok'].join('\n'))
+    },
+  })
+  const all = Object.keys(checks)
+  return new Map([
+    [root, routeOf((excluded) => all.filter((name) => !excluded.includes(name)))],
+    ...all.map((name) => [`${root}/${name}`, routeOf(() => [name])] as const),
+  ])
 }
 
 async function problemOf(server: ObservedServer): Promise<string | undefined> {
@@ -33,7 +64,7 @@ async function problemOf(server: ObservedServer): Promise<string | undefined> {
     await server.ask(itself(server), { kind: 'status', requestId: 1 })
     return undefined
   } catch {
-    return 'the server is loading its state'
+    return LOADING
   }
 }
 

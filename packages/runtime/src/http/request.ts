@@ -48,6 +48,28 @@ export interface OnRequest {
   (request: IncomingMessage, response: ServerResponse, asker: Asker): boolean
   /** Offers a new HTTP/2 connection to the gRPC server, which must start it. Returns false if there is none. */
   readonly http2?: (connection: Http2Connection) => boolean
+  /** Offers a WebSocket to the route of its path. Returns false if there is none, so it is for the wire protocol. */
+  readonly webSocket?: (offer: WebSocketOffer) => boolean
+}
+
+/** @internal A request for a WebSocket that has passed the listener's checks. The route must accept or refuse it. */
+export interface WebSocketOffer {
+  readonly request: IncomingMessage
+  /** As in `Asker`. */
+  readonly authenticated: () => void
+  /** Completes the handshake, with the subprotocol `protocol` if the client has offered it. Undefined if that fails. */
+  accept(options: { readonly maxMessageBytes: number; readonly protocol: string }): TextSocket | undefined
+  /** `reason` becomes a part of the status line. */
+  refuse(status: number, reason: string): void
+}
+
+/** @internal An accepted WebSocket. Its end is the event `close` of the request's socket. */
+export interface TextSocket {
+  /** Nothing is read from the client before this is called, and then only as fast as the messages are taken. */
+  messages(): AsyncIterable<Uint8Array>
+  /** Sends a text message, or a part of one. Returns false if the caller must wait for the socket to drain. */
+  send(text: Uint8Array, endsMessage: boolean): boolean
+  close(code: number): void
 }
 
 /** @internal An accepted connection that has begun with the HTTP/2 preface. */

@@ -3,7 +3,8 @@ import type { GroupName, Message, Sender } from '@coppice/protocol'
 import type { GroupAddress } from '../link/group-frames.js'
 import { groupInPath } from '../http/group-in-path.js'
 import type { Hello } from '../link/hello.js'
-import type { Http2Connection, OnRequest } from '../http/request.js'
+import type { Http2Connection, OnRequest, WebSocketOffer } from '../http/request.js'
+import type { IncomingMessage } from '../process/node-types.js'
 import type { ServerClients } from './server-clients.js'
 import type { ServerRole, WireHandlers, WireMessages } from './wire-types.js'
 
@@ -61,17 +62,20 @@ export class GroupBindings<R extends ServerRole> {
   }
 
   /**
-   * Routes an HTTP request to its group. A request for an unknown group goes to the first group's handler, which
+   * Returns the routes of a request's group. A request for an unknown group goes to the first group's handler, which
    * authorizes the caller before reporting that the requested group is unknown.
    */
-  readonly #onRequest: OnRequest = (request, response, asker) => {
-    const binding = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
-    return binding.requests?.(request, response, asker) ?? false
+  #routesOf({ url }: IncomingMessage): OnRequest | undefined {
+    return (this.of(groupInPath(url) ?? this.#first.group) ?? this.#first).requests
   }
+
+  readonly #onRequest: OnRequest = (request, response, asker) =>
+    this.#routesOf(request)?.(request, response, asker) ?? false
 
   /** A gRPC call does not select a group, so the server's first group handles it. */
   readonly onRequest: OnRequest = Object.assign(this.#onRequest, {
     http2: (connection: Http2Connection) => this.#first.requests?.http2?.(connection) ?? false,
+    webSocket: (offer: WebSocketOffer) => this.#routesOf(offer.request)?.webSocket?.(offer) ?? false,
   })
 }
 

@@ -104,7 +104,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
       this.#options.listen,
       (channel, from) => this.#onAccepted(channel, from),
       (from, reason, code = 'NOT_PROVED') => this.#noteRefused(from, reason, { code }),
-      Object.assign(requests, { http2: onRequest.http2! }),
+      Object.assign(requests, { http2: onRequest.http2!, webSocket: onRequest.webSocket! }),
       (address) => this.#relayTargets(address),
     )
     return this.#listener.address

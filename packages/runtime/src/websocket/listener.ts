@@ -6,7 +6,7 @@ import { parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { WebSocketServer } from './ws.js'
 import { plainConnect } from '../http/client.js'
 import type { Channel, Dial, Listener, OnRefused, Transport } from '../link/channel.js'
-import { connectionOf, isGrpc, type OnRequest } from '../http/request.js'
+import { connectionOf, isGrpc, type OnRequest, type WebSocketOffer } from '../http/request.js'
 import { Http2Session } from '../http2/session.js'
 import { onAccepted } from '../time/paced-reads.js'
 import { AcceptWait } from './accept-wait.js'
@@ -25,6 +25,7 @@ import { unauthenticated } from './unauthenticated.js'
 import type { ChangingClientTrust } from '../tls/client-trust.js'
 import { proofOf } from '../tls/proof.js'
 import { dialWs, WsChannel } from './ws-channel.js'
+import { acceptTextSocket } from './text-socket.js'
 import { Relay } from './relay.js'
 
 /** The time for the headers of a request, and again for its body, in ms. Node checks headers every LOOK_EVERY_MS. */
@@ -185,6 +186,17 @@ export async function listenOn(
     const refusal = refusalOf(request, socket)
     if (refusal !== undefined) return turnAway(socket, 403, refusal)
     if (relay.takeUpgrade(request, head, (status, reason) => turnAway(socket, status, reason))) return
+    const offer: WebSocketOffer = {
+      request,
+      authenticated: () => unauthenticated.onData(socket),
+      accept: (options) => acceptTextSocket(request, head, options),
+      refuse: (status, reason) => turnAway(socket, status, reason),
+    }
+    if (onRequest.webSocket?.(offer) === true) {
+      unauthenticated.stopTimer(socket)
+      // Node no longer handles the socket's errors, and the route may take a while to accept it.
+      return keep(socket.on('error', () => socket.destroy()))
+    }
     upgrader.handleUpgrade(request, socket, head, (ws) => {
       const channel = new WsChannel(ws, socket)
       if (channel.hasServerCertificate || (request.url === SERVER_PATH && !needsToken())) channel.prioritize()
