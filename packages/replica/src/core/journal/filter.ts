@@ -1,8 +1,9 @@
 // The Bloom filter of a block of the journal (PROTOCOL 7). It holds the name of each change, and each prefix of a name that
 // ends with a separator. Unlike a summary, it can exclude a quiet key or directory among any number of busy neighbours.
-import { CHANGE_HEADER_BYTES, changeEnd, changeStream, changeTopicEnd } from '@coppice/protocol'
+// It also holds the stream and the directories in which a change adds or removes a name, instead of overwriting one.
+import { CHANGE_HEADER_BYTES, changeEnd, changeKind, changeStream, changeTopicEnd } from '@coppice/protocol'
 import type { Block } from './mark.js'
-import { changeOf } from './record.js'
+import { changeOf, RECORD_PREFIX_BYTES, UNDO } from './record.js'
 
 /** With at least this many bits for each entry, a filter admits about one absent name in 100, or fewer. */
 const BITS_PER_ENTRY = 12
@@ -10,6 +11,8 @@ const MIN_WORDS = 8
 const MAX_WORDS = 2_048
 const FNV_BASIS = 0x811c9dc5 | 0
 const FNV_PRIME = 0x01000193
+/** Distinguishes the entries of the directories whose names have changed. */
+const NAMES_CHANGED = 0x5bd1e995
 
 const scratch = new Int32Array(MAX_WORDS)
 
@@ -22,10 +25,15 @@ function filterOf({ firstIndex, length }: Block, b: Uint8Array): Int32Array {
   for (let at = 0; at < length && at < b.length;) {
     const start = changeOf(b, at)
     const topicEnd = changeTopicEnd(b, start)
+    const undoAt = at + RECORD_PREFIX_BYTES
+    const changesNames = undoAt < start && (b[undoAt + UNDO.kind] === 0 || changeKind(b, start) !== 0)
     let hash = extended(FNV_BASIS, changeStream(b, start))
+    if (changesNames) entries += add(words, hash ^ NAMES_CHANGED ^ firstIndex)
     for (let i = start + CHANGE_HEADER_BYTES; i < topicEnd; i++) {
       hash = extended(hash, b[i]!)
-      if (isSeparator(b[i]!)) entries += add(words, hash ^ firstIndex)
+      if (!isSeparator(b[i]!)) continue
+      entries += add(words, hash ^ firstIndex)
+      if (changesNames) entries += add(words, hash ^ NAMES_CHANGED ^ firstIndex)
     }
     entries += add(words, hash ^ firstIndex)
     at = changeEnd(b, start)
@@ -51,6 +59,14 @@ export function probeOf(stream: number, topic: Uint8Array, exact: boolean): numb
     if (isSeparator(byte)) ofDirectory = hash
   }
   return exact ? hash : ofDirectory
+}
+
+/**
+ * Like `probeOf`, for the changes with an undo part that add or remove a topic with this prefix.
+ * @internal
+ */
+export function probeOfNames(stream: number, prefix: Uint8Array): number {
+  return (probeOf(stream, prefix, false) ?? extended(FNV_BASIS, stream)) ^ NAMES_CHANGED
 }
 
 /** @internal Returns false if the block has no change for the reader with this probe. */

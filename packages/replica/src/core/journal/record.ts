@@ -4,8 +4,9 @@
 //   record:  u32 n · undo (n bytes; 0 if there is none) · change (protocol's changes.ts)
 //   undo:    u8 kind · u8 flags · u8 m · u53 version · u53 time · extension (m bytes) · payload
 //
-// The state machine defines `kind`, `flags`, the extension and the payload. The portable format (portable.ts) has no
-// extension.
+// The state machine defines `kind`, `flags`, the extension and the payload. An undo part of kind 0 says that its topic did
+// not exist, and a change of another kind than 0 that follows an undo part removes its topic. The portable format
+// (portable.ts) has no extension.
 import { changeEnd, changeIndex, readU32, type Index, type Writer } from '@coppice/protocol'
 
 /** @internal The position of a record: the number of bytes that were appended to the journal before it. */

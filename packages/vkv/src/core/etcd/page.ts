@@ -36,7 +36,7 @@ export function* writePage(
   const isPast = revision < etcd.revision
   const span = spanOf(range)
   const past = isPast
-    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, range.countOnly)
+    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, range.countOnly ? 'count' : 'keys')
     : undefined
   if (isPast && past === undefined) return EtcdStatus.INDEXING
   const all = past?.parts ?? currentParts(store, span)

@@ -44,14 +44,14 @@ const state = new KeyState()
 
 /**
  * Returns the keys as they were right after entry `index`, which the history must reach. Returns undefined if the query
- * must be repeated. `count` may be called only if `isCounted` is true.
+ * must be repeated. Only what `needs` names may be used: the parts, the count, or both.
  */
 export function pastView(
   store: KeyStore,
   searches: Searches,
   span: Span,
   index: Index,
-  isCounted: boolean,
+  needs: 'keys' | 'count' | 'both',
 ): PastView | undefined {
   const { start } = span
   if (span.single) {
@@ -62,16 +62,18 @@ export function pastView(
     return { parts, cutAt: undefined, count: () => parts.length }
   }
   const suits = (kept: RangeSearch): boolean =>
-    !isCounted || kept.isUnchanged || keysBefore(store, kept, start) <= MAX_KEYS_BEFORE_PAGE
-  const search = searches.rangeAt(index, span, false, suits)
+    needs === 'keys' || kept.isUnchanged || keysBefore(store, kept, start) <= MAX_KEYS_BEFORE_PAGE
+  const search = searches.rangeAt(index, span, false, suits, needs === 'count')
   // The range may have changed since the previous page. The repeated query then begins a search of its own.
   if (search === undefined || !suits(search)) return undefined
   const end = (): void => searches.end(search)
   if (search.isUnchanged)
     return { parts: currentParts(store, span), cutAt: undefined, count: () => currentView(store, span).count(), end }
+  const count = (): number => countFrom(store, search, start)
+  if (needs === 'count') return { parts: [], cutAt: undefined, count, end }
   const cutAt = search.window === search.bounds ? undefined : search.window.end
   const parts = pastParts(store, search, { ...span, end: cutAt ?? span.end })
-  return { parts, cutAt, count: () => countFrom(store, search, start), end }
+  return { parts, cutAt, count, end }
 }
 
 /** Returns a previous state of a key as the etcd API shows it. */

@@ -102,7 +102,8 @@ export class TxnEvaluation {
     const index = range.revision - etcd.offset
     // The journal may have dropped blocks while this job was paused.
     if (isPast && index < store.history.oldest) return EtcdStatus.COMPACTED
-    const past = isPast ? pastView(store, store.searches.beginQuery(this.#now), span, index, true) : undefined
+    const needs = range.countOnly ? 'count' : 'both'
+    const past = isPast ? pastView(store, store.searches.beginQuery(this.#now), span, index, needs) : undefined
     // The gateway reads the range in pages, which can wait for the search.
     if (isPast && (past === undefined || past.cutAt !== undefined)) return this.#deferRange(range.revision)
     const seesDraft = range.revision === 0 && draft?.mayHaveChanged(span) === true

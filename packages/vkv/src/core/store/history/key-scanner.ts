@@ -1,7 +1,7 @@
 // Scans the journal on behalf of one query at a time (PROTOCOL 9). A scan stops when the query has used up its share
 // of work, or when it reaches a block that is on the disk. The query is then repeated, and its search continues.
 import { CHANGE_HEADER_BYTES, changeTopicEnd, type Index } from '@coppice/protocol'
-import { mayHold, mayMatch, probeOf, type Block, type Journal, type Position } from '@coppice/replica'
+import { mayHold, mayMatch, probeOf, probeOfNames, type Block, type Journal, type Position } from '@coppice/replica'
 import { compareBytes } from '../../table/compare-bytes.js'
 import { countWork, VISIT_WORK } from '../../table/work.js'
 import { STREAM_KEYS } from '../../wire/changes.js'
@@ -30,18 +30,23 @@ export class KeyScanner {
 
   /**
    * Visits the records in [from, to) that have an undo part and a key in the span, and returns the position at which
-   * it stopped. It stops only between blocks, unless `visit` ends it.
+   * it stopped. It stops only between blocks, unless `visit` ends it. With `skipped`, a block that would have to be read
+   * although it only overwrites keys of the span is added to that list instead.
    */
-  scan(from: Position, to: Position, span: Span, visit: VisitUndo): Position {
+  scan(from: Position, to: Position, span: Span, visit: VisitUndo, skipped?: Block[]): Position {
     const journal = this.#journal
     const probe = probeOf(STREAM_KEYS, commonPrefix(span), span.single)
+    const namesProbe = skipped && probeOfNames(STREAM_KEYS, commonPrefix(span))
     let position = Math.max(from, journal.start)
     while (position < to && this.left > 0) {
       this.left -= RECORDS_PER_SUMMARY
       countWork(RECORDS_PER_SUMMARY * VISIT_WORK)
       const block = journal.blockAt(position)
       const end = Math.min(to, block.at + block.length)
-      if (mayMatch(block, probe) && mayHoldKeys(block, span)) {
+      const isNeeded = mayMatch(block, probe) && mayHoldKeys(block, span)
+      const isOnDisk = block.bytes === undefined && block.outline === undefined
+      if (isNeeded && isOnDisk && position === block.at && !mayMatch(block, namesProbe)) skipped!.push(block)
+      else if (isNeeded) {
         const stop = journal.search(block, position, end, (b, start, _end, index, undoAt) => {
           this.left--
           countWork(VISIT_WORK)

@@ -1,15 +1,19 @@
 // Collects the states that the keys of a range had after one entry, for those keys that have changed since (PROTOCOL
 // 9). A key whose current version is not above that entry is unchanged. Any other key that is not collected was
 // missing.
+//
+// The blocks on the disk that only overwrite keys are read last. The other blocks determine how many keys there were, so a
+// count needs none of them, and a list needs them only until it has found every key.
 import { CHANGE_HEADER_BYTES, changeKind, changeTopicEnd, readU53, type Index } from '@coppice/protocol'
-import { UNDO, type Journal, type Position } from '@coppice/replica'
+import { UNDO, type Block, type Journal, type Position } from '@coppice/replica'
 import { StoredValue } from '../stored-value.js'
 import { Table } from '../../table/table.js'
+import { countWork, VISIT_WORK } from '../../table/work.js'
 import { CHANGE_PUT } from '../../wire/changes.js'
 import { compareKeys } from '../../wire/etcd/model.js'
 import { isReserved } from '../../wire/etcd/reserved-keys.js'
 import { KEY_MISSING } from '../../wire/past-replies.js'
-import { compareTopic, type KeyScanner } from './key-scanner.js'
+import { compareTopic, type KeyScanner, type VisitUndo } from './key-scanner.js'
 import type { KeyState } from './key-state.js'
 
 /** Collecting a key takes as long as examining this many records, plus one for each so many bytes. */
@@ -17,6 +21,8 @@ const RECORDS_PER_KEY = 16
 const BYTES_PER_RECORD = 256
 /** The memory for the reference to a value. */
 const STORED_VALUE_BYTES = 320
+/** Finding the changed keys of a larger range would take too long for one query. */
+const MAX_COMPARED_KEYS = 16_384
 
 /** The keys from `start` up to, but excluding, `end`. An empty `end` is no bound. */
 export interface Bounds {
@@ -42,7 +48,7 @@ export class RangeSearch {
    * reader would reach last. The window then ends with a collected key.
    */
   window: Bounds
-  /** Whether no key in `bounds` has changed since that entry. */
+  /** False if a key in `bounds` may have changed since that entry. */
   isUnchanged = true
   /** The number of keys in `bounds` at that entry, minus their number now. Reserved keys do not count. */
   surplus = 0
@@ -51,13 +57,23 @@ export class RangeSearch {
   readonly #journal: Journal
   /** The values that the collected undo parts lack, by their handles. */
   readonly #stored = new Map<number, StoredValue>()
+  readonly #current: Table
   #position: Position
+  /** The blocks before `#position` that have not been searched, oldest first. */
+  #skipped: Block[] = []
+  /** The number of keys whose first change is in those blocks. Undefined until it is needed. */
+  #unfound: number | undefined
+  /** The keys that the searched records have removed, minus those that they have added, and the keys found in them. */
+  #removed = 0
+  #found = 0
 
-  constructor(journal: Journal, at: Index, { start, end }: Bounds, reverse: boolean) {
+  /** `current` has the keys as they are now. */
+  constructor(journal: Journal, current: Table, at: Index, { start, end }: Bounds, reverse: boolean) {
     this.at = at
     this.bounds = this.window = { start: start.slice(), end: end.slice() }
     this.reverse = reverse
     this.#journal = journal
+    this.#current = current
     this.#position = journal.blockStartOf(at + 1)
   }
 
@@ -76,23 +92,25 @@ export class RangeSearch {
   }
 
   /**
-   * Returns true if the search has reached the end of the journal. Its results are valid until the next change.
-   * `shareOf` returns the bytes that it may hold.
+   * Returns true if the search is complete, or with `onlyCounts` if its `surplus` is. Its results are valid until the next
+   * change. `shareOf` returns the bytes that it may hold.
    */
-  advance(scanner: KeyScanner, shareOf: () => number): boolean {
+  advance(scanner: KeyScanner, shareOf: () => number, onlyCounts: boolean): boolean {
     let maxBytes: number | undefined
     const { at, keys } = this
-    const { end } = this.#journal
-    this.#position = scanner.scan(this.#position, end, { ...this.bounds, single: false }, (b, undoAt, start, index) => {
+    const span = { ...this.bounds, single: false }
+    const visit: VisitUndo = (b, undoAt, start, index) => {
       if (index <= at) return true
       this.isUnchanged = false
       const keyStart = start + CHANGE_HEADER_BYTES
       const keyEnd = changeTopicEnd(b, start)
       const existed = b[undoAt + UNDO.kind] !== KEY_MISSING
-      if (!isReserved(b, keyStart, keyEnd))
-        this.surplus += Number(existed) - Number(changeKind(b, start) === CHANGE_PUT)
+      const removed = Number(existed) - Number(changeKind(b, start) === CHANGE_PUT)
+      this.#removed += removed
+      if (!isReserved(b, keyStart, keyEnd)) this.surplus += removed
       // Only a key's first change after the entry replaces a state that is as old as the entry.
       if (!existed || readU53(b, undoAt + UNDO.version) > at) return true
+      this.#found++
       if (this.window !== this.bounds && !contains(this.window, b, start)) return true
       maxBytes ??= shareOf()
       keys.put(keys.find(b, keyStart, keyEnd), 1, b, keyStart, keyEnd, b, undoAt, start)
@@ -101,8 +119,41 @@ export class RangeSearch {
       scanner.left -= RECORDS_PER_KEY + (start - undoAt) / BYTES_PER_RECORD
       while (this.bytes > maxBytes && keys.count > 1) this.#shrink()
       return true
+    }
+    const { end } = this.#journal
+    const skippedBefore = this.#skipped.length
+    this.#position = scanner.scan(this.#position, end, span, visit, this.#skipped)
+    if (this.#skipped.length > skippedBefore) {
+      this.isUnchanged = false
+      this.#unfound = undefined
+    }
+    if (this.#position < end) return false
+    if (onlyCounts || this.#skipped.length === 0) return true
+    this.#unfound ??= this.#changedKeys() + this.#removed - this.#found
+    while (this.#unfound > 0 && this.#skipped.length > 0) {
+      const block = this.#skipped[0]!
+      const [blockEnd, foundBefore] = [block.at + block.length, this.#found]
+      if (scanner.scan(block.at, blockEnd, span, visit) < blockEnd) return false
+      this.#unfound -= this.#found - foundBefore
+      this.#skipped.shift()
+    }
+    this.#skipped = []
+    return true
+  }
+
+  /** Returns the number of current keys in `bounds` that are newer than the entry, or Infinity for a large range. */
+  #changedKeys(): number {
+    const table = this.#current
+    const { start, end } = this.bounds
+    let [visited, changed] = [0, 0]
+    table.scan(start, 0, start.length, false, (handle) => {
+      if (end.length > 0 && table.compareKey(handle, end) >= 0) return false
+      if (table.versionOf(handle) > this.at) changed++
+      visited++
+      return visited <= MAX_COMPARED_KEYS
     })
-    return this.#position >= end
+    countWork(visited * VISIT_WORK)
+    return visited > MAX_COMPARED_KEYS ? Infinity : changed
   }
 
   /** Whether a reader of this range has read the whole window, and asks for what follows it. */

@@ -112,13 +112,14 @@ export class Searches {
 
   /**
    * Finds the keys of a range as of entry `at`, which the history must reach. The result is valid for this query. A kept
-   * search is used only if it `suits` the reader.
+   * search is used only if it `suits` the reader. With `onlyCounts`, the result may serve only to count the keys of `bounds`.
    */
   rangeAt(
     at: Index,
     bounds: Bounds,
     reverse: boolean,
     suits?: (kept: RangeSearch) => boolean,
+    onlyCounts = false,
   ): RangeSearch | undefined {
     const isAlike = (each: RangeSearch): boolean => each.at === at && each.reverse === reverse
     for (const each of this.#ranges.all) if (isAlike(each) && each.precedes(bounds)) this.#ranges.release(each)
@@ -126,10 +127,12 @@ export class Searches {
       this.askedAt,
       ticketOf(reverse ? bounds.end : bounds.start, at),
       (each) => isAlike(each) && each.covers(bounds) && suits?.(each) !== false,
-      () => new RangeSearch(this.#history.journal, at, bounds, reverse),
+      () => new RangeSearch(this.#history.journal, this.#store.keys, at, bounds, reverse),
     )
     if (search === undefined) return void (this.isQueued = true)
-    const isFinished = search.advance(this.#scanner, () => this.#shareOf(search))
+    // The count of a part of the searched range subtracts the keys before that part.
+    const needsNoKeys = onlyCounts && compareKeys(bounds.start, search.bounds.start) === 0
+    const isFinished = search.advance(this.#scanner, () => this.#shareOf(search), needsNoKeys)
     this.#ranges.keep(search, this.askedAt, isFinished)
     // The newest changes may have narrowed the search's window.
     return isFinished && search.covers(bounds) ? search : undefined
