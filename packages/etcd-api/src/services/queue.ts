@@ -1,13 +1,13 @@
 // The queue that implements locks and elections. It follows the recipe of etcd's client libraries: each candidate puts
 // a key under a common prefix and binds the key to its lease, and the oldest key wins. Mutual exclusion therefore also
 // holds between clients that run the recipe themselves and clients that call these services.
-import { EMPTY_BYTES } from '@coppice/protocol'
-import { CompareResult, CompareTarget, plainRange, SORT_DESCEND, SortTarget } from '@coppice/vkv/etcd'
+import { EMPTY_BYTES, type Index } from '@coppice/protocol'
+import { CompareResult, CompareTarget, ListForm, plainRange, QUERY_ETCD_TXN, SORT_DESCEND, SortTarget } from '@coppice/vkv/etcd'
 import type { Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError, hasCode } from '../errors.js'
 import { nextChange } from '../store/change-signal.js'
 import { putsOf } from '../store/key-puts.js'
-import { runStep, runTxn } from '../store/run-txn.js'
+import { completeTxn, firstStepOf, runStep, runTxn } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
 import { grantLease } from './lease.js'
 
@@ -76,11 +76,10 @@ async function join(store: Store, { name, lease, value }: Request): Promise<Clai
 /** Returns the revision at which the claim is first, or undefined if its key has been deleted. */
 async function untilFirst(store: Store, claim: Claim, signal: AbortSignal): Promise<Revision | undefined> {
   for (;;) {
-    const { nextIndex } = await store.status()
     const found = await predecessorOf(store, claim)
     signal.throwIfAborted()
     if (found?.kv === undefined) return found?.revision
-    await nextChange(store, plainRange(found.kv.key), nextIndex, signal)
+    await nextChange(store, plainRange(found.kv.key), found.nextIndex, signal)
   }
 }
 
@@ -104,12 +103,14 @@ async function predecessorOf(
   store: Store,
   { name, key, rev }: Claim,
   condition = revisionIs(key, CompareTarget.CREATE, rev),
-): Promise<{ kv: KeyValue | undefined; revision: Revision } | undefined> {
+): Promise<{ kv: KeyValue | undefined; revision: Revision; nextIndex: Index } | undefined> {
   const order = { sortTarget: SortTarget.CREATE, sortOrder: SORT_DESCEND }
   const requestRange = { ...candidates(name), ...order, maxCreateRevision: rev - 1, limit: 1, keysOnly: true }
-  const { result, revision } = await runIf(store, condition, { requestRange })
-  const [found] = result.results
-  return found !== undefined && 'kvs' in found ? { kv: found.kvs[0], revision } : undefined
+  const txn = { compare: [condition], success: [{ requestRange }], failure: [] }
+  const reply = await store.readList({ kind: QUERY_ETCD_TXN, txn, form: ListForm.PLAIN })
+  const outcome = await completeTxn(store, txn, reply)
+  const found = await firstStepOf(outcome)
+  return found && { kv: found.kvs[0], revision: outcome.revision, nextIndex: reply.nextIndex }
 }
 
 /** Whether a key that has been deleted was written again after revision `written`. */

@@ -1,7 +1,7 @@
 // Passes a query straight to this process's replica, without a clerk and its link. The replica applies the same rules
 // as for any client: its lease, the caller's token and the commit index. Whatever it refuses is left to the clerk.
 import type { DirectCalls } from '@coppice/clerk/core'
-import { copyRange, within, writeU32, type Ops } from '@coppice/protocol'
+import { copyRange, within, writeU32, type Index, type Ops } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { monotonicMs } from '@coppice/runtime'
 import { holdingTimers } from '@coppice/runtime/internal/helpers'
@@ -14,8 +14,13 @@ const SLOW = { answerMs: 1_000, pauseMs: 10_000 }
 /** An answer follows its position in the request and its length. */
 const ANSWER_HEAD_BYTES = 8
 
+interface Answer extends Ops {
+  /** The answer reflects every entry below this index. */
+  readonly minIndex: Index
+}
+
 /** A refusal has no answer. */
-type Settle = (answer?: Ops) => void
+type Settle = (answer?: Answer) => void
 
 export class LocalReads {
   readonly #visit: Visit<'replica'>
@@ -42,7 +47,7 @@ export class LocalReads {
       if (settle === undefined) return
       const { buffer, start, end } = m.replies
       observed.saw(m.epoch, m.minIndex)
-      settle({ buffer, start: start + ANSWER_HEAD_BYTES, end })
+      settle({ buffer, start: start + ANSWER_HEAD_BYTES, end, minIndex: m.minIndex })
     })
   }
 
@@ -54,12 +59,12 @@ export class LocalReads {
     return answer
   }
 
-  /** Like `read`, but waits for the disk and for commits. The caller owns the answer. */
-  async readWaiting(query: Uint8Array): Promise<Uint8Array | undefined> {
+  /** Like `read`, but waits for the disk and for commits. The caller may keep the answer, but must not change its values. */
+  async readWaiting(query: Uint8Array): Promise<{ bytes: Uint8Array; minIndex: Index } | undefined> {
     if (monotonicMs() < this.#slowUntil) return undefined
     const immediate = this.#send(asOps(query, query.length))
     const answer = immediate === undefined ? await this.#awaitAnswer(this.#readId) : immediate.answer
-    return answer?.buffer.subarray(answer.start, answer.end)
+    return answer && { bytes: answer.buffer.subarray(answer.start, answer.end), minIndex: answer.minIndex }
   }
 
   close(): void {
@@ -70,9 +75,9 @@ export class LocalReads {
   }
 
   /** Returns undefined unless the replica replies at once. */
-  #send(ops: Ops): { readonly answer: Ops | undefined } | undefined {
+  #send(ops: Ops): { readonly answer: Answer | undefined } | undefined {
     const { minEpoch, minIndex } = this.#observed
-    let reply: { readonly answer: Ops | undefined } | undefined
+    let reply: { readonly answer: Answer | undefined } | undefined
     this.#readId++
     this.#onImmediate = (answer) => (reply = { answer })
     this.#visit.send({ kind: 'reads', firstReadId: this.#readId, minEpoch, minIndex, stale: false, count: 1, ops })
@@ -80,8 +85,8 @@ export class LocalReads {
     return reply
   }
 
-  async #awaitAnswer(id: number): Promise<Ops | undefined> {
-    const answered = new Promise<Ops | undefined>((resolve) => this.#waiting.set(id, resolve))
+  async #awaitAnswer(id: number): Promise<Answer | undefined> {
+    const answered = new Promise<Answer | undefined>((resolve) => this.#waiting.set(id, resolve))
     const answer = await within(holdingTimers, SLOW.answerMs, answered, (): undefined => {
       this.#slowUntil = monotonicMs() + SLOW.pauseMs
     })

@@ -92,10 +92,14 @@ function setRevisions({ results }: TxnResult, revision: Revision): void {
 
 /** Runs a single range, put or delete that returns at most one key. The result has the revision after that step. */
 export async function runStep(store: Store, step: RequestOp): Promise<StepResult> {
-  const { result, largeResults } = await runTxn(store, loneStep(step))
-  const first = result.results[0] as StepResult
-  const list = largeResults.get(first)?.kvs
-  if (list !== undefined && 'pages' in list) for await (const page of list.pages()) first.kvs.push(...page)
+  return (await firstStepOf(await runTxn(store, loneStep(step))))!
+}
+
+/** Returns the result of the first step with its keys, which must be few. Undefined if the branch has no steps. */
+export async function firstStepOf({ result, largeResults }: TxnOutcome): Promise<StepResult | undefined> {
+  const first = result.results[0] as StepResult | undefined
+  const list = first && largeResults.get(first)?.kvs
+  if (list !== undefined && 'pages' in list) for await (const page of list.pages()) first!.kvs.push(...page)
   return first
 }
 

@@ -174,11 +174,12 @@ export class Store {
   }
 
   /** Like `read`, for a reply that may be large. This process's replica hands it over without a copy. */
-  async readList(request: EtcdRequest, caller?: Cancelable): Promise<EtcdReply> {
+  async readList(request: EtcdRequest, caller?: Cancelable): Promise<QueryReply> {
     if (caller?.isCanceled === true) throw CANCELED
     const answer = await this.local?.readWaiting(encodeEtcdRequest(request))
-    if (answer === undefined || answer[0] === EtcdStatus.INDEXING) return this.read(request, undefined, caller)
-    return checked(decodeEtcdReply(answer))
+    if (answer === undefined || answer.bytes[0] === EtcdStatus.INDEXING) return this.read(request, undefined, caller)
+    const { status, revision, body } = decodeEtcdReply(answer.bytes)
+    return checked({ status, revision, body, nextIndex: answer.minIndex })
   }
 
   /** An operation that is applied exactly once. Throws unless the status is OK or `tolerated`. */

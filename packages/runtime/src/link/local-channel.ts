@@ -20,8 +20,10 @@ class LocalChannel implements Channel {
   bufferedBytes = 0
   #frames: { readonly frame: Uint8Array; readonly sent: (() => void) | undefined }[] = []
   #isClosing = false
+  readonly #isServer: boolean
 
-  constructor(secure: boolean, peer: CertificateName | undefined) {
+  constructor(isServer: boolean, secure: boolean, peer: CertificateName | undefined) {
+    this.#isServer = isServer
     this.secure = secure
     this.peer = peer
   }
@@ -53,8 +55,8 @@ class LocalChannel implements Channel {
     const frames = this.#frames
     this.#frames = []
     for (const { frame, sent } of frames) {
-      // The receiver may keep a message, and the sender may reuse its memory. Reassembly copies fragments.
-      this.other.owner.onFrame(isFragment(frame[0]) ? frame : new Uint8Array(frame), true)
+      // The receiver may keep a message. A server encodes each reply for one client, and reassembly copies fragments.
+      this.other.owner.onFrame(this.#isServer || isFragment(frame[0]) ? frame : new Uint8Array(frame), true)
       this.bufferedBytes -= frame.length
       sent?.()
     }
@@ -67,8 +69,8 @@ export function localChannels(
   secure: boolean,
   peer: CertificateName | undefined,
 ): Record<'dialed' | 'accepted', Channel> {
-  const dialed = new LocalChannel(secure, undefined)
-  const accepted = new LocalChannel(secure, peer)
+  const dialed = new LocalChannel(false, secure, undefined)
+  const accepted = new LocalChannel(true, secure, peer)
   dialed.other = accepted
   accepted.other = dialed
   afterTurn(() => dialed.owner.onOpen())

@@ -7,18 +7,22 @@ import {
   limitOf,
   metaComparatorOf,
   SortTarget,
+  type KeyMeta,
   type KeyValue,
   type RangeRequest,
 } from '../wire/etcd/model.js'
 import { KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.js'
 import { KeyList, passesFilters } from './key-list.js'
 import { sortSlowly } from './sort-by-value.js'
-import { keyValueOf, metaOf, type SpanScan, type VisitKey, type VisitRecord } from './views.js'
+import { keyValueOf, type SpanScan, type VisitKey, type VisitRecord } from './views.js'
 
 export type Selection = Pick<KeyList, 'more' | 'next' | 'overflows'>
 
 /** The caller must discard what has been written. */
 const TOO_LARGE_TO_SORT: Selection = { more: false, next: undefined, overflows: true }
+
+/** Fewer keys are not worth a sort of their own. */
+const MIN_SORTED_KEYS = 8
 
 /** `parts` are views of consecutive parts of the span. */
 export function* select(
@@ -69,11 +73,24 @@ function* sort(
     readsDisk ||= kv.stored !== undefined && range.sortTarget === SortTarget.VALUE
     allBytes += KEY_VALUE_OVERHEAD + kv.key.length + (range.keysOnly ? 0 : (kv.stored ?? kv.value).length)
     kvs.push(kv)
+    if (compareMeta !== undefined && kvs.length > 2 * limit + MIN_SORTED_KEYS) {
+      kvs.sort(comparator)
+      keepFirst()
+    }
     return true
   }
+  const meta: KeyMeta = { createRevision: 0, modRevision: 0, version: 0, lease: 0n }
   const addRecord: VisitRecord = (handle, b, start, end) => {
-    const isBeyond = last && compareMeta && compareMeta(metaOf(store, handle, b, start, end), last) >= 0
-    return isBeyond === true || add(keyValueOf(store, handle, b.subarray(start, end)))
+    // Most keys of a lock's queue are ruled out by their revisions alone.
+    if (compareMeta !== undefined) {
+      store.etcd.describeRevisions(handle, b, start, end, meta)
+      if (!passesFilters(meta, range) || (last !== undefined && compareMeta(meta, last) >= 0)) return true
+    }
+    return add(keyValueOf(store, handle, b.subarray(start, end)))
+  }
+  const keepFirst = (): void => {
+    kvs.length = limit + 1
+    last = kvs[limit]
   }
   function* sortSoFar(): Job {
     if (readsDisk) yield* sortSlowly(kvs, comparator)
@@ -83,8 +100,7 @@ function* sort(
     part.scan(add, addRecord)
     if (kvs.length > 2 * limit) {
       yield* sortSoFar()
-      kvs.length = limit + 1
-      last = kvs[limit]
+      keepFirst()
     }
     if (limit === Infinity && allBytes > maxBytes) return undefined
     if (Math.min(kvs.length, limit) * KEY_VALUE_OVERHEAD > maxBytes) return undefined

@@ -120,6 +120,13 @@ export class EtcdState {
    * keys.
    */
   describe(handle: number, b: Uint8Array, start: number, end: number, into: KeyMeta): void {
+    this.describeRevisions(handle, b, start, end, into)
+    if (this.enabled)
+      into.lease = this.#leases.count === 0 ? 0n : this.leaseOf(this.#lifetimes.sessionOf(b, start, end))
+  }
+
+  /** Like `describe`, for a caller that does not use the lease, which takes two further lookups. */
+  describeRevisions(handle: number, b: Uint8Array, start: number, end: number, into: KeyMeta): void {
     const revisions = this.#revisions
     const index = this.#keys.versionOf(handle)
     into.createRevision = into.modRevision = index + this.#offset
@@ -133,8 +140,6 @@ export class EtcdState {
       into.version = readU53(page, at + 8)
       if (revisions.valueLengthOf(row) > 16) into.modRevision = readU53(page, at + 16)
     } else if (this.#migrating) this.#describeBySideKey(index, b.subarray(start, end), into)
-    if (this.enabled)
-      into.lease = this.#leases.count === 0 ? 0n : this.leaseOf(this.#lifetimes.sessionOf(b, start, end))
   }
 
   /**

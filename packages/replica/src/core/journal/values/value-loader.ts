@@ -4,8 +4,12 @@ import { assert } from '@coppice/protocol'
 import { VALUES } from '../../tuning.js'
 import { bytesIn, type ValueRef } from './packing.js'
 import type { NamedGap, NamedValue, ValueDisk } from './ports.js'
+import { RepeatedScans } from './repeated-scans.js'
 import { ValueCache } from './value-cache.js'
 import type { ValueStore } from './value-store.js'
+
+/** The memory for repeated scans, as a part of that of the cache. */
+const SCANS_PART = 1 / 4
 
 type Files = Pick<ValueStore, 'fill' | 'lost' | 'matches' | 'suspect' | 'writer'>
 
@@ -40,6 +44,7 @@ export class ValueLoader {
   work = 0
   /** The values of recent small queries and entries. */
   readonly cache: ValueCache
+  readonly scans: RepeatedScans
   /** The values that have been loaded for operations that are about to be applied. */
   readonly ahead = new ValueCache(VALUES.maxAheadBytes)
   readonly #files: Files
@@ -51,6 +56,12 @@ export class ValueLoader {
     this.#files = files
     this.#disk = disk
     this.cache = new ValueCache(cacheBytes)
+    this.scans = new RepeatedScans(cacheBytes * SCANS_PART)
+  }
+
+  resize(cacheBytes: number): void {
+    this.cache.resize(cacheBytes)
+    this.scans.resize(cacheBytes * SCANS_PART)
   }
 
   get isConnected(): boolean {

@@ -78,8 +78,12 @@ export class ColdReads {
   awaitValues(answer: Omit<Waiting, 'deadline'>, gaps: readonly NamedGap[], isCached: boolean): void {
     const { access, recovered, role, step } = this.#s
     const { connection, firstReadId, offsets, dep, answers } = answer
-    this.#load(connection, firstReadId + offsets[0]!, answers, gaps, () => {
-      if (isCached) for (const gap of gaps) recovered.changes.values!.loader.cache.keep(gap, answers)
+    const { cache, counts, scans } = recovered.changes.values!.loader
+    const cold = isCached ? gaps : scans.fill(answers, gaps)
+    counts.hits += gaps.length - cold.length
+    this.#load(connection, firstReadId + offsets[0]!, answers, cold, () => {
+      if (isCached) for (const gap of gaps) cache.keep(gap, answers)
+      else scans.add(answers, gaps)
       const isValid = role.meta.epoch === answer.epoch && !role.reloading
       if (!isValid || access.permitOf(connection).refusal !== undefined)
         this.#replies.refuseSome(connection, firstReadId, offsets, 'retry')

@@ -163,8 +163,14 @@ export class Scan {
       return true
     })
     this.at = block.at + stop
+    if (touched.length === 0) return deliveries
+    // The messages share one buffer, because a block often has a single change for each of many groups.
+    const { buffer } = joinChanges(touched.flatMap(({ batch }) => batch))
+    let end = 0
     for (const group of touched) {
-      deliveries.push({ watches: group.watches, changes: joinChanges(group.batch) })
+      const start = end
+      end += group.batchBytes
+      deliveries.push({ watches: group.watches, changes: { buffer, start, end } })
       group.batch = []
       group.batchBytes = 0
     }
