@@ -3,13 +3,14 @@
 //
 //   node test/oracles/etcd/check-json-api.mjs            starts the etcd on PATH, on loopback, with temporary data
 import { play, stories } from './json-stories.mjs'
-import { isInstalled, startEtcd } from '../../kit/servers.mjs'
+import { findEtcd35, NO_ETCD_35, startEtcd } from '../../kit/servers.mjs'
 
-if (!isInstalled('etcd')) {
+const program = findEtcd35()
+if (program === undefined) {
   console.log('skipped: etcd is not installed; Debian has it as etcd-server')
   process.exit(0)
 }
-const etcd = await startEtcd()
+const etcd = await startEtcd(1, { program })
 try {
   let wrong = 0
   for (const story of stories) {

@@ -25,7 +25,7 @@ export class RandomUsers {
   /** `etcdVersion` decides which of etcd's checks exist. */
   constructor(seed, etcdVersion) {
     this.#random = seeded(seed)
-    this.#isOld = etcdVersion.startsWith('3.4.')
+    this.#isOld = etcdVersion.localeCompare('3.5.30', 'en', { numeric: true }) < 0
     this.#planned = [
       ...ROLES.flatMap((name) => [['roleAdd', { name }], this.#grant(name), this.#grant(name)]),
       ...USERS.flatMap((name, i) => [
@@ -81,10 +81,10 @@ export class RandomUsers {
   }
 
   #isComparable(name, request) {
-    // etcd 3.4 lets every user compact, and later releases only root.
+    // Older releases of etcd let every user compact, and newer ones only root.
     if (name === 'compact') return false
     if (!this.#isOld) return true
-    // Debian's etcd 3.4 lacks these checks of later releases.
+    // Releases before 3.5.30, such as Debian's, lack some of these checks.
     if (name === 'keepAlive' || name === 'leases' || (name === 'timeToLive' && request.keys)) return false
     if (name === 'watch') return request.create_request.range_end !== ALL
     const steps = name === 'txn' ? [...request.success, ...request.failure] : []
@@ -117,7 +117,7 @@ export class RandomUsers {
     return [method, { name, password: `pässword: ${this.#logins++}` }]
   }
 
-  /** The range is never empty, because etcd 3.4 stores such a range and later releases refuse it. */
+  /** The range is never empty, because only some releases of etcd refuse such a range. */
   #grant(name) {
     const key = this.#pick(KEYS)
     const later = KEYS.slice(KEYS.indexOf(key) + 1)

@@ -9,7 +9,7 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
   [Code.NOT_FOUND]: 404,
   [Code.PERMISSION_DENIED]: 403,
   [Code.RESOURCE_EXHAUSTED]: 429,
-  [Code.FAILED_PRECONDITION]: 412,
+  [Code.FAILED_PRECONDITION]: 400,
   [Code.OUT_OF_RANGE]: 400,
   [Code.UNIMPLEMENTED]: 501,
   [Code.UNAVAILABLE]: 503,
