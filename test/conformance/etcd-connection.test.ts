@@ -121,7 +121,9 @@ test('lists that are not read delay no small list and no lock, and end with the 
 
 test('streamed lists that are not read delay no other call, and are complete although their pages become short', async () => {
   const names = Array.from({ length: 150 }, (_, i) => `medium/${100 + i}`)
-  await client.call('txn', { success: names.map((name) => ({ request_put: { key: b64(name), value: Buffer.alloc(10_000) } })) })
+  await client.call('txn', {
+    success: names.map((name) => ({ request_put: { key: b64(name), value: Buffer.alloc(10_000) } })),
+  })
   const request = encodeFrame(pb.RangeRequest, { key: Buffer.from('medium/'), rangeEnd: Buffer.from('medium0') })
   const session = dial()
   const streams = Array.from({ length: 80 }, () => open(session, 'KV/RangeStream', request))
@@ -131,7 +133,10 @@ test('streamed lists that are not read delay no other call, and are complete alt
   const chunksOf = async ({ outcome }: (typeof streams)[number]) => {
     const { status, data } = await outcome()
     const chunks = new FrameReader(Infinity).push(data).map((each) => pb.RangeStreamResponse.decode(each as Buffer))
-    expect([status, chunks.flatMap(({ rangeResponse }) => rangeResponse!.kvs.map((kv) => String(kv.key)))]).toEqual(['0', names])
+    expect([status, chunks.flatMap(({ rangeResponse }) => rangeResponse!.kvs.map((kv) => String(kv.key)))]).toEqual([
+      '0',
+      names,
+    ])
     return chunks.length
   }
   expect(await chunksOf(streams.at(-1)!)).toBeGreaterThan(20)
@@ -353,7 +358,12 @@ test('a replica that is cut off says "no leader" to those who ask, answers Statu
   const status = StatusResponse.decode(data.subarray(5))
   expect(status).toMatchObject({ leader: 0n, errors: ['etcdserver: no leader'], storageVersion: '3.7.0' })
   expect(Math.min(status.dbSize, status.dbSizeQuota)).toBeGreaterThan(0)
-  const liveness = ['/livez', '/health?serializable=true', '/readyz?exclude=linearizable_read', '/readyz/serializable_read']
+  const liveness = [
+    '/livez',
+    '/health?serializable=true',
+    '/readyz?exclude=linearizable_read',
+    '/readyz/serializable_read',
+  ]
   const readiness = ['/health', '/health?serializable=false', '/readyz', '/readyz/linearizable_read']
   const probe = async (path: string) => (await fetch(`http://${address}${path}`)).status
   await expect.poll(() => Promise.all(readiness.map(probe))).toEqual([503, 503, 503, 503])

@@ -3,7 +3,12 @@ import { afterAll, expect, test } from 'vitest'
 import { Cluster } from '../kit/cluster.mjs'
 import { b64, grpcClient } from '../oracles/etcd/clients.mjs'
 
-const cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1, replicaFlags: ['--value-cache', '1MiB'] })
+const cluster = await Cluster.start({
+  configServers: 1,
+  replicas: 1,
+  wanted: 1,
+  replicaFlags: ['--value-cache', '1MiB'],
+})
 const { address } = cluster.replicas[0]!
 const client = grpcClient(address)
 afterAll(() => (client.close(), cluster.stop()))
@@ -26,7 +31,9 @@ async function list(name: string): Promise<void> {
 /** Returns the number of values that `work` has not found in memory. */
 async function missesOf(work: () => Promise<unknown>): Promise<number> {
   const misses = async (): Promise<number> => {
-    const stats = (await (await fetch(`http://${address}/stats`)).json()) as { replica: { values: { cacheMisses: number } } }
+    const stats = (await (await fetch(`http://${address}/stats`)).json()) as {
+      replica: { values: { cacheMisses: number } }
+    }
     return stats.replica.values.cacheMisses
   }
   const before = await misses()
@@ -55,9 +62,15 @@ test('a list that is repeated reads only the values that have changed', async ()
 })
 
 test('a lock waits for its predecessors although one query cannot visit them all', async () => {
-  for (let at = 0; at < 9_000; at += 1_500) await put(Array.from({ length: 1_500 }, (_, i) => `queue/ahead${at + i}`), 0)
+  for (let at = 0; at < 9_000; at += 1_500)
+    await put(
+      Array.from({ length: 1_500 }, (_, i) => `queue/ahead${at + i}`),
+      0,
+    )
   const locked = client.call('lock', { name: b64('queue') })
-  await expect.poll(async () => (await client.call('range', { ...below('queue'), count_only: true })).count).toBe('9001')
+  await expect
+    .poll(async () => (await client.call('range', { ...below('queue'), count_only: true })).count)
+    .toBe('9001')
   const { header } = await client.call('deleteRange', { key: b64('queue/ahead'), range_end: b64('queue/aheae') })
   expect((await locked).header.revision).toBe(header.revision)
 })

@@ -72,7 +72,8 @@ function* pathsOf(type: protobuf.Type, above: protobuf.Field[] = []): Generator<
 /** Returns a message in which only the last field of the path is set. An enum gets its highest value. */
 function messageWith([field, ...rest]: protobuf.Field[]): object {
   const { resolvedType: of, type, name, repeated } = field!
-  const last = of instanceof protobuf.Enum ? Object.keys(of.values).length - 1 : of ? {} : /string|bytes/.test(type) ? 'AAAA' : 1
+  const last =
+    of instanceof protobuf.Enum ? Object.keys(of.values).length - 1 : of ? {} : /string|bytes/.test(type) ? 'AAAA' : 1
   const value = rest.length > 0 ? messageWith(rest) : last
   return { [name]: repeated ? [value] : value }
 }
@@ -128,7 +129,10 @@ test('the fields that etcd 3.6 has added have usable values, also in a new clust
 
 test('a snapshot over JSON is a backup file, followed by its SHA-256', async () => {
   const text = await (await fetch(`http://${address}/v3/maintenance/snapshot`, { method: 'POST' })).text()
-  const parts = text.trimEnd().split('\n').map((line) => JSON.parse(line).result)
+  const parts = text
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line).result)
   expect(new Set(parts.map(({ version }) => version))).toEqual(new Set(['3.7.0']))
   const file = Buffer.concat(parts.map(({ blob }) => Buffer.from(blob, 'base64')))
   expect(createHash('sha256').update(file.subarray(0, -32)).digest()).toEqual(file.subarray(-32))

@@ -120,13 +120,21 @@ test('all calls that share an old login are told that its token is invalid', asy
 test('a WebSocket takes its token from a header or from its subprotocols, and ends with the login', async () => {
   const token = await addUser('socket', 'socket')
   const watch = async (options: object, protocols: string[] = []) => {
-    const socket = await openJsonSocket(`wss://${cluster.addresses[1]}/v3/watch`, { ...cluster.tls, ...options }, protocols)
+    const socket = await openJsonSocket(
+      `wss://${cluster.addresses[1]}/v3/watch`,
+      { ...cluster.tls, ...options },
+      protocols,
+    )
     socket.send({ create_request: prefix('socket') })
     return socket
   }
   const admitted = [await watch({ headers: { authorization: token } }), await watch({}, ['Bearer', token])]
   for (const { next } of admitted) expect(await next()).toMatchObject({ result: { created: true } })
-  const refused = [await watch({}), await watch({}, ['Bearer', 'wrong']), await watch({ headers: { cookie: `token=${token}` } })]
+  const refused = [
+    await watch({}),
+    await watch({}, ['Bearer', 'wrong']),
+    await watch({ headers: { cookie: `token=${token}` } }),
+  ]
   const errors = await Promise.all(refused.map(async ({ next }) => (await next()).error.grpc_code))
   expect(errors).toEqual([3, 16, 3])
   await manage('userChangePassword', { name: 'socket', password: 'another' })

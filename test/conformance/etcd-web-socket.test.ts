@@ -63,7 +63,8 @@ test('a socket that is not read gets all its events later, each revision as one 
 })
 
 test('a malformed request ends its socket with an error, and a closed socket ends its watches', async () => {
-  const watchers = async () => ((await (await fetch(`http://${address}/stats`)).json()) as { replica: { watchers: number } }).replica.watchers
+  const watchers = async () =>
+    ((await (await fetch(`http://${address}/stats`)).json()) as { replica: { watchers: number } }).replica.watchers
   await expect.poll(watchers).toBe(0)
   const [wrong, leaving] = [await open('/watch'), await open('/watch')]
   for (const { send, next } of [wrong, leaving]) {
@@ -71,7 +72,9 @@ test('a malformed request ends its socket with an error, and a closed socket end
     await next()
   }
   wrong.socket.send('{bad')
-  expect(await wrong.next()).toMatchObject({ error: { grpc_code: 3, message: expect.stringContaining('not valid JSON') } })
+  expect(await wrong.next()).toMatchObject({
+    error: { grpc_code: 3, message: expect.stringContaining('not valid JSON') },
+  })
   await wrong.closed
   expect(await watchers()).toBeGreaterThan(0)
   leaving.socket.close()

@@ -18,7 +18,9 @@ export const JSON_PATHS: readonly string[] = [
   ...['grant', 'keepalive'].map((name) => `/lease/${name}`),
   ...['revoke', 'timetolive', 'leases'].flatMap((name) => [`/lease/${name}`, `/kv/lease/${name}`]),
   ...['campaign', 'proclaim', 'resign', 'leader', 'observe'].map((name) => `/election/${name}`),
-  ...['status', 'alarm', 'defragment', 'hash', 'hashkv', 'snapshot', 'transfer-leadership'].map((name) => `/maintenance/${name}`),
+  ...['status', 'alarm', 'defragment', 'hash', 'hashkv', 'snapshot', 'transfer-leadership'].map(
+    (name) => `/maintenance/${name}`,
+  ),
   '/watch',
   '/lock/lock',
   '/lock/unlock',

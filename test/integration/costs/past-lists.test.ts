@@ -14,7 +14,9 @@ function started(changeBytes: number) {
   const keys = new Map<string, string>()
   const run = (step: etcd.RequestOp) => {
     const txn = { compare: [], success: [step], failure: [] }
-    const { revision } = etcd.decodeEtcdReply(m.apply(etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn })))
+    const { revision } = etcd.decodeEtcdReply(
+      m.apply(etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn })),
+    )
     return { revision, keys: new Map(keys) }
   }
   const put = (key: string) => {
@@ -36,7 +38,8 @@ function started(changeBytes: number) {
     const range = { ...etcd.plainRange(bytes(from), bytes(to)), revision: past.revision, countOnly }
     const { kvs, count } = await readRange(read, range, { produce: () => Infinity, hold: () => undefined })
     const listed: string[][] = []
-    if ('pages' in kvs) for await (const page of kvs.pages()) listed.push(...page.map((kv) => [text(kv.key)!, text(kv.value)!]))
+    if ('pages' in kvs)
+      for await (const page of kvs.pages()) listed.push(...page.map((kv) => [text(kv.key)!, text(kv.value)!]))
     const expected = [...past.keys].filter(([key]) => key >= from && key < to).sort()
     expect([count, listed]).toEqual([expected.length, countOnly ? [] : expected])
     return m.reads - before
@@ -62,11 +65,23 @@ test('a count or a list of hot keys does not read their later overwrites, althou
 test('lists and counts of the past are right, whichever blocks their searches skip', async () => {
   const key = fc.tuple(fc.constantFrom('a/', 'b/', 'b'), fc.nat(3)).map((parts) => parts.join(''))
   const span = fc.constantFrom(['a/', 'a0'], ['a/2', 'a0'], ['b/', 'b0'], ['a', 'c'])
-  const step = fc.record({ key, puts: fc.constantFrom(0, 1, 1, 12, 40), past: fc.nat(6), span, countOnly: fc.boolean() })
+  const step = fc.record({
+    key,
+    puts: fc.constantFrom(0, 1, 1, 12, 40),
+    past: fc.nat(6),
+    span,
+    countOnly: fc.boolean(),
+  })
   const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
     const { put, remove, check } = started(4 * 1024)
     const revisions = [put('a/0')]
-    for (const { key: name, puts, past, span: [from, to], countOnly } of steps) {
+    for (const {
+      key: name,
+      puts,
+      past,
+      span: [from, to],
+      countOnly,
+    } of steps) {
       for (let i = 1; i < puts; i++) put(name)
       revisions.push(puts === 0 ? remove(name) : put(name))
       await check(revisions[(past * 3) % revisions.length]!, from, to, countOnly)

@@ -93,14 +93,18 @@ test.each([
 ])('the readiness of a host follows its config server that %s', async (_, configServer, status) => {
   const server = { id: 'r1', role: 'replica', group: 'main', supervisor: { by: 'run', configServer } } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
-  await readyRoutes(server, () => [server]).get('/readyz')!.answer({ response, url: new URL('http://host/readyz?all') } as never)
+  await readyRoutes(server, () => [server])
+    .get('/readyz')!
+    .answer({ response, url: new URL('http://host/readyz?all') } as never)
   expect(response.writeHead.mock.calls[0]![0]).toBe(status)
 })
 
 test('a host is not ready for the next restart while it copies the history', async () => {
   const server = { id: 'r2', role: 'replica', group: 'main' } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
-  await readyRoutes(server, () => [server]).get('/readyz')!.answer({ response, url: new URL('http://host/readyz?all') } as never)
+  await readyRoutes(server, () => [server])
+    .get('/readyz')!
+    .answer({ response, url: new URL('http://host/readyz?all') } as never)
   expect(response.writeHead.mock.calls[0]![0]).toBe(503)
 })
 

@@ -1,13 +1,13 @@
 #!/usr/bin/env node
 // Checks that a real etcd gives the answers in test/vectors/etcd-api.json, against which our own API is tested.
 //
-//   node test/oracles/etcd/check-json-api.mjs            starts the etcd on PATH, on loopback, with temporary data
+//   node test/oracles/etcd/check-json-api.mjs            starts etcd 3.5 on loopback, with temporary data
 import { play, stories } from './json-stories.mjs'
 import { findEtcd35, NO_ETCD_35, startEtcd } from '../../kit/servers.mjs'
 
 const program = findEtcd35()
 if (program === undefined) {
-  console.log('skipped: etcd is not installed; Debian has it as etcd-server')
+  console.log(`skipped: ${NO_ETCD_35}`)
   process.exit(0)
 }
 const etcd = await startEtcd(1, { program })

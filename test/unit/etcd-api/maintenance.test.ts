@@ -41,7 +41,8 @@ test('Alarm and Status report NOSPACE only while the group refuses writes', asyn
 })
 
 test('the status of an empty store has a size, and a quota that is the size plus the usable space', async () => {
-  const statusWith = (freeDiskBytes: number) => methodOf('Status').unary(callWith({ stats: () => ({ freeDiskBytes }) }), {})
+  const statusWith = (freeDiskBytes: number) =>
+    methodOf('Status').unary(callWith({ stats: () => ({ freeDiskBytes }) }), {})
   const versions = { version: '3.7.1', storageVersion: '3.7.0', downgradeInfo: {} }
   expect(await statusWith(0)).toMatchObject({ ...versions, dbSize: 4_096, dbSizeInUse: 4_096, dbSizeQuota: 4_096 })
   expect(await statusWith(FREE_DISK_WATERMARK_BYTES + 1_000)).toMatchObject({ dbSizeQuota: 5_096 })

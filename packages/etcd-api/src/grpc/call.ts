@@ -5,14 +5,7 @@ import { tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import { RequestBuffer } from '../request-budget.js'
 import { lengthOf } from '../schema/paged-list.js'
-import {
-  admit,
-  auditRefusal,
-  isLongLived,
-  maxRequestBytes,
-  reserveMemory,
-  runStream,
-} from '../services/admission.js'
+import { admit, auditRefusal, isLongLived, maxRequestBytes, reserveMemory, runStream } from '../services/admission.js'
 import { LOGIN_METHOD } from '../services/auth.js'
 import { startDeadline } from '../services/grpc-timeout.js'
 import type { Call, Gateway, Method, StreamingMethod, UnaryMethod } from '../services/method.js'

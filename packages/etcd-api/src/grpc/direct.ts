@@ -114,9 +114,7 @@ function onReply(b: Uint8Array, start: number, end: number, context: Context): R
   // Nothing was written, and the general path knows when to try again.
   if (status === EtcdStatus.BLOCKED || status === EtcdStatus.INDEXING) return runGenerally(call, method, txn)
   const reply = decodeEtcdReply(Uint8Array.prototype.slice.call(b, start, end))
-  return call.withStore(async () =>
-    responseOf(context, await completeTxn(store, txn, checked(reply), call)),
-  )
+  return call.withStore(async () => responseOf(context, await completeTxn(store, txn, checked(reply), call)))
 }
 
 // The layout of a reply is described in vkv's replies.ts, and the field numbers are those of schema/kv.ts. Each

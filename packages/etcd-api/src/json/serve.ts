@@ -193,7 +193,11 @@ export function sendError(response: ServerResponse, error: EtcdError): void {
   if (response.destroyed || response.writableEnded) return
   if (response.headersSent) return void response.end(errorLine(error))
   const { code, message, details } = error
-  sendJson(response, httpStatusOf(error), JSON.stringify({ error: message, message, code, details: details && [details] }))
+  sendJson(
+    response,
+    httpStatusOf(error),
+    JSON.stringify({ error: message, message, code, details: details && [details] }),
+  )
 }
 
 async function* inTurn<T>(values: readonly T[]): AsyncGenerator<T> {

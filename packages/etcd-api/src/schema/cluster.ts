@@ -50,9 +50,19 @@ export const AlarmResponse = message({ header, alarms: [2, repeated(AlarmMember)
 
 export const HashResponse = message({ header, hash: [2, uint32] })
 export const HashKvRequest = message({ revision: [1, integer] })
-export const HashKvResponse = message({ header, hash: [2, uint32], compactRevision: [3, integer], hashRevision: [4, integer] })
+export const HashKvResponse = message({
+  header,
+  hash: [2, uint32],
+  compactRevision: [3, integer],
+  hashRevision: [4, integer],
+})
 
-export const SnapshotResponse = message({ header, remainingBytes: [2, integer], blob: [3, bytes], version: [4, string] })
+export const SnapshotResponse = message({
+  header,
+  remainingBytes: [2, integer],
+  blob: [3, bytes],
+  version: [4, string],
+})
 
 export const SERVING = 1
 export const NOT_SERVING = 2

@@ -155,7 +155,13 @@ async function statusWithoutLeader({ gateway, token }: Call): Promise<Status> {
   const { revision, body } = decodeEtcdReply(answer)
   const storage = storageOf(gateway, readStoreStatus(body).sizeBytes, usableBytes)
   const index = (access.stats()?.commitIndex ?? 1) - 1
-  return { ...status, ...storage, raftIndex: index, raftAppliedIndex: index, header: gateway.header(undefined, revision) }
+  return {
+    ...status,
+    ...storage,
+    raftIndex: index,
+    raftAppliedIndex: index,
+    header: gateway.header(undefined, revision),
+  }
 }
 
 /** The disk space or memory that is left until writes are refused, if that is known. */

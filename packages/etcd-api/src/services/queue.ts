@@ -2,7 +2,15 @@
 // a key under a common prefix and binds the key to its lease, and the oldest key wins. Mutual exclusion therefore also
 // holds between clients that run the recipe themselves and clients that call these services.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
-import { CompareResult, CompareTarget, ListForm, plainRange, QUERY_ETCD_TXN, SORT_DESCEND, SortTarget } from '@coppice/vkv/etcd'
+import {
+  CompareResult,
+  CompareTarget,
+  ListForm,
+  plainRange,
+  QUERY_ETCD_TXN,
+  SORT_DESCEND,
+  SortTarget,
+} from '@coppice/vkv/etcd'
 import type { Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError, hasCode } from '../errors.js'
 import { nextChange } from '../store/change-signal.js'

@@ -57,7 +57,12 @@ export class CallSlots {
    * Produces the response of a transaction in a slot, and keeps space for it until `release`. If there is no space, a read
    * is dropped, and repeated when there is. A write or a sort is not repeated, and keeps its slot instead.
    */
-  async respond<R>(txn: TxnRequest, pool: Pool, produce: () => Promise<R>, bytesOf: (response: R) => number): Promise<R> {
+  async respond<R>(
+    txn: TxnRequest,
+    pool: Pool,
+    produce: () => Promise<R>,
+    bytesOf: (response: R) => number,
+  ): Promise<R> {
     const keep = (response: R): R | undefined => {
       const bytes = bytesOf(response)
       if (bytes > SMALL_RESPONSE_BYTES) this.#space ??= this.#take(UNREAD, bytes)

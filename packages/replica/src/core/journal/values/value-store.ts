@@ -132,7 +132,7 @@ export class ValueStore {
 
   /** The cache gives way when memory is scarce. */
   allowCache(isAllowed: boolean): void {
-    this.loader.cache.resize(isAllowed ? this.#cacheBytes : 0)
+    this.loader.resize(isAllowed ? this.#cacheBytes : 0)
   }
 
   get cacheHits(): number {
