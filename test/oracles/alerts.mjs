@@ -58,6 +58,7 @@ function well() {
   add('coppice_uncommitted_seconds', { server: 'r1', group }, (i) => (i % 3) / 1_000)
   for (const member of ['r2', 'r3'])
     add('coppice_member_lag_entries', { server: 'r1', group, member }, (i) => [12, 0, 90, 4_000, 31][i % 5])
+  add('coppice_standby_lag_seconds', { server: 'r4', group }, (i) => (i % HOUR === 9 ? 45 : 0.1))
   add('coppice_backup_age_seconds', { server: 'r2', group }, (i) => (i * EVERY_S + DAY_S / 2) % DAY_S)
   return all
 }
@@ -120,6 +121,11 @@ const FAULTS = [
     alerts: ['CoppiceMemberLags'],
     change: ({ name, labels }, i) =>
       name === 'coppice_member_lag_entries' && labels.member === 'r3' ? 1_500 + (i % 7) * 100 : undefined,
+  },
+  {
+    what: 'a standby is cut off',
+    alerts: ['CoppiceStandbyBehind'],
+    change: ({ name }, i) => (name === 'coppice_standby_lag_seconds' ? (i - FROM) * EVERY_S : undefined),
   },
   {
     what: 'the link to a replica is slow',

@@ -190,13 +190,15 @@ export class Cluster {
   }
 
   /** Simulates an operator who asks a config server to change the group's members to `to`. */
-  requestReconfiguration(to: readonly ReplicaHost[]): void {
-    this.#requestChange(to.map((r) => r.id))
+  requestReconfiguration(to: readonly ReplicaHost[], standbys?: readonly ReplicaHost[]): void {
+    const idsOf = (hosts: readonly ReplicaHost[]): NodeId[] => hosts.map((r) => r.id)
+    for (const { id } of to) this.oracle.standbys.barred.delete(id)
+    this.#requestChange(idsOf(to), standbys && { standbys: idsOf(standbys) })
   }
 
   /** An operator asks some config server to make a member the primary. */
   requestHandover(to: ReplicaHost): void {
-    this.#requestChange([to.id], true)
+    this.#requestChange([to.id], { handover: true })
   }
 
   /** An operator asks for lost replicas to be removed; `then` receives the result, if there is one. */
@@ -205,9 +207,9 @@ export class Cluster {
     this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to: [], unregister: [...lost] }, 10, then)
   }
 
-  #requestChange(to: NodeId[], handover?: true): void {
+  #requestChange(to: NodeId[], more?: { handover?: true; standbys?: NodeId[] }): void {
     const adminId = `admin-${++this.#admins}`
-    this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to, ...(handover && { handover }) }, 10)
+    this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to, ...more }, 10)
   }
 
   /** An operator asks for a change of the config servers. `then` receives the result, if there is one. */
@@ -326,12 +328,15 @@ export class Cluster {
       onEvent: (node, name, fields) => this.#event(node, name, fields),
     })
     for (const { id } of this.#firstConfigs) this.#makeConfig(id)
-    for (let i = 1; i <= plan.wanted + plan.spares; i++) {
+    for (let i = 1; i <= plan.wanted + plan.spares + (plan.nonVoting ?? 0); i++) {
       const id = `r${i}`
+      const nonVoting = i > plan.wanted + plan.spares
+      if (nonVoting) this.oracle.standbys.barred.add(id)
       const options = {
         id,
         address: `${id}:7000`,
         ...(plan.zoned ? { zone: ZONES[(i - 1) % ZONES.length]! } : {}),
+        ...(nonVoting && { nonVoting }),
         configServers: this.#firstConfigs,
         pid: 1,
         startedAt: 0,

@@ -58,6 +58,8 @@ export interface Plan {
   readonly configServers: number
   readonly wanted: number
   readonly spares: number
+  /** The number of further replicas that are started as standbys. Default: none. */
+  readonly nonVoting?: number
   readonly clients: number
   readonly params: Params
   readonly election: ElectionParams

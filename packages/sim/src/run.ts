@@ -1,5 +1,6 @@
 // One run: builds a cluster from a seed, runs clients and faults on it, heals it, and makes the final checks. The same
 // seed gives the same run, down to the last message. After a violation the seed is replayed with the transcript on.
+import { configurationOf } from '@coppice/protocol'
 import { checkHistory } from './checker/index.js'
 import { Cluster } from './cluster.js'
 import type { SimPorts } from './cluster.js'
@@ -123,6 +124,8 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
 
 /** State hashes are compared this often, and at the end. */
 const COMPARE_EVERY_MS = 1_500
+/** A standby catches up within this time, which covers its longest backoff. */
+const STANDBY_BOUND_MS = 40_000
 
 async function play(cluster: Cluster, workload: Workload, nemesis: Nemesis, options: RunOptions): Promise<void> {
   const { kernel, plan, oracle, answerBoundMs } = cluster
@@ -157,6 +160,8 @@ async function play(cluster: Cluster, workload: Workload, nemesis: Nemesis, opti
   check(workload.tasks.running === 0, 'I10', () => `the probe after healing does not end: ${workload.tasks.names}`)
   await until(kernel.now + answerBoundMs, () => drained(cluster))
   check(drained(cluster), 'I9', () => `members do not come to one index: ${describeMembers(cluster)}`)
+  await until(kernel.now + STANDBY_BOUND_MS, () => lateStandbys(cluster).length === 0)
+  check(lateStandbys(cluster).length === 0, 'I10', () => `standbys do not catch up: ${describeMembers(cluster)}`)
   oracle.compareHashes()
   const twins = (): string[] => cluster.copies?.twins ?? []
   if (twins().length > 0) await until(kernel.now + answerBoundMs, () => twins().length === 0)
@@ -189,6 +194,15 @@ function drained(cluster: Cluster): boolean {
   return views.every(
     (v) => v?.activated === true && v.nextIndex === first.nextIndex && v.commitIndex === first.nextIndex,
   )
+}
+
+function lateStandbys({ oracle, primary, replicas }: Cluster): readonly string[] {
+  const { standbys = [] } = configurationOf(oracle.registers.newest!)
+  const isLate = ({ id, view }: (typeof replicas)[number]): boolean =>
+    standbys.includes(id) &&
+    view !== undefined &&
+    (view.meta.standby === undefined || view.commitIndex !== primary?.view?.commitIndex)
+  return replicas.filter(isLate).map(({ id }) => id)
 }
 
 function describeMembers(cluster: Cluster): string {

@@ -1,4 +1,4 @@
-// Two near hosts keep the data, and a far one only votes, as in the manual. Each host has a network namespace.
+// Two near hosts are the members, and a far one votes and is a standby, as in the manual. Each host has a network namespace.
 import { readFileSync } from 'node:fs'
 import { afterAll, describe, expect, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
@@ -7,8 +7,8 @@ import { isInstalled } from '../../kit/servers.mjs'
 import { Host } from '../../process/support/host.js'
 import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../process/support/sized-cluster.js'
 
-const MANUAL = readFileSync(new URL('../../../docs/operating/zones-and-clocks.md', import.meta.url), 'utf8')
-const RECIPE = 'reconfigure --to r1,r2'
+const MANUAL = readFileSync(new URL('../../../docs/operating/standbys.md', import.meta.url), 'utf8')
+const RECIPE = 'reconfigure --to r1,r2 --standby r3'
 const NEAR = { voters: 'c1 c2 c3', main: 'r1 r2' }
 const CLIENT = 4
 const network = isInstalled('cc') ? Network.create(CLIENT) : undefined
@@ -54,18 +54,26 @@ describe.skipIf(network === undefined)('a far voter', { timeout: 3 * STEP_MS }, 
     [3, 'r1 r2'],
     [2, 'r1 r3'],
     [1, 'r2 r3'],
-  ])('after the loss of host %i, writes continue on %s until the recipe is repeated', async (lost, main) => {
+  ])('after the loss of host %i, writes continue on %s until it has returned', async (lost, main) => {
     const [host, survivor] = [hosts[lost - 1]!, hosts[lost % 3]!]
     const writer = startWriter(url, token, network!.on(CLIENT))
     await writer.more()
     host.signalAll('SIGKILL')
     await host.crash()
     await writer.more()
-    await host.start(['run'])
     await untilLayout(survivor, { main })
-    await followRecipe()
+    await host.start(['run'])
+    await untilLayout(survivor, NEAR)
     await writer.more()
     await writer.finish()
+  })
+
+  test('a rolling restart ends with the near members', async () => {
+    for (const host of hosts) {
+      await host.stop()
+      await host.start(['run'])
+      await untilLayout(host, NEAR)
+    }
   })
 
   test('setting the size makes the far host a member again', async () => {

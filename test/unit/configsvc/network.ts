@@ -71,7 +71,7 @@ export class Network {
   readonly effects: { id: NodeId; effect: ConfigEffect }[] = []
   /** Config servers that are elsewhere since their last start. */
   readonly moved = new Map<NodeId, string>()
-  /** Config servers of an older version, and the protocol that they speak. */
+  /** Servers of an older version, and the protocol that they speak. */
   readonly speaks = new Map<NodeId, number>()
   /** Links that carry nothing, as 'from>to'. */
   readonly cut = new Set<string>()
@@ -314,6 +314,11 @@ export class Network {
     return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to }, adminId, withinMs)
   }
 
+  setStandbys(to: NodeId[], standbys: NodeId[]): AdminResult {
+    const adminId = `standbys-${standbys.join()}-${this.now}`
+    return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to, standbys }, adminId, 20_000)
+  }
+
   /**
    * Asks the leader whether the primary shall follow its writers, and runs until it is answered.
    */
@@ -479,7 +484,7 @@ export class Network {
   }
 
   #fromReplica(replica: FakeReplica, to: NodeId | undefined, message: ReplicaToConfig): void {
-    const from = { id: replica.id, storeId: replica.storeId, version: NEWEST_PROTOCOL }
+    const from = { id: replica.id, storeId: replica.storeId, version: this.speaks.get(replica.id) ?? NEWEST_PROTOCOL }
     for (const id of to === undefined ? this.configs.keys() : [to]) {
       this.#transmit(replica.id, id, message, () =>
         this.#give(this.configs.get(id)!, { kind: 'message', from, message }),

@@ -204,7 +204,9 @@ test('a far member is only a hint, and only if distance makes it much slower tha
     const all = findingsOf(cluster({ r1: replica({ backupWaits }), r2: replica({ diskMs }) }, state), 'server')
     return all.filter(({ name }) => name === 'far-member')
   }
-  expect(found(3, 62)).toMatchObject([{ isHint: true, isAdvice: true, commands: ['coppice reconfigure --to r1,r3'] }])
+  expect(found(3, 62)).toMatchObject([
+    { isHint: true, isAdvice: true, commands: ['coppice reconfigure --to r1,r3 --standby r2'] },
+  ])
   expect(found(1, 8)).toEqual([])
   expect(found(30, 62)).toEqual([])
   expect(found(3, 62, 60)).toEqual([])

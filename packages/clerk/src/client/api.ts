@@ -215,6 +215,8 @@ export interface WatchFilter {
   readonly windowBytes?: number | undefined
   /** Lets the replica leave out the payloads of the changes. Replicas of release 0.3.0 and earlier still send them. */
   readonly topicsOnly?: true | undefined
+  /** Lets the clerk's standby serve the watch. */
+  readonly stale?: boolean | undefined
   /**
    * Lets the state machine select and encode the changes. The watch ends with an `unsupported` error at a replica that
    * does not know the view.
@@ -393,6 +395,8 @@ export interface ClerkOptions {
   readonly maxInFlightBytes?: number | undefined
   /** The clerk's zone. Reads prefer a replica in this zone. Default: none. */
   readonly zone?: string | undefined
+  /** The address of the standby that serves stale reads and watches. Default: one in the clerk's zone. */
+  readonly standby?: string | undefined
   /** The time to wait for a server's reply before trying other servers, in ms. Default 1,000. */
   readonly silenceMs?: number | undefined
 }

@@ -118,6 +118,7 @@ export class Clerk implements ClerkLike {
         watchedAt: () => this.#watches.servedBy,
         group,
         awaitGroup: options.awaitGroup ?? true,
+        standby: options.standby,
         zone,
         onMessage: (member, message) => this.#onMessage(member, message),
         onChange: () => this.#onChange(),

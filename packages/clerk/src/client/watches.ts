@@ -184,8 +184,9 @@ export class Watches {
     if (member !== undefined && givesWay && clock.now() < (this.#resumeAt ??= clock.now() + silenceMs)) return
     this.#resumeAt = undefined
     for (const watch of [...this.#waiting]) {
+      const target = watch.filter.stale === true ? this.#choice.staleReplica() : member
       if (watch.gap !== undefined) this.#beginAcross(watch, watch.gap)
-      else if (member?.link !== undefined) this.#begin(watch, member, member.link)
+      else if (target?.link !== undefined) this.#begin(watch, target, target.link)
     }
     if (this.#waiting.size > 0) this.#maybeRetryLater()
   }

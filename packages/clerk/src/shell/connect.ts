@@ -68,6 +68,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       maxInFlightBytes: options.maxInFlightBytes,
       silenceMs: optionalMs(options.silence),
       zone: options.zone,
+      standby: options.standby,
     },
     {
       clock: systemClock,

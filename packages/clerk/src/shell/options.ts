@@ -4,6 +4,7 @@ import {
   CoppiceError,
   isName,
   MAX_ZONE_CHARS,
+  parseHostPort,
   positiveDuration,
   type AbortSignalLike,
   type Duration,
@@ -33,6 +34,10 @@ const optionsSchema = z.strictObject({
   suspend: z.boolean().optional(),
   silence: duration.optional(),
   zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
+  standby: z
+    .string()
+    .refine((text) => parseHostPort(text) !== undefined, 'must be HOST:PORT')
+    .optional(),
   token: z.string().max(255).optional(),
   ca: z
     .union(
@@ -77,6 +82,11 @@ export interface ConnectOptions {
    * The client's zone, as given to servers with `--zone`. Reads go to a replica in this zone while one is available.
    */
   readonly zone?: string | undefined
+  /**
+   * The address of a standby's replica, as `coppice status` shows it. It serves this client's stale reads and watches, and
+   * lets the client connect while the rest of the cluster is out of reach. Default: a standby in the client's zone.
+   */
+  readonly standby?: string | undefined
   /**
    * The access token, which a secured cluster requires. Default: the environment variable COPPICE_TOKEN, if the client
    * connects to COPPICE_URL.

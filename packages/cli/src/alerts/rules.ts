@@ -2,7 +2,7 @@
 // duration of its past epoch changes. They name no cluster, group or server, so they keep working for new
 // groups and hosts, and after a restore. One Prometheus may scrape several clusters, so every aggregation and every
 // match keeps the label `cluster`.
-import type { ConfigState } from '@coppice/protocol'
+import { MAX_STANDBY_LAG_MS, type ConfigState } from '@coppice/protocol'
 import { CLIENT_CERTIFICATE_WARNING } from '@coppice/lookout/internal/helpers'
 
 export interface AlertRule {
@@ -132,6 +132,11 @@ function redundancyRules({ returnS }: Timing): AlertRule[] {
       expr: 'min by (cluster, replica) (coppice_replica_up) == 0',
       summary: 'Replica {{ $labels.replica }} is down',
       description: 'Start it again. If its host is lost, run: coppice host remove {{ $labels.replica }}',
+    }),
+    rule('CoppiceStandbyBehind', 'warning', wait, {
+      expr: `max by (cluster, group, server) (coppice_standby_lag_seconds) > ${MAX_STANDBY_LAG_MS / 1_000}`,
+      summary: 'Standby {{ $labels.server }} of group {{ $labels.group }} is {{ $value | humanizeDuration }} behind',
+      description: 'A recovery from it would lose the writes of that time. Run: coppice doctor',
     }),
     rule('CoppiceConfigServerDown', 'warning', wait, {
       expr: 'min by (cluster, config_server) (coppice_config_server_up) == 0',

@@ -1,6 +1,6 @@
 // Chooses the replica that supplies a group's backup file. A member that is not the primary is preferred, because that
 // disturbs writers least. If there is no primary, the replica with the longest log is preferred.
-import type { ProcessStatus } from '@coppice/protocol'
+import { MAX_STANDBY_LAG_MS, type ProcessStatus } from '@coppice/protocol'
 import { askServer } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
@@ -10,7 +10,7 @@ export const ASK_TIMEOUT_MS = 10_000
 
 /**
  * Returns the addresses of the replicas that have data of the group, best first. The replica at `prefer` comes first if
- * it is a current member.
+ * it is a current member, or a standby that keeps up.
  */
 export function rankReplicas(
   settings: Settings,
@@ -19,11 +19,14 @@ export function rankReplicas(
 ): Promise<string[]> {
   return withAdmin(settings, ASK_TIMEOUT_MS, async (admin) => {
     const answers = await Promise.all(addresses.map((address) => askServer(admin, 'replica', address, ASK_TIMEOUT_MS)))
-    const found = answers.flatMap((answer) => ('silence' in answer || answer.epoch === 0 ? [] : [answer]))
+    const hasData = ({ epoch, standbyLagMs }: ProcessStatus): boolean => epoch > 0 || standbyLagMs !== undefined
+    const found = answers.flatMap((answer) => ('silence' in answer || !hasData(answer) ? [] : [answer]))
     const newest = Math.max(...found.map(({ epoch }) => epoch))
     const hasPrimary = found.some(({ role, epoch }) => role === 'primary' && epoch === newest)
     const preferred = answers[addresses.indexOf(prefer ?? '')]
     const rank = (status: ProcessStatus): number => {
+      if (status.standbyLagMs !== undefined)
+        return status === preferred && status.standbyLagMs < MAX_STANDBY_LAG_MS ? -1 : 2
       if (status.epoch < newest) return 3
       if (status.role === 'spare') return 2
       if (status === preferred) return -1

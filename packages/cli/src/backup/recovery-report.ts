@@ -4,6 +4,7 @@ import type { GroupPlan, RecoveryPlan } from '@coppice/server/internal/rebuild'
 
 export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): string {
   const { clusterId, configServer, replica, groups, missing, lost, silent } = plan
+  const isCertain = missing.length + lost.length > 0 || groups.some(({ standing }) => standing !== 'standby')
   return [
     `Recovery of cluster ${clusterId} from this host (${configServer.id}, ${replica.id}):`,
     ...groups.map((group) => `  group ${group.group}: ${describeGroup(group)}`),
@@ -15,7 +16,7 @@ export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): 
     ...(silent.length === 0 || plan.fenced ? [] : [describeSilence(silent)]),
     plan.lossless && lost.length === 0
       ? 'No acknowledged write is lost, provided that the other hosts did not continue without this one before they failed.'
-      : 'The recovered cluster will lack acknowledged writes. Prefer another surviving host or a newer backup file, if there is one.',
+      : `The recovered cluster ${isCertain ? 'will' : 'may'} lack acknowledged writes. Prefer another surviving host or a newer backup file, if there is one.`,
     'Writes that were in flight may take effect.',
     `${configServer.id} becomes the only config server, and ${replica.id} the only member of every group. The old stores are kept.`,
     'The other hosts stop, and are fenced off, as soon as they or a client reach this one. They keep their data, and report the writes that this host lacks.',
@@ -40,7 +41,9 @@ export function describeSilence(addresses: readonly string[]): string {
   )
 }
 
-function describeGroup({ standing, completeThrough, newestEpoch }: GroupPlan): string {
+function describeGroup({ standing, completeThrough, newestEpoch, currentAtMs }: GroupPlan): string {
+  if (standing === 'standby')
+    return `STANDBY, has every write acknowledged before ${new Date(currentAtMs!).toISOString()}; later ones may be lost`
   if (standing === 'member') return `member of epoch ${newestEpoch}, has every write acknowledged up to that epoch`
   if (standing === 'spare') return 'INCOMPLETE, this host was still copying the group and never became a member'
   return completeThrough === 0
@@ -53,8 +56,9 @@ export function planAsJson(plan: RecoveryPlan): object {
   return {
     replaces: clusterId,
     lossless: lossless && lost.length === 0,
-    groups: groups.map(({ group, standing, completeThrough, newestEpoch, store }) => {
-      return { group, standing, completeThrough, newestEpoch, index: store.end }
+    groups: groups.map(({ group, standing, completeThrough, newestEpoch, currentAtMs, store }) => {
+      const time = currentAtMs !== undefined && { completeUntil: new Date(currentAtMs).toISOString() }
+      return { group, standing, completeThrough, newestEpoch, ...time, index: store.end }
     }),
     missing,
     ...lostField(lost),

@@ -14,7 +14,8 @@ import type { ClusterFile } from '../dev/cluster-file.js'
 
 /** Returns the settings for a command, including the global options. */
 export function settingsFor(command: Command): Settings {
-  const settings = settingsOf(command.optsWithGlobals())
+  const options = command.optsWithGlobals()
+  const settings = { ...settingsOf(options), ...(options['stale'] === true && { isStale: true }) }
   return settings.group === DEFAULT_GROUP ? settings : { ...settings, namedGroup: settings.group }
 }
 
@@ -32,6 +33,11 @@ export function configAddresses(settings: Settings): readonly string[] {
     EXIT.usage,
     `no cluster found in ${settings.data}, and --config is not set. Start one with "coppice dev", or give --config HOST:PORT,…`,
   )
+}
+
+/** On a host, stale calls go to its own replica if that is a standby. */
+function ownReplica({ config, data, isStale }: Settings): string | undefined {
+  return isStale === true && config === undefined ? readMachine(data)?.replica.address : undefined
 }
 
 /** The connection options of a client. */
@@ -76,7 +82,8 @@ export async function withDb<T>(
   const abort = (): void => connecting.abort(signal?.reason)
   const stopListening = whenAborted(signal, abort)
   if (signal?.aborted === true) abort()
-  const connected = connect(addresses, { ...options, timeout, signal: connecting.signal, zone: settings.zone }, dial)
+  const place = { zone: settings.zone, standby: ownReplica(settings) }
+  const connected = connect(addresses, { ...options, ...place, timeout, signal: connecting.signal }, dial)
   const db = await unlessNoGroup(settings, connected, () => connected).finally(() => {
     stopListening()
     abort()

@@ -60,6 +60,8 @@ const FLAG_ALIASES: Readonly<Record<string, string>> = {
 export interface Settings extends ServerSettings {
   /** The group that the user has named. It stays when a command replaces `group` to address another one. */
   readonly namedGroup?: string
+  /** Whether the command was given --stale. */
+  readonly isStale?: boolean
   readonly output: OutputFormat
   /** The timeout of each call, or undefined for the command's default. */
   readonly timeoutMs: number | undefined
@@ -75,6 +77,8 @@ export interface Settings extends ServerSettings {
   /** Whether `data` was given, rather than the default. */
   readonly dataGiven: boolean
   readonly group: string
+  /** Whether a group was selected, even if it is the default one. */
+  readonly groupGiven?: boolean
   readonly token: string | undefined
   /** The age public keys for which backup files are encrypted. */
   readonly encryptTo: readonly string[] | undefined
@@ -133,6 +137,7 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     data: merged.data ?? DEFAULT_DATA_DIR,
     dataGiven: merged.data !== undefined,
     group: merged.group ?? merged.config?.group ?? 'main',
+    ...((merged.group ?? merged.config?.group) !== undefined && { groupGiven: true }),
     token: tokenOf(sources),
     encryptTo: merged.backupEncryptTo,
     plaintextCaKey: merged.backupPlaintextCaKey ?? false,

@@ -1,7 +1,8 @@
 // Performs an operator's membership change, or previews it.
 import { randomBytes } from 'node:crypto'
+import type { AdminClient } from '@coppice/clerk'
 import { describeFinding, historyFindings } from '@coppice/lookout/diagnostics'
-import type { ConfigState, Liveness } from '@coppice/protocol'
+import type { AdminResult, ConfigState, Liveness } from '@coppice/protocol'
 import { sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo } from '../base/ask-http.js'
@@ -10,9 +11,10 @@ import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { warn } from '../base/warnings.js'
 import { showingCopies } from './copy-progress.js'
-import { membersAfter } from './member-list.js'
+import { membersAfter, standbysAfter } from './member-list.js'
 import type { Change } from './member-list.js'
-import { askReplicas, previewOf, previewText, undoOf } from './preview.js'
+import { askReplicas, previewOf, previewText } from './preview.js'
+import { groupsAlike, whyNoStandby } from './standbys.js'
 import { advising, SEE_EPOCHS } from './unknown-outcome.js'
 
 const DEFAULT_TIMEOUT_MS = 60_000
@@ -25,9 +27,18 @@ a busy host, raise the timeout: --timeout 10m (default 60s). The change continue
 
 export async function changeMembers(settings: Settings, change: Change, dryRun: boolean): Promise<void> {
   await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
-    const { state, leader } = await admin.getGroup()
+    const view = await admin.getGroup()
+    const { state, leader } = view
     const after = membersAfter(state, change)
-    const preview = previewOf(state, after, await askReplicas(admin, state, [...new Set([...state.members, ...after])]))
+    const standbys = standbysAfter(state, change, after)
+    const asksForStandby = change.kind === 'to' && standbys.length > 0
+    const refusal = asksForStandby ? await whyNoStandby(admin, state) : undefined
+    if (refusal !== undefined) throw new ExitError(EXIT.conditionNotMet, refusal)
+    const answers = await askReplicas(admin, state, [...new Set([...state.members, ...after])])
+    const preview = previewOf(state, after, answers, standbys)
+    const isForAll = asksForStandby && !settings.groupGiven
+    const others = isForAll ? await groupsAlike(settings, view, [...after, ...standbys]) : []
+    if (others.length > 0) note(`these groups get the same members and standbys: ${others.join(', ')}`)
     if (dryRun) {
       if (settings.output === 'json') printJson({ dryRun: true, ...preview })
       else print(previewText(preview))
@@ -36,7 +47,16 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
       return
     }
     if (preview.problem !== null) throw new ExitError(EXIT.conditionNotMet, preview.problem)
-    const changed = admin.reconfigure(after, randomBytes(16).toString('hex')).catch(advising(SEE_EPOCHS))
+    // A leader of an earlier release refuses the field, and has no standbys.
+    const named = standbys.length > 0 || state.standbys !== undefined ? { standbys } : {}
+    const reconfigure = (of: AdminClient): Promise<AdminResult> =>
+      of.reconfigure(after, randomBytes(16).toString('hex'), named).catch(advising(SEE_EPOCHS))
+    // The selected group comes last, so that a repetition of the command still finds the groups that are like it.
+    for (const group of others) {
+      const { ok, message } = await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, reconfigure)
+      if (!ok) throw new ExitError(EXIT.conditionNotMet, `group ${group}: ${message}`)
+    }
+    const changed = reconfigure(admin)
     const joining = preview.joining.map(({ id }) => id)
     const result = await showingCopies(admin, state, joining, changed)
     if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
@@ -44,10 +64,10 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
     const undo = preview.undo
     if (preview.leaving.length > 0) await warnOfHistory(settings, state, leader)
     warnOfVoters(state, after.length)
-    if (settings.output === 'json') return printJson({ epoch, members: after, message, before: state.members, undo })
-    print(`epoch ${epoch}: ${after.join(', ')}`)
-    if (state.members.length > 0 && after.join() !== state.members.join())
-      note(`undo: ${undoOf(state.members, state.group)}`)
+    if (settings.output === 'json')
+      return printJson({ epoch, members: after, ...named, message, before: state.members, undo })
+    print(`epoch ${epoch}: ${after.join(', ')}${standbys.length === 0 ? '' : `; standby ${standbys.join(', ')}`}`)
+    if (state.members.length > 0 && after.join() !== state.members.join()) note(`undo: ${undo}`)
   })
 }
 

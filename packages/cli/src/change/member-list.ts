@@ -4,7 +4,7 @@ import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 
 export type Change =
-  | { readonly kind: 'to'; readonly ids: readonly NodeId[] }
+  | { readonly kind: 'to'; readonly ids: readonly NodeId[]; readonly standbys?: readonly NodeId[] }
   | { readonly kind: 'add'; readonly ids: readonly NodeId[] }
   | { readonly kind: 'remove'; readonly ids: readonly NodeId[] }
   | { readonly kind: 'replace'; readonly old: NodeId; readonly by: NodeId }
@@ -17,7 +17,8 @@ type Known = Partial<Pick<ConfigState, 'group'>> & Pick<ConfigState, 'members' |
  */
 export function membersAfter(state: Known, change: Change): NodeId[] {
   const { members } = state
-  if (change.kind === 'to') return checkedList(state, change.ids)
+  if (change.kind === 'to')
+    return checkedList(state, [...change.ids, ...(change.standbys ?? [])]).slice(0, change.ids.length)
   if (members.length === 0) throw new ExitError(EXIT.conditionNotMet, 'the group has no members yet')
   if (change.kind === 'add') {
     for (const id of checkedList(state, change.ids)) refuseMember(state, id)
@@ -37,9 +38,18 @@ export function membersAfter(state: Known, change: Change): NodeId[] {
   return members.map((id) => (id === change.old ? change.by : id))
 }
 
-/** The number of failures that a group of `wanted` members survives. */
-export function toleratedFailures(state: Known, wanted: number): number {
-  return Math.max(0, wanted - minReplicasOf(state, wanted))
+/** The named standbys after the change. `reconfigure` names them all, and the other commands keep them. */
+export function standbysAfter(
+  { standbys = [] }: ConfigState,
+  change: Change,
+  members: readonly NodeId[],
+): readonly NodeId[] {
+  return change.kind === 'to' ? (change.standbys ?? []) : standbys.filter((id) => !members.includes(id))
+}
+
+/** The number of failures that a group of `wanted` members survives. One member must remain for the standbys to step in. */
+export function toleratedFailures(state: Known, wanted: number, standbys = 0): number {
+  return Math.max(0, Math.min(wanted - 1, wanted + standbys - minReplicasOf(state, wanted)))
 }
 
 function checkedList({ servers }: Known, ids: readonly NodeId[]): NodeId[] {

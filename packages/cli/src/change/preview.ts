@@ -21,6 +21,8 @@ export interface Preview {
   readonly after: readonly NodeId[]
   readonly joining: readonly Joining[]
   readonly leaving: readonly NodeId[]
+  /** The named standbys after the change, if there are any. */
+  readonly standbys?: readonly NodeId[]
   /**
    * `minReplicas` is the smallest size to which a failover may shrink the group after this change. `toleratedFailures`
    * is the number of failures that the group then survives.
@@ -45,7 +47,12 @@ export async function askReplicas(
   return new Map(await Promise.all(asked))
 }
 
-export function previewOf(state: ConfigState, after: readonly NodeId[], answers: ReadonlyMap<NodeId, Answer>): Preview {
+export function previewOf(
+  state: ConfigState,
+  after: readonly NodeId[],
+  answers: ReadonlyMap<NodeId, Answer>,
+  standbys: readonly NodeId[] = [],
+): Preview {
   const before = state.members
   const statusOf = (id: NodeId): ProcessStatus | undefined => {
     const answer = answers.get(id)
@@ -64,15 +71,22 @@ export function previewOf(state: ConfigState, after: readonly NodeId[], answers:
     after,
     joining,
     leaving: before.filter((id) => !after.includes(id)),
+    ...(standbys.length > 0 && { standbys }),
     minReplicas: minReplicasOf(state, after.length),
-    toleratedFailures: toleratedFailures(state, after.length),
+    toleratedFailures: toleratedFailures(
+      state,
+      after.length,
+      standbys.filter((id) => state.nonVoting?.includes(id) !== true).length,
+    ),
     problem,
-    undo: before.length === 0 ? null : undoOf(before, state.group),
+    undo: before.length === 0 ? null : undoOf(state),
   }
 }
 
-export function undoOf(before: readonly NodeId[], group: string): string {
-  return `coppice reconfigure --to ${before.join(',')}${groupOptionOf(group)}`
+function undoOf({ members, standbys = [], group }: ConfigState): string {
+  const outside = standbys.filter((id) => !members.includes(id))
+  const named = outside.length === 0 ? '' : ` --standby ${outside.join(',')}`
+  return `coppice reconfigure --to ${members.join(',')}${named}${groupOptionOf(group)}`
 }
 
 export function previewText(p: Preview): string {
@@ -81,7 +95,10 @@ export function previewText(p: Preview): string {
     `members  ${p.before.join(', ') || '-'}  →  ${p.after.join(', ')}${same ? ' (no change)' : ''}`,
     `primary  ${p.before[0] ?? '-'}${p.before[0] === p.after[0] ? ' stays' : `  →  ${p.after[0]}`}`,
     ...p.joining.map((each) => `joins    ${each.id}: ${joinText(each)}`),
-    ...p.leaving.map((id) => `leaves   ${id}: stays registered, as a spare`),
+    ...p.leaving
+      .filter((id) => p.standbys?.includes(id) !== true)
+      .map((id) => `leaves   ${id}: stays registered, as a spare`),
+    ...(p.standbys ?? []).map((id) => `standby  ${id}: follows the log, and no write waits for it`),
     `then     ${tolerates(p)}`,
     ...(p.problem === null ? [] : [`refused  ${p.problem}`]),
     ...(p.undo === null || same ? [] : [`undo     ${p.undo}`]),

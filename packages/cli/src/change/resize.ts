@@ -176,13 +176,15 @@ async function change(ask: (adminId: string) => Promise<AdminResult>): Promise<v
 
 /** Describes what the cluster has yet to do by itself, or returns undefined if that is nothing. */
 function pendingStep(
-  { configServers: voters, servers }: ConfigState,
+  { configServers: voters, servers, nonVoting = [] }: ConfigState,
   { groups }: Liveness,
   following: readonly string[],
   size: ClusterSize,
   areHosts: boolean,
 ): string | undefined {
-  const running = servers.filter(({ id }) => groups[DEFAULT_GROUP]?.down.includes(id) !== true)
+  const running = servers.filter(
+    ({ id }) => groups[DEFAULT_GROUP]?.down.includes(id) !== true && !nonVoting.includes(id),
+  )
   const voting = running.filter((replica) => voters.some((voter) => sharesHost(voter, replica))).map(({ id }) => id)
   const standby = areHosts ? running.length - voting.length : 0
   const reachable = Math.min(size, sizeFor(voters.length + standby))
@@ -191,7 +193,7 @@ function pendingStep(
     const { members, wanted, up } = groups[name] ?? {}
     if (members === undefined || wanted === undefined || up === undefined) return `group ${name} is not served yet`
     // A host that has just joined may not host the group yet.
-    const able = new Set([...up, ...voting])
+    const able = new Set([...up, ...voting].filter((id) => !nonVoting.includes(id)))
     const count = Math.min(size, Math.max(wanted, sizeFor(Math.min(voters.length, able.size))))
     const isMoving = voters.length <= count && voting.some((id) => !members.includes(id))
     if (wanted !== count || members.length < Math.min(count, able.size) || isMoving)

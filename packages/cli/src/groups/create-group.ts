@@ -45,7 +45,13 @@ export function createGroup(
     if (wanted > MAX_MEMBERS)
       throw new ExitError(EXIT.usage, `--members: a group has at most ${MAX_MEMBERS} members, not ${wanted}`)
     await untilSecondGroups(settings, admin)
-    const places = await answering(settings, state.servers, wanted)
+    // A standby without a vote hosts the group too, but can neither become a member nor take a restored state.
+    const isNonVoting = ({ id }: Place): boolean => state.nonVoting?.includes(id) === true
+    const candidates = state.servers.filter((server) => !isNonVoting(server))
+    const places = [
+      ...(await answering(settings, candidates, wanted)),
+      ...(await answering(settings, state.servers.filter(isNonVoting), 0)),
+    ]
     const followsSize =
       members === undefined && wanted === state.wanted && state.size !== undefined && state.followsSize === true
     const spec = { group, ...(followsSize ? {} : { wanted }), ...(machine === undefined ? {} : { machine }) }

@@ -43,14 +43,16 @@ function partOf({ id, kind, status }: InspectedServer, members: readonly NodeId[
 }
 
 /**
- * Chooses the next primary, preferring a backup that no longer needs a restart. Returns undefined if there is no
+ * Chooses the next primary, preferring one of the `preferred` members, and then one that no longer needs a restart. Returns undefined if there is no
  * backup that other hosts can dial.
  */
 export function successorOf(
   members: readonly NodeId[],
   remaining: ReadonlySet<NodeId>,
   undialable: readonly NodeId[] = [],
+  preferred: readonly NodeId[] = [],
 ): NodeId | undefined {
-  const backups = members.slice(1).filter((id) => !undialable.includes(id))
+  const able = members.slice(1).filter((id) => !undialable.includes(id))
+  const backups = able.some((id) => preferred.includes(id)) ? able.filter((id) => preferred.includes(id)) : able
   return backups.find((id) => !remaining.has(id)) ?? backups[0]
 }

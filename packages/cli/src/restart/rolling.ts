@@ -72,7 +72,9 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
     const target = targetsOf(health).find(({ id }) => remaining.has(id))
     if (target === undefined) throw new ExitError(EXIT.error, `${[...remaining].join(', ')} does not answer any more`)
     const successor =
-      target.part === 'primary' ? successorOf(health.state.members, remaining, health.undialable) : undefined
+      target.part === 'primary'
+        ? successorOf(health.state.members, remaining, health.undialable, health.state.preferred)
+        : undefined
     const count = `[${ids.length - remaining.size + 1}/${ids.length}]`
     onProgress(
       `${count} ${target.id} (${target.part}) ${successor === undefined ? 'restarts' : `hands over to ${successor}`}`,
@@ -111,12 +113,16 @@ async function restartOne(target: Target, options: RollingOptions): Promise<Heal
   const { restart, withinMs } = options
   const since = performance.now()
   await restart(target, withinMs)
-  const health = await untilHealthy(options, since + withinMs - performance.now(), ({ servers }) => {
+  const health = await untilHealthy(options, since + withinMs - performance.now(), ({ servers, state }) => {
     const { status, askedAt = 0 } =
       servers.find(({ kind, id }) => id === target.id && kindOf(kind) === target.kind) ?? {}
     if (status === undefined) return `${target.id} is not up: "coppice doctor" says why`
     // An uptime longer than the time since the restart request means that the old process is still running.
-    return status.uptimeMs < askedAt - since ? undefined : `${target.id} has not exited`
+    if (status.uptimeMs >= askedAt - since) return `${target.id} has not exited`
+    // The next step could otherwise make the standby that has stepped in the primary.
+    const isAway =
+      target.part !== 'spare' && state.preferred?.includes(target.id) === true && !state.members.includes(target.id)
+    return isAway && state.standbys !== undefined ? `${target.id} has not returned to the group` : undefined
   })
   return healthyOrThrow(
     health,

@@ -25,7 +25,7 @@ import { AlarmClock } from './group/alarm-clock.js'
 import { GroupController } from './group/controller.js'
 import type { ControllerHost } from './group/controller-host.js'
 import type { AdminRequest } from './group/operators.js'
-import { following } from './group/size.js'
+import { candidatesOf, placementOf, withPlacement } from './group/preference.js'
 import type { Exits } from './liveness/exits.js'
 import { IdlePace } from './liveness/idle-pace.js'
 import type { OwnHealth } from './liveness/own-health.js'
@@ -218,14 +218,17 @@ export class Leadership {
     return [...this.#controllerByGroup.values()].some(({ detector }) => detector.alive(this.#host.now, id))
   }
 
-  /** The running replicas on other hosts that know the server, from the first group that lists it. */
+  /** The running possible members on other hosts that know the server, from the first group that lists it. */
   #witnessesOf(id: NodeId): NodeId[] {
     for (const { detector } of this.#controllerByGroup.values()) {
       const { servers, configServers } = detector.judge.chosen
       const address = [...servers, ...configServers].find((each) => each.id === id)?.address
       if (address === undefined) continue
       const elsewhere = servers.filter((each) => hostOfAddress(each.address) !== hostOfAddress(address))
-      return elsewhere.map((each) => each.id).filter((each) => detector.alive(this.#host.now, each))
+      const mayJudge = (each: NodeId): boolean => elsewhere.some((server) => server.id === each)
+      return candidatesOf(detector.judge.chosen).filter(
+        (each) => mayJudge(each) && detector.alive(this.#host.now, each),
+      )
     }
     return []
   }
@@ -473,11 +476,14 @@ export class Leadership {
     const main = this.chosen(DEFAULT_GROUP)
     if (main === undefined || this.#proposerByGroup.has(group) || this.#proposerByGroup.size >= MAX_GROUPS) return
     const { wanted, params } = this.#host.options
-    // P9: a group that shares the servers of `main`, and asks for no number of members, follows the size as `main` does.
+    // P9: a group that shares the servers of `main` has its standbys. Unless it asks for a number of members, it also
+    // follows the size as `main` does. Beside named standbys, it prefers the same members.
     const { storeId } = report.server
-    const followsSize = main.followsSize === true && report.wanted === undefined && firstStoreOf(storeId) !== storeId
+    const ofMain = firstStoreOf(storeId) === storeId ? {} : placementOf(main)
+    const followsSize = ofMain.followsSize === true && report.wanted === undefined
+    const placement = { followsSize, standbys: ofMain.standbys, preferred: ofMain.standbys && ofMain.preferred }
     const count = followsSize ? main.wanted : wanted
-    const genesis = following(genesisState(group, main.clusterId, main.configServers, count, params), followsSize)
+    const genesis = withPlacement(genesisState(group, main.clusterId, main.configServers, count, params), placement)
     this.#addProposer(withRestoredStart(genesis, report)).begin()
   }
 

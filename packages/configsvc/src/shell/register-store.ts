@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { acceptedSchema, ballotSchema, configStateSchema, readU32, writeU32 } from '@coppice/protocol'
-import type { Accepted, NodeId, StoreId } from '@coppice/protocol'
+import type { Accepted, ConfigState, NodeId, StoreId } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
 import { hasStore, SpaceWait, STORE_NAMES, StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { DataDirLock, Lmdb, LmdbTable } from '@coppice/runtime/server'
@@ -19,11 +19,15 @@ const KEY_FORMAT = 'format'
 const KEY_PROMISED = 'promised'
 const ACCEPTED_PREFIX = 'accepted/'
 /**
- * Releases before 0.7.0 refuse an accepted value with the fields of P9, but ignore other keys. Those fields therefore
- * have a record of their own, which counts only while it has the version of the accepted value.
+ * Earlier releases refuse an accepted value with newer fields, but ignore other keys. The fields that 0.7.0 and 0.9.0
+ * have added therefore have records of their own, which count only while they have the version of the accepted value.
  */
 const SIZE_PREFIX = 'size/'
-const sizeRecordSchema = configStateSchema.pick({ version: true, size: true, followsSize: true })
+const PLACEMENT_PREFIX = 'placement/'
+const ADDED_RECORDS: readonly (readonly [string, Schema<Pick<ConfigState, 'version'>>])[] = [
+  [SIZE_PREFIX, configStateSchema.pick({ version: true, size: true, followsSize: true })],
+  [PLACEMENT_PREFIX, configStateSchema.pick({ version: true, preferred: true, standbys: true, nonVoting: true })],
+]
 
 /** The first record of every register, which identifies its server and store. */
 interface Format {
@@ -158,10 +162,12 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
     const a = read(value, acceptedSchema, path, name)
     if (name !== ACCEPTED_PREFIX + a.value.group)
       throw unusable(`store ${path} is damaged: ${name} holds group ${a.value.group}`)
-    const sizeKey = SIZE_PREFIX + a.value.group
-    const stored = table.get(sizeKey)
-    const record = stored === undefined ? undefined : read(stored, sizeRecordSchema, path, sizeKey)
-    accepted.push(record?.version === a.value.version ? { ...a, value: { ...a.value, ...record } } : a)
+    for (const [prefix, schema] of ADDED_RECORDS) {
+      const stored = table.get(prefix + a.value.group)
+      const record = stored === undefined ? undefined : read(stored, schema, path, prefix + a.value.group)
+      if (record?.version === a.value.version) Object.assign(a.value, record)
+    }
+    accepted.push(a)
   }
   return {
     storeId: format.storeId,
@@ -173,10 +179,11 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
 /** The keys and values of a write, which must be stored in one transaction. */
 export function entriesOf(write: RegisterWrite): [string, Uint8Array][] {
   if (write.kind === 'promised') return [[KEY_PROMISED, sealed(write.ballot)]]
-  const { size, followsSize, ...value } = write.accepted.value
+  const { size, followsSize, preferred, standbys, nonVoting, ...value } = write.accepted.value
   return [
     [ACCEPTED_PREFIX + write.group, sealed({ ...write.accepted, value })],
     [SIZE_PREFIX + write.group, sealed({ version: value.version, size, followsSize })],
+    [PLACEMENT_PREFIX + write.group, sealed({ version: value.version, preferred, standbys, nonVoting })],
   ]
 }
 

@@ -10,6 +10,7 @@ import { isQuorumUnknown } from './availability/evidence.js'
 import { historyFindings } from './availability/history.js'
 import { emptyConfigServerFindings, emptyMemberFindings } from './availability/lost-data.js'
 import { memberFindings, silentReplicas } from './availability/members.js'
+import { standbyFindings } from './availability/placement.js'
 import { slowServerFindings } from './availability/slow-servers.js'
 import { codeFindings } from './deployment/code.js'
 import { stateMachineFindings } from './deployment/notes.js'
@@ -37,6 +38,7 @@ export function healthFindings(assessment: Assessment): Finding[] {
       ]
   return [
     ...failures,
+    ...mergedAcrossGroups(groups.flatMap((health) => standbyFindings(health, liveness, context))),
     ...undialableFindings(liveness),
     ...mergedAcrossGroups(groups.flatMap(slowServerFindings)),
     ...emptyConfigServerFindings(configServers.empty, context),

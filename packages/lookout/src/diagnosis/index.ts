@@ -2,6 +2,7 @@
 import type { ConfigState } from '@coppice/protocol'
 import { assess, assessInspected } from './view/assessment.js'
 import { toleranceFindings } from './availability/tolerance.js'
+import { preferenceFindings } from './availability/placement.js'
 import { healthFindings } from './health.js'
 import { loopbackFindings } from './network/undialable.js'
 import { securityFindings } from './security/index.js'
@@ -55,7 +56,10 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
   const assessment = assessInspected(looked, by)
   const { groups, configServers, context } = assessment
   const perGroup = [looked, ...(looked.otherGroups ?? [])]
-  const replicasUp = looked.servers.filter(({ kind, status }) => kind === 'replica' && status !== undefined).length
+  const replicasUp = looked.servers.filter(
+    ({ id, kind, status }) =>
+      kind === 'replica' && status !== undefined && looked.state?.nonVoting?.includes(id) !== true,
+  ).length
   const found = [
     ...healthFindings(assessment),
     ...unfencedFindings(looked),
@@ -75,6 +79,7 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     ...mergedAcrossGroups(groups.flatMap((health) => singleCopyFindings(health, context))),
     ...(looked.state === undefined ? [] : configRedundancyFindings(configServers, replicasUp, context)),
     ...toleranceFindings(assessment, looked),
+    ...preferenceFindings(looked.liveness, context),
   ]
   const isCovered = found.some(({ name }) => COVER_LEADER_NOTE.has(name))
   return [

@@ -28,6 +28,11 @@ export function replicaMetrics(r: ReplicaStats): Metric[] {
       'member',
       r.lag,
     ),
+    gauge(
+      'coppice_standby_lag_seconds',
+      'This standby has every write that was acknowledged this long ago.',
+      r.standbyLagMs === undefined ? undefined : r.standbyLagMs / 1_000,
+    ),
     { type: 'counter', name: 'coppice_calls_total', help: 'Number of requests by kind and outcome.', values: calls },
     each(
       'counter',

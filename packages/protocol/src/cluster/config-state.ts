@@ -139,6 +139,12 @@ export const configStateSchema = z.strictObject({
   size: clusterSizeSchema.optional(),
   /** Present if the members follow the size of the cluster, and absent if an operator places them. Since protocol 12. */
   followsSize: z.literal(true).optional(),
+  /** The members that an operator has named, to which the group returns (P9). Since protocol 14, like the next two fields. */
+  preferred: z.optional(z.array(nodeIdSchema)),
+  /** The replicas that an operator has named as standbys. They follow the log, and step in for a failed member (F1, F2). */
+  standbys: z.optional(z.array(nodeIdSchema)),
+  /** The replicas that were started as standbys. They follow the log, and never become members by themselves (F3). */
+  nonVoting: z.optional(z.array(nodeIdSchema)),
   servers: z.array(serverSchema),
   /**
    * The config servers that vote for every group. The list in the register of group `main` is authoritative (P6). Other
@@ -171,6 +177,8 @@ export const configurationSchema = z.strictObject({
   members: z.array(nodeIdSchema),
   /** The former members that have failed or stopped, and are neither replaced nor removed. Since protocol 11. */
   absent: z.array(nodeIdSchema).optional(),
+  /** The replicas outside the group that follow its log. Since protocol 14. */
+  standbys: z.optional(z.array(nodeIdSchema)),
   start: index,
   checkpointId: z.string().max(64),
   servers: z.array(serverSchema),
@@ -187,12 +195,27 @@ export type Configuration = z.infer<typeof configurationSchema>
 export function configurationOf(s: ConfigState): Configuration {
   const { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params } = s
   const stored = { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params }
-  return epoch === 0 || members.length >= s.wanted ? stored : { ...stored, absent: absentMembers(s) }
+  const standbys = standbysOf(s)
+  const whole = standbys.length === 0 ? stored : { ...stored, standbys }
+  return epoch === 0 || members.length >= s.wanted ? whole : { ...whole, absent: absentMembers(s) }
+}
+
+/** The replicas that follow the log now. A standby that has stepped in is a member instead. */
+function standbysOf({ members, standbys = [], nonVoting = [] }: ConfigState): NodeId[] {
+  return [...new Set([...standbys, ...nonVoting])].filter((id) => !members.includes(id))
+}
+
+/** @internal A standby that lags by more than this many ms is reported. */
+export const MAX_STANDBY_LAG_MS = 60_000
+
+/** @internal Why a cluster with these servers of earlier releases can have no standby. */
+export function standbyRefusal(older: readonly NodeId[]): string {
+  return `a standby needs version 0.9.0 on every server: upgrade ${older.join(', ')} first`
 }
 
 /** Returns the registered servers that have last held the group's vacant places. */
-function absentMembers({ members, wanted, servers, history }: ConfigState): NodeId[] {
-  const outside = servers.map(({ id }) => id).filter((id) => !members.includes(id))
+function absentMembers({ members, wanted, servers, history, nonVoting = [] }: ConfigState): NodeId[] {
+  const outside = servers.map(({ id }) => id).filter((id) => !members.includes(id) && !nonVoting.includes(id))
   // A server that left before the group was last complete has been replaced.
   const complete = history.findLastIndex((each) => each.members.length >= wanted)
   const former = history

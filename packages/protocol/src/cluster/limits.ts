@@ -38,6 +38,8 @@ export const QUIET_LINKS_PROTOCOL = 10
 export const FORWARDING_PROTOCOL = 11
 /** @internal The first protocol version whose config servers store the size of the cluster. */
 export const SIZE_PROTOCOL = 12
+/** @internal The first wire version whose servers know the standbys that an operator asks for. */
+export const STANDBY_PROTOCOL = 14
 /** @internal The first wire version whose clients understand the reply to a put on a mergeable key. */
 export const MERGES_PROTOCOL = 5
 

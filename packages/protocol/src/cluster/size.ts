@@ -29,6 +29,7 @@ export function sizeFor(hosts: number): ClusterSize {
 export interface Voting {
   readonly size?: ClusterSize | undefined
   readonly servers: readonly unknown[]
+  readonly nonVoting?: readonly NodeId[] | undefined
   readonly configServers: readonly { readonly id: NodeId }[]
   readonly formerConfigServers: readonly NodeId[]
 }
@@ -39,9 +40,14 @@ export interface Voting {
  * @internal
  */
 export function needsConfigServer(id: NodeId, main: Voting): boolean {
-  const { size = DEFAULT_CLUSTER_SIZE, servers, configServers, formerConfigServers } = main
+  const { size = DEFAULT_CLUSTER_SIZE, configServers, formerConfigServers } = main
   if (configServers.some((voter) => voter.id === id)) return true
-  return !formerConfigServers.includes(id) && configServers.length < Math.min(size, sizeFor(servers.length))
+  return !formerConfigServers.includes(id) && configServers.length < Math.min(size, sizeFor(hostsThatMayVote(main)))
+}
+
+/** @internal The number of hosts that count towards the size (F3). */
+export function hostsThatMayVote({ servers, nonVoting = [] }: Pick<Voting, 'servers' | 'nonVoting'>): number {
+  return servers.length - nonVoting.length
 }
 
 /** @internal Whether these are the two servers of one host, at the addresses that `init` and `join` give them. */

@@ -100,6 +100,14 @@ const CLIENT_NEWS: Readonly<Record<number, News>> = {
     hash: without('scrubSince'),
     hashAnswer: without('scrub'),
   },
+  14: {
+    // An older server would misread the request without its `standbys` field, so the request is not sent at all.
+    admin: (message) => (message.standbys === undefined ? message : undefined),
+    groupAnswer: withoutPlacement('state'),
+    // An older client sends its stale reads to the members.
+    config: without('configuration.standbys'),
+    statusAnswer: without('status.standbyLagMs'),
+  },
 }
 
 /** The additions to the messages between servers. It is a function, so that a client's bundle can leave it out. */
@@ -225,7 +233,21 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     // An older config leader takes a full member back only when the member's own state fits.
     report: without('copyBytes'),
   },
-  14: {},
+  14: {
+    // No standby is accepted while the leader knows of an older server.
+    propose: withoutPlacement('value'),
+    promise: withoutPlacement('accepted.value'),
+    preVoteReply: withoutPlacement('newer.accepted.value'),
+    chosen: withoutPlacement('values'),
+    grant: without('configuration.standbys'),
+    answer: without('configuration.standbys'),
+    activate: without('configuration.standbys'),
+    // An older config leader would take a standby without a vote for a spare, so it must not hear of one.
+    report: (message) => (message.nonVoting === true ? undefined : without('isStandby')(message)),
+    // A member that was downgraded still supplies its log, which the standby polls.
+    fetchLog: without('follows'),
+    logGrown: unknown,
+  },
 })
 
 function allNews(): Readonly<Record<number, News>> {
@@ -287,6 +309,10 @@ export function without<M extends Message>(...fields: readonly string[]): Older<
 
 function withoutSize<M extends Message>(register: string): Older<M> {
   return without(`${register}.size`, `${register}.followsSize`)
+}
+
+function withoutPlacement<M extends Message>(register: string): Older<M> {
+  return without(`${register}.preferred`, `${register}.standbys`, `${register}.nonVoting`)
 }
 
 function leftOut(value: unknown, way: readonly string[], at: number): unknown {

@@ -5,6 +5,7 @@ export {
   REPLICA_PORT_OFFSET,
   areIdsOfOneHost,
   clusterSizeSchema,
+  hostsThatMayVote,
   isClusterSize,
   sizeFor,
   needsConfigServer,

@@ -145,6 +145,10 @@ export const reportSchema = z.strictObject({
   timing: timing.optional(),
   /** The number of members with which the group is to be formed, if specified. Since protocol 7. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
+  /** Set if the replica was started as a standby (F3). Since protocol 14, like the next field. */
+  nonVoting: z.optional(z.literal(true)),
+  /** Set once a standby has caught up for the first time, so that it holds a state of the group. */
+  isStandby: z.optional(z.literal(true)),
 })
 /** @internal A replica's report, which serves as its registration, heartbeat and lease request. */
 export type Report = z.infer<typeof reportSchema>

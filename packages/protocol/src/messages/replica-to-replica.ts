@@ -20,6 +20,8 @@ const fetchLog = z.strictObject({
   committedOnly: z.boolean(),
   /** The requester may follow for days, so the source does not keep its log for it. Since protocol 10. */
   standby: z.literal(true).optional(),
+  /** The requester takes the end of the log as a sign that it is current, and wants `logGrown` (F1). Since protocol 14. */
+  follows: z.optional(z.literal(true)),
 })
 const fetchSnapshot = z.strictObject({
   kind: z.literal('fetchSnapshot'),
@@ -63,6 +65,8 @@ const fetchRefused = z.strictObject({
 })
 /** Tells the receiver of a long copy how much of the log it has yet to receive. Since protocol 12. */
 const logLeft = z.strictObject({ kind: z.literal('logLeft'), group, token: index, bytes: index })
+/** Tells a standby that has had the whole log that more entries are committed (F1). Since protocol 14. */
+const logGrown = z.strictObject({ kind: z.literal('logGrown'), group })
 /**
  * Announces that the primary hashes its state at this index. Each member hashes its own state when it reaches the
  * index.
@@ -145,6 +149,7 @@ export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   fetchSnapshot,
   fetchRefused,
   logLeft,
+  logGrown,
   timeline,
   subscribeAcks,
   hashAt,

@@ -67,6 +67,8 @@ export const processStatusSchema = z.strictObject({
   code: deployedCode.optional(),
   /** The state machine version that the group uses. Sent by replicas since protocol 7. */
   machine: tag.optional(),
+  /** Present at a standby: its state has every write that was acknowledged this many ms ago. Since protocol 14. */
+  standbyLagMs: z.optional(index),
 })
 /** The status of one server: a line of `coppice status`. */
 export type ProcessStatus = z.infer<typeof processStatusSchema>
@@ -162,6 +164,8 @@ const admin = z.strictObject({
   /** The members of the next epoch, primary first. For a handover, only the new primary. */
   to: z.array(nodeIdSchema).max(MAX_MEMBERS),
   handover: z.literal(true).optional(),
+  /** With `to`: the group's standbys from now on. By default they stay. Since protocol 14. */
+  standbys: z.optional(z.array(nodeIdSchema).max(MAX_MEMBERS)),
   /** Sets the affinity mode instead of changing members. `to` must be empty. */
   affinity: affinitySchema.shape.mode.optional(),
   /** Changes the timeouts instead of the members. `to` must be empty. Since protocol 9. */

@@ -19,6 +19,7 @@ export type ConditionCode =
   | 'store-damaged' // a replica's log or snapshot is damaged, and has not been replaced yet
   | 'rebuilding' // a replica is loading its state
   | 'copying' // a replica is copying the state or the history from another; the message has the progress
+  | 'standby-stuck' // a standby cannot follow the log; the message has the reason
   | 'leaving' // a replica waits to be replaced before it stops
   | 'sealed' // a replica is sealed for the next epoch
   | 'draining' // a replica takes part in a handover

@@ -41,7 +41,7 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
   const { configServers, places, undialable = [] } = liveness
   const group = Object.hasOwn(liveness.groups, name) ? liveness.groups[name] : undefined
   if (places === undefined || group?.minReplicas === undefined) return undefined
-  const { minReplicas, members, up, down, full = [] } = group
+  const { minReplicas, members, up, down, full = [], nonVoting = [] } = group
   const voterCount = configServers.up.length + configServers.down.length
   if (voterCount !== configServers.count || members.some((id) => !up.includes(id) && !down.includes(id)))
     return undefined
@@ -58,7 +58,7 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
     Math.max(...choices.map((leftOut) => ofBoth(domainOf, [...full, ...undialable, ...leftOut])))
   const [hosts, servers] = [ofConnected(hostOf), ofConnected(itself)]
   const promised = promiseOf(group, minReplicas, liveness.size)
-  const running = [...configServers.up, ...up]
+  const running = [...configServers.up, ...without(up, nonVoting)]
 
   const limitOf = (): readonly [ToleranceLimit, readonly NodeId[]] => {
     const shares = (ids: readonly NodeId[]): NodeId[] =>
@@ -102,7 +102,7 @@ function promiseOf({ wanted, followsSize }: GroupLiveness, minReplicas: number, 
  * majority of the group's replicas runs (PROTOCOL M7).
  */
 function marginOfGroup(
-  { members, up, down, eligible }: GroupLiveness,
+  { members, up, down, eligible, nonVoting = [] }: GroupLiveness,
   minReplicas: number,
   unfit: readonly NodeId[],
   domainOf: DomainOf,
@@ -112,7 +112,7 @@ function marginOfGroup(
   const withSpares = Math.min(
     margin(able, 1, domainOf),
     margin([...able, ...without(eligible, unfit)], least, domainOf),
-    margin(up, majorityOf(up.length + down.length), domainOf),
+    margin(without(up, nonVoting), majorityOf(without([...up, ...down], nonVoting).length), domainOf),
   )
   return Math.max(margin(able, least, domainOf), withSpares)
 }

@@ -70,6 +70,8 @@ export interface ReplicaStats {
    * these numbers.
    */
   readonly lag: Readonly<Record<NodeId, number>>
+  /** Present at a standby: its state has every write that was acknowledged this many ms ago. */
+  readonly standbyLagMs?: Millis | undefined
   readonly watchers: number
   /** The number of watchers with undelivered events. */
   readonly slowWatchers: number
@@ -123,6 +125,12 @@ export interface GroupLiveness extends ServerLiveness {
   readonly minReplicas?: number
   /** Set if the group follows the cluster's size. `wanted` is lower until enough hosts have joined. */
   readonly followsSize?: true
+  /** The members that an operator has named. Since 0.9.0, like the next two fields. */
+  readonly preferred?: readonly NodeId[]
+  /** The replicas that an operator has named as standbys, including those that have stepped in. */
+  readonly namedStandbys?: readonly NodeId[]
+  /** The replicas that never become members by themselves. */
+  readonly nonVoting?: readonly NodeId[]
   /** The replicas that are up, but nearly out of disk space or memory. */
   readonly full?: readonly NodeId[]
   /** The spares that could become members now: they are up and have enough disk space and memory. */

@@ -5,6 +5,7 @@ import type {
   CommonEffect,
   CommonInput,
   ConfigServerEntry,
+  Configuration,
   Epoch,
   FromReplicaServer,
   GroupName,
@@ -88,6 +89,11 @@ export interface ReplicaMeta {
   readonly isRolledBack?: true
   /** The epoch of the copy, until the log has skipped those indexes (storage/rollback.ts). */
   readonly rolledBackIn?: Epoch
+  /**
+   * Present from the time that a standby has caught up until it is no standby any more. The store has every write that
+   * was acknowledged before `currentAtMs`, by this host's wall clock (F4, F5).
+   */
+  readonly standby?: { readonly currentAtMs: Millis; readonly configuration: Configuration } | undefined
 }
 
 /** @internal A snapshot of all entries below `index`; usable once committed to disk. */
@@ -354,6 +360,8 @@ export interface ReplicaOptions {
   readonly listHistory?: ListHistory
   /** The desired number of members of the group. Default: the config servers' setting for a new group. */
   readonly wanted?: number
+  /** Whether the replica is a standby that never becomes a member by itself (F3). */
+  readonly nonVoting?: boolean | undefined
   /**
    * For an additional group: after this long without work, the replica stops all heartbeats and lease renewals.
    * Default: never.

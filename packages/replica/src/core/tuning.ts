@@ -411,6 +411,27 @@ export const TRANSFER = {
   maxOffers: 8,
 } as const
 
+/** Standbys that an operator has asked for (PROTOCOL 2.9). */
+export const STANDBY = {
+  /** The least time between two requests for the log, which bounds the work of the source. */
+  pauseMs: 50,
+  /** A standby that hears of no new entries asks at this interval, or at the second one in a resting group. */
+  pollMs: 250,
+  restingPollMs: 15_000,
+  /** The first and the longest wait after a failed transfer. */
+  retryMs: [500, 30_000],
+  /** A standby leaves the transfers to an attempt at a new epoch until LEARN has been absent for this long. */
+  yieldMs: 1_000,
+  /** The time up to which a standby is current is stored at the first interval while its log grows. */
+  saveMs: 1_000,
+  idleSaveMs: 10_000,
+  restingSaveMs: 300_000,
+  /** A caller with an unknown token waits this long for the standby to catch up. */
+  tokenWaitMs: 1_000,
+  /** A standby stops following when its free memory is below this part of the watermark. */
+  minMemoryPart: 0.5,
+} as const
+
 /** The pace and the progress of copies and backups (PROTOCOL 5 R11). */
 export const BULK = {
   /** The rate at which bulk work begins, and which it gets under any load. */

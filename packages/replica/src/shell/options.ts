@@ -146,6 +146,8 @@ export interface GroupAccess {
   readonly epoch: () => Epoch
   /** Whether a client that is this far ahead has seen writes that a return to older data directories has undone. */
   readonly isUndone: (entriesAhead: number) => boolean
+  /** @internal Whether the replica is a standby that serves stale reads. */
+  readonly isStandby: () => boolean
   /** Returns the replica's statistics, or undefined while it is loading. */
   readonly stats: () => ReplicaStats | undefined
   /** Estimates how long ago a log entry was committed, for display only. */
@@ -191,6 +193,8 @@ export interface StartReplicaOptions {
    */
   readonly advertise?: string
   readonly zone?: string
+  /** @internal Whether the replica is a standby that never becomes a member by itself. */
+  readonly nonVoting?: boolean | undefined
   readonly configServers: readonly { readonly id: NodeId; readonly address: string }[]
   /** Makes an empty state machine; called once at start and once per reload. */
   readonly machine: MakeMachine

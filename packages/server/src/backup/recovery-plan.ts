@@ -2,6 +2,7 @@
 import { hasEnded } from '@coppice/configsvc'
 import { readStoppedRegister } from '@coppice/configsvc/server'
 import { DEFAULT_GROUP, supersedes } from '@coppice/protocol'
+import { sizeFor } from '@coppice/protocol/internal/helpers'
 import type {
   ClusterId,
   ConfigState,
@@ -59,7 +60,7 @@ export interface RecoveryPlan extends Survivor {
   readonly withoutHistory: readonly GroupName[]
   readonly removedGroups: readonly GroupName[]
   readonly retired: readonly NodeId[]
-  /** The size of the old cluster, if this host's config server has stored one. */
+  /** The size of the old cluster, if this host knows it. */
   readonly size: ConfigState['size']
   /** True if this host has learned that another restore or recovery has replaced its cluster. */
   readonly fenced: boolean
@@ -95,7 +96,7 @@ export async function planRecovery(survivor: Survivor, mergeables?: readonly Mer
     throw new ExitError(
       EXIT.conditionNotMet,
       `${replicaDir} holds no data of group ${DEFAULT_GROUP}: this host was a spare, or its disk was replaced. ` +
-        'Recover on a host that was a member, or restore a backup file with "coppice init --restore FILE"',
+        'Recover on a host that was a member or a standby, or restore a backup file with "coppice init --restore FILE"',
     )
   const { clusterId, id } = first.meta
   const values = new Map(register?.values.map((value) => [value.group, value]))
@@ -109,12 +110,15 @@ export async function planRecovery(survivor: Survivor, mergeables?: readonly Mer
     throw new ExitError(EXIT.usage, `${configDir} is not the directory of a config server that knows replica ${id}`)
 
   const removedGroups = [...values.values()].filter(hasEnded).map(({ group }) => group)
-  const groups = [groupPlan(first, replicaDir, main, {})]
+  // F5: a standby without a vote has no register, but has stored the group's configuration.
+  const followed = first.meta.standby?.configuration
+  const size = main === undefined ? followed && sizeFor(followed.configServers.length) : main.size
+  const groups = [groupPlan(first, replicaDir, main, {}, size)]
   const missing: { group: GroupName; reason: string }[] = []
   const hosted = groupsIn(replicaDir)
   for (const group of [...new Set([...hosted, ...values.keys()])].sort()) {
     if (group === DEFAULT_GROUP || removedGroups.includes(group)) continue
-    const found = hosted.includes(group) ? await readHosted(replicaDir, group, values.get(group)) : NO_DATA
+    const found = hosted.includes(group) ? await readHosted(replicaDir, group, values.get(group), size) : NO_DATA
     if (typeof found !== 'string') groups.push(found)
     else missing.push({ group, reason: found })
   }
@@ -124,7 +128,7 @@ export async function planRecovery(survivor: Survivor, mergeables?: readonly Mer
   const voters = main?.configServers ?? first.meta.configServers ?? survivor.configServers ?? []
   const others = voters.filter((each) => each.id !== configServer.id)
   const { notices, formerAddresses, replacedBy, reports } = successionOf([configDir, replicaDir])
-  const replicas = main?.servers.map(({ address }) => address) ?? []
+  const replicas = (main ?? followed)?.servers.map(({ address }) => address) ?? []
   const elsewhere = [...replicas, ...formerAddresses, ...(replacedBy?.addresses ?? [])]
   const otherAddresses = others.map(({ address }) => address)
   const survey = await surveyCluster(clusterId, otherAddresses, elsewhere, connectAs(replicaDir))
@@ -145,7 +149,7 @@ export async function planRecovery(survivor: Survivor, mergeables?: readonly Mer
     lost,
     withoutHistory,
     removedGroups,
-    size: main?.size,
+    size,
     retired: main === undefined ? others.map((each) => each.id) : retiredConfigServers(main),
     fenced,
     successor,
@@ -251,12 +255,13 @@ async function readHosted(
   replicaDir: string,
   group: GroupName,
   value: ConfigState | undefined,
+  size: ConfigState['size'],
 ): Promise<GroupPlan | string> {
   const directory = groupDirectory(replicaDir, group)
   try {
     const store = await readStoppedStore(directory)
     if (store?.hasState !== true) return NO_DATA
-    return groupPlan(store, directory, value, readGroup(replicaDir, group))
+    return groupPlan(store, directory, value, readGroup(replicaDir, group), size)
   } catch (error) {
     if (error instanceof StartupError && error.code === 'STORE_UNUSABLE') return error.message
     throw error
@@ -268,6 +273,7 @@ function groupPlan(
   directory: string,
   value: ConfigState | undefined,
   spec: Pick<GroupSettings, 'machine' | 'wanted'>,
+  size: ConfigState['size'],
 ): GroupPlan {
   const { meta } = store
   const claim = claimOf(meta, value?.epoch ?? 0)
@@ -277,8 +283,8 @@ function groupPlan(
     store,
     settings: {
       ...spec,
-      wanted: value?.wanted ?? spec.wanted,
-      params: value?.params,
+      wanted: value?.wanted ?? spec.wanted ?? size,
+      params: (value ?? meta.standby?.configuration)?.params,
       code: readMachineCode(directory),
     },
     reservedEpoch: Math.max(value?.reservedEpoch ?? 0, meta.sealedFor, claim.newestEpoch),

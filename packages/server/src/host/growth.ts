@@ -23,7 +23,8 @@ export type GrowthStep =
  * join first. `answering` lists the healthy replicas.
  */
 export function nextStep(machine: Machine, state: ConfigState, answering: readonly NodeId[]): GrowthStep | undefined {
-  const { configServers, formerConfigServers, members, epoch } = state
+  const { configServers, formerConfigServers, members, epoch, nonVoting = [] } = state
+  if (machine.standby === true) return undefined
   const votes = configServers.some(({ id }) => id === machine.configServer.id)
   if (!votes && needsConfigServer(machine.configServer.id, state)) {
     const seen = `config-servers-${configServers.length}-${formerConfigServers.length}`
@@ -34,7 +35,7 @@ export function nextStep(machine: Machine, state: ConfigState, answering: readon
   // A restored or recovered group already has its former size as its target, and the config service grows it to that
   // size.
   if (state.wanted > DEFAULT_CLUSTER_SIZE) return undefined
-  const spares = answering.filter((id) => !members.includes(id)).sort()
+  const spares = answering.filter((id) => !members.includes(id) && !nonVoting.includes(id)).sort()
   const to = [...members, ...spares].slice(0, DEFAULT_CLUSTER_SIZE)
   return to.length < DEFAULT_CLUSTER_SIZE
     ? undefined

@@ -2,7 +2,7 @@
 // config server, and asks the config service to add the servers that the cluster lacks.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
-import { needsConfigServer } from '@coppice/protocol/internal/helpers'
+import { hostsThatMayVote, needsConfigServer } from '@coppice/protocol/internal/helpers'
 import { askNamedServer } from '../base/ask-server.js'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
@@ -78,19 +78,20 @@ export class HostReconciler {
     const known = await Promise.all(state.configServers.map((server) => this.#whereIs(server)))
     if (this.#stopped) return
     const size = sizeOf(state)
-    const settled = this.#machine.settled || state.members.length >= size
+    const settled = this.#machine.settled || this.#machine.standby === true || state.members.length >= size
     this.#keep({ ...this.#machine, configServers: known, settled })
     recordLearned(this.#dataDir, known, state.configServers)
-    await this.#configServerAsNeeded(needsConfigServer(this.#machine.configServer.id, state))
+    const { configServer, standby = false } = this.#machine
+    await this.#configServerAsNeeded(!standby && needsConfigServer(configServer.id, state))
     const step = nextStep(this.#machine, state, await this.#answering(state))
     if (this.#stopped) return
     this.#isCandidate = step?.do === 'addConfigServer'
     if (step === undefined) {
       if (settled && isCertified && known.every(({ address }, i) => address === state.configServers[i]!.address))
         this.#done = { version: state.version, until: performance.now() + UNCHANGED_MS }
-      if (!settled && state.servers.length < size)
+      if (!settled && hostsThatMayVote(state) < size)
         this.#logOnce(
-          `${state.servers.length} of ${size} hosts have joined; the group gets more members when all have joined`,
+          `${hostsThatMayVote(state)} of ${size} hosts have joined; the group gets more members when all have joined`,
         )
       return
     }

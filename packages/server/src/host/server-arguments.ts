@@ -40,6 +40,7 @@ export function replicaArguments(machine: Machine, settings: ServerSettings): st
     'replica',
     ...common(replica, settings),
     ...settings.replicaFlags,
+    ...(machine.standby === true ? ['--standby'] : []),
     '--config',
     namesOf(configServers),
   ]

@@ -23,6 +23,8 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly configServers: readonly ConfigServerAddress[]
   /** The data centre or rack of this replica. Clients in the same zone read from it. */
   readonly zone?: string | undefined
+  /** Whether the replica follows the log of its groups, and never becomes a member by itself. Default: false. */
+  readonly standby?: boolean | undefined
   /** The largest possible error of this host's clock, in milliseconds. `db.time()` requires it. */
   readonly clockErrorMs?: number | undefined
   /** The size of the previous values of keys to keep, in bytes; 0 disables the history. Default: 512 MiB. */
@@ -119,6 +121,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
         backups: () => backups?.status,
       },
       holdVersion: options.holdVersion,
+      nonVoting: options.standby,
       valueCacheBytes: options.valueCacheBytes,
       adoptGroups: options.adoptGroups ?? true,
       createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),

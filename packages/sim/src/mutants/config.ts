@@ -178,7 +178,7 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 1 P7',
     edits: [
       { file: `${CORE}/group/operator-plans.js`, find: 'if (next.length === members.length)', replace: 'if (true)' },
-      { file: `${CORE}/group/operators.js`, find: ' || s.members.includes(id))', replace: ')' },
+      { file: `${CORE}/group/operators.js`, find: '(id) => !s.members.includes(id)', replace: '() => true' },
     ],
     scenario: 'lost-members-are-removed-and-return',
     seeds: 3,

@@ -26,6 +26,7 @@ import { RESTORE_MUTANTS } from './restores.js'
 import { ROUND_TRIP_MUTANTS } from './round-trips.js'
 import { QUIESCENCE_MUTANTS } from './quiescence.js'
 import { SLICE_MUTANTS } from './slices.js'
+import { STANDBY_MUTANTS } from './standbys.js'
 import { TIMEOUT_MUTANTS } from './timeouts.js'
 import { LAG_MUTANTS } from './lag.js'
 import { PROBATION_MUTANTS } from './probation.js'
@@ -67,6 +68,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIMEOUT_MUTANTS,
   ...LAG_MUTANTS,
   ...PROBATION_MUTANTS,
+  ...STANDBY_MUTANTS,
   ...REACHABILITY_MUTANTS,
   ...SHORT_LEASE_MUTANTS,
   ...ROUND_TRIP_MUTANTS,

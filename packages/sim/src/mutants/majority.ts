@@ -164,14 +164,14 @@ export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a spare keeps the place of a host that votes',
     rule: 'P9',
-    edits: [{ file: 'configsvc/dist/core/group/size.js', find: 'joining.length === 0 ||', replace: 'true ||' }],
+    edits: [{ file: 'configsvc/dist/core/group/placement.js', find: 'joining.length === 0 ||', replace: 'true ||' }],
     scenario: 'member-returns-after-a-spare-has-stood-in',
     seeds: 1,
   },
   {
     name: 'a host that keeps failing displaces a spare',
     rule: 'S5',
-    edits: [{ file: 'configsvc/dist/core/group/size.js', find: '!isHeldBack(id)', replace: 'true' }],
+    edits: [{ file: 'configsvc/dist/core/group/placement.js', find: '!isHeldBack(id)', replace: 'true' }],
     scenario: 'host-fails-again-after-its-return',
     seeds: 1,
   },

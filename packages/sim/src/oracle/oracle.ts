@@ -25,6 +25,7 @@ import { Ledger } from './ledger.js'
 import { LogTimes } from './log-times.js'
 import { Logs } from './logs.js'
 import { Registers } from './registers.js'
+import { Standbys } from './standbys.js'
 import { TokenWitness } from './token-witness.js'
 
 /** Asking every part of a core whether it waits is slow, so this is done once in this many steps. */
@@ -39,6 +40,7 @@ export class Oracle {
   readonly tokens: TokenWitness
   readonly ledger: Ledger
   readonly commits: Commits
+  readonly standbys: Standbys
   /**
    * Called for every change that a state machine emits, committed or not. Each replica of the newest epoch that applies
    * the change causes one call.
@@ -69,6 +71,7 @@ export class Oracle {
 
   constructor(bytes: BytesPort, now: () => Millis) {
     this.tokens = new TokenWitness(now, () => this.commits.chainEnd)
+    this.standbys = new Standbys(now)
     this.#bytes = bytes
     this.registers = new Registers()
     this.ledger = new Ledger(bytes)
@@ -82,6 +85,7 @@ export class Oracle {
     const activated = this.registers.accepted(store, accepted)
     if (activated === undefined) return
     this.commits.activated(activated)
+    this.standbys.activated(activated)
     for (const replica of this.replicas) this.#lease(replica)
   }
 
@@ -98,6 +102,8 @@ export class Oracle {
     // Check what `coppice recover` would claim about this store whenever its metadata is written. This covers every
     // write that shortens a log, because such a write is followed by the metadata in the same transaction.
     if (!store.destroyed) this.commits.checkClaim(store)
+    const host = store.meta.standby && this.replicas.find((replica) => replica.store === store)
+    if (host !== undefined) this.standbys.stored(host)
   }
 
   #meta(store: ReplicaStore, meta: ReplicaMeta): void {
@@ -244,6 +250,7 @@ export class Oracle {
    */
   #onChangesSent(host: ReplicaHost, message: ChangesMessage): void {
     this.#exposes(host, message.epoch, message.next)
+    this.standbys.shows(host, message.next)
     const { buffer, start, end } = message.changes
     for (const { index } of readChanges(buffer, start, end)) this.#exposes(host, message.epoch, index + 1)
   }
@@ -254,6 +261,7 @@ export class Oracle {
    */
   #read(host: ReplicaHost, message: ReadRepliesMessage): void {
     this.#exposes(host, message.epoch, message.minIndex)
+    this.standbys.shows(host, message.minIndex, message.ageMs)
     const { buffer, start, end } = message.replies
     for (let at = start; at < end;) {
       const length = readU32(buffer, at + 4)
@@ -267,6 +275,7 @@ export class Oracle {
   /** Called when a replica's core was rebuilt from its disk. Checks that the core recovered the whole log. */
   loaded(host: ReplicaHost): void {
     this.#seenCommit.set(host.id, 0)
+    this.standbys.loaded(host)
     const { view } = host
     if (view !== undefined) {
       check(
@@ -289,6 +298,7 @@ export class Oracle {
       // of commits in an epoch of which it is not a member.
       if (!this.commits.isCommitted(commit, view.epochAt(commit - 1)))
         this.commits.committed(host.id, view.meta.epoch, commit)
+      this.standbys.committed(this.commits.chainEnd)
     }
     check(!view.activated || commit >= view.meta.start, 'C2', () => {
       return `${host.id} learned that epoch ${view.meta.epoch} runs from ${view.meta.start}, and knows only ${commit} committed`

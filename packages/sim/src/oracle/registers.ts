@@ -99,7 +99,8 @@ export class Registers {
   #textOf(value: ConfigState): string {
     let text = this.#texts.get(value)
     if (text === undefined) {
-      text = JSON.stringify(value)
+      // Decoding a value may change the order of its fields.
+      text = JSON.stringify(Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))))
       this.#texts.set(value, text)
     }
     return text

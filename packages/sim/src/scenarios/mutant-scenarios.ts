@@ -19,6 +19,7 @@ import { RESTORE_SCENARIOS } from './mutant-restores.js'
 import { ROUND_TRIP_SCENARIOS } from './mutant-round-trips.js'
 import { QUIESCENCE_SCENARIOS } from './mutant-quiescence.js'
 import { SLICE_SCENARIOS } from './mutant-slices.js'
+import { STANDBY_SCENARIOS } from './mutant-standbys.js'
 import { PAUSE_SCENARIOS } from './mutant-pauses.js'
 import { LAG_SCENARIOS } from './mutant-lag.js'
 import { REACHABILITY_SCENARIOS } from './mutant-reachability.js'
@@ -74,6 +75,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...DISK_SCENARIOS,
   ...SLICE_SCENARIOS,
   ...LAG_SCENARIOS,
+  ...STANDBY_SCENARIOS,
   ...REACHABILITY_SCENARIOS,
   ...LOAD_SCENARIOS,
   ...TIMEOUT_SCENARIOS,

@@ -6,6 +6,7 @@ import { LEASE_SCENARIOS } from './leases.js'
 import { OUT_OF_TOUCH_SCENARIOS } from './out-of-touch.js'
 import { MACHINE_SCENARIOS } from './machines.js'
 import { STOP_SCENARIOS } from './mutant-restarts.js'
+import { STANDBYS_UNDER_FAULTS } from './mutant-standbys.js'
 import { PLAN_SCENARIOS } from './plans.js'
 import { ROLLING_SCENARIOS } from './rolling.js'
 import type { Scenario } from './scenario.js'
@@ -23,4 +24,5 @@ export const SCENARIOS: readonly Scenario[] = [
   ...OUT_OF_TOUCH_SCENARIOS,
   ...CALL_SCENARIOS,
   ...ZONE_SCENARIOS,
+  STANDBYS_UNDER_FAULTS,
 ]

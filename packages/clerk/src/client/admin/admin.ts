@@ -213,10 +213,15 @@ export class AdminClient {
   /**
    * Reconfigures the group to these members, primary first, and waits for the result. A result with `ok: false` gives
    * the reason. `adminId` identifies the request across retries: after a failure with the outcome `unknown`, call again
-   * with the same adminId.
+   * with the same adminId. The group returns to these members after a failure. `standbys` replaces the replicas that
+   * follow the group's log, and step in for a member; by default they stay.
    */
-  async reconfigure(to: readonly NodeId[], adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
-    return this.#change('reconfigure', { adminId, to: [...to] }, options)
+  async reconfigure(
+    to: readonly NodeId[],
+    adminId: string,
+    { standbys, ...options }: AdminCallOptions & { readonly standbys?: readonly NodeId[] | undefined } = {},
+  ): Promise<AdminResult> {
+    return this.#change('reconfigure', { adminId, to: [...to], ...(standbys && { standbys: [...standbys] }) }, options)
   }
 
   /** Makes a member the primary without changing the members. The result and `adminId` work as in `reconfigure`. */
@@ -272,6 +277,7 @@ export class AdminClient {
       adminId: string
       to: NodeId[]
       handover?: true
+      standbys?: NodeId[]
       affinity?: Affinity['mode']
       timeouts?: TimeoutsChange
       size?: ClusterSize

@@ -229,6 +229,8 @@ export class Reads implements CallOwner {
   tick(now: Millis): void {
     const { silenceMs, routing } = this.#ports
     this.#shedder.tick(now)
+    // The wait for a standby's connection may have ended.
+    if (this.#waiting && routing.configuration?.standbys !== undefined) this.#ports.schedule()
     for (const member of routing.members.all()) {
       const lastContactAt = Math.max(member.lastContactAt, member.arrivingAt)
       const waitMs = silenceMs * (now - lastContactAt > silenceMs ? 1 : OVERDUE_SILENCES)
@@ -314,7 +316,7 @@ export class Reads implements CallOwner {
   }
 
   #target(lane: Lane): Member | undefined {
-    if (!lane.primary) return this.#choice.replica()
+    if (!lane.primary) return lane.stale ? this.#choice.staleReplica() : this.#choice.replica()
     const primary = this.#ports.routing.needPrimary()
     return primary === undefined || this.#avoided.has(primary.id) ? undefined : primary
   }

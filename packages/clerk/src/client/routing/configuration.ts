@@ -1,6 +1,6 @@
 // Finds the configuration of a group. The finder queries the config servers in turn (P6) until one returns a newer
 // configuration than the clerk has. If a server names the config leader, the finder asks the leader next. A clerk
-// inside a replica's process asks that replica first.
+// inside a replica's process asks that replica first. A new clerk that was given a standby asks it too.
 import { ANY_SERVER, backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
@@ -31,6 +31,8 @@ export interface FinderPorts {
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
   /** Set for a clerk inside a server. */
   readonly servers?: ServerList | undefined
+  /** The address of a standby, which has a configuration even while the cluster is out of reach. */
+  readonly standby?: string | undefined
   readonly group: GroupName
   /** A newer configuration was learned. */
   readonly onConfiguration: (configuration: Configuration) => void
@@ -64,6 +66,8 @@ interface Server {
   lacksGroup: boolean
 }
 
+type ReplicaLink = ClientLink<ClientToReplica, ReplicaToClient>
+
 export class ConfigurationFinder {
   configuration: Configuration | undefined = undefined
   readonly #ports: FinderPorts
@@ -75,6 +79,8 @@ export class ConfigurationFinder {
   #fruitless = 0
   #requestId = 0
   #cancel: (() => void) | undefined = undefined
+  /** The link on which the standby is being asked. */
+  #standbyLink: ReplicaLink | undefined = undefined
 
   constructor(ports: FinderPorts, addresses: readonly string[]) {
     this.#ports = ports
@@ -103,6 +109,7 @@ export class ConfigurationFinder {
     this.#needed = false
     this.#cancel?.()
     this.#cancel = undefined
+    this.#dropStandbyLink()
   }
 
   /** Accepts a configuration from a replica. Replicas learn of new config servers automatically. */
@@ -158,27 +165,45 @@ export class ConfigurationFinder {
 
   /** Asks the replica in this process, and goes on to the config servers unless it has a newer configuration. */
   #askLocal(address: string): void {
-    const { clock, group, replicaDialer } = this.#ports
-    const link = replicaDialer.dial(address)
-    link.onClose = () => this.#ask()
-    const cancelWait = clock.after(TIMINGS.configServerMs.next, () => this.#ask())
+    const link = this.#askReplica(address, () => this.#ask())
+    const cancelWait = this.#ports.clock.after(TIMINGS.configServerMs.next, () => this.#ask())
     this.#cancel = () => {
       cancelWait()
       link.close()
     }
+  }
+
+  /** The standby is asked beside the config servers, until any of them has a configuration. */
+  #askStandby(): void {
+    const { standby } = this.#ports
+    if (standby !== undefined && this.configuration === undefined)
+      this.#standbyLink ??= this.#askReplica(standby, () => this.#dropStandbyLink())
+  }
+
+  #dropStandbyLink(): void {
+    this.#standbyLink?.close()
+    this.#standbyLink = undefined
+  }
+
+  #askReplica(address: string, onFruitless: () => void): ReplicaLink {
+    const { group, replicaDialer } = this.#ports
+    const link = replicaDialer.dial(address)
+    link.onClose = onFruitless
     link.onMessage = (message) => {
       if (message.kind === 'denied') return this.#onDenied(serverAt(address), message.message)
       if (message.kind !== 'config') return
       const { configuration } = message
       if (configuration !== null && configuration.version > (this.configuration?.version ?? 0))
         this.#adopt(configuration)
-      else this.#ask()
+      else onFruitless()
     }
     link.send({ kind: 'getConfig', requestId: ++this.#requestId, group })
+    return link
   }
 
   #ask(): void {
     this.#cancel?.()
+    this.#askStandby()
     if (this.#ports.servers !== undefined) this.#follow()
     const server = this.#servers[this.#at % this.#servers.length]!
     const link = server.link ?? this.#dial(server)

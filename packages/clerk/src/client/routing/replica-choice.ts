@@ -1,15 +1,18 @@
 // Chooses a replica for reads and watches: at random, in the clerk's zone if possible. The choice is kept while that
 // replica is available.
-import type { NodeId, Random } from '@coppice/protocol'
+import type { Clock, NodeId, Random } from '@coppice/protocol'
 import type { Avoided } from './avoided.js'
 import type { Member } from './members.js'
 import type { Routing } from './routing.js'
 
 export interface ReplicaChoicePorts {
+  readonly clock: Clock
   readonly random: Random
   readonly routing: Routing
   /** Replicas in this zone are preferred; '' for no preference. */
   readonly zone: string
+  /** The time to wait for a server before trying another, in ms. */
+  readonly silenceMs: number
 }
 
 export class ReplicaChoice {
@@ -49,6 +52,20 @@ export class ReplicaChoice {
       this.#preferred = preferred?.id ?? ''
     }
     return preferred?.link?.open === true ? preferred : this.#anyOf(candidates.filter((member) => member.link?.open))
+  }
+
+  /**
+   * Like `replica`, for a stale call (F4). A member is ahead of the standby, so it takes the standby's place only when that
+   * has failed, and never for a gateway inside the standby's process.
+   */
+  staleReplica(): Member | undefined {
+    const { clock, routing, silenceMs } = this.#ports
+    const standby = routing.needStandby()
+    if (standby?.link === undefined) return this.replica()
+    const { id, link, failures, lastContactAt } = standby
+    if (link.open && !this.#avoided.has(id)) return standby
+    const isConnecting = !link.open && failures === 0 && clock.now() < lastContactAt + silenceMs
+    return isConnecting || link.isLocal === true ? undefined : this.replica()
   }
 
   /** Makes the next choice another replica if one is connected, however short this one's backoff is. */

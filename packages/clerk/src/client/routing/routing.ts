@@ -32,6 +32,8 @@ export interface RoutingPorts
   readonly group: GroupName
   /** Whether to wait for a group that the config servers do not know, because it may be about to be formed. */
   readonly awaitGroup: boolean
+  /** The address of the standby for stale calls. By default it is the one in this process, or in the clerk's zone. */
+  readonly standby?: string | undefined
   readonly onMessage: (member: Member, message: ReplicaToClient) => void
   /**
    * Called when links or the roles of members have changed. Queued requests may now be sendable, and requests that were
@@ -66,6 +68,8 @@ export class Routing {
   /** The time of the next question while the connection to the primary is queued. */
   #askAt: Millis | undefined = undefined
   #hasConnected = false
+  /** Whether a stale call has been made, so that a standby is worth a connection. */
+  #wantsStandby = false
   #refusals = 0
   #memberIds: readonly NodeId[] = []
   #newestEpoch: Epoch = 0
@@ -109,6 +113,7 @@ export class Routing {
         dialer: ports.configDialer,
         replicaDialer: ports.replicaDialer,
         servers: ports.servers,
+        standby: ports.standby,
         group,
         onConfiguration: (configuration) => this.#onConfiguration(configuration),
         onFruitless: () => this.#onFruitless(),
@@ -156,6 +161,23 @@ export class Routing {
   needPrimary(): Member | undefined {
     this.connection.needPrimary()
     return this.primary()
+  }
+
+  /** F4: the standby that serves this clerk's stale reads and watches, if there is one. */
+  needStandby(): Member | undefined {
+    const id = this.#standbyId
+    if (id === undefined) return undefined
+    this.#wantsStandby = true
+    if (this.members.get(id) === undefined) this.#follow()
+    return this.members.get(id)
+  }
+
+  get #standbyId(): NodeId | undefined {
+    const { standbys, servers } = this.configuration ?? {}
+    if (standbys === undefined) return undefined
+    const { group, zone, standby = this.#ports.servers?.localReplica?.(group) } = this.#ports
+    const all = servers!.filter(({ id }) => standbys.includes(id))
+    return (all.find(({ address }) => address === standby) ?? all.find((each) => each.zone === zone))?.id
   }
 
   /** Called when the clerk waits for nothing. No reply will then end a search that a slow or leaving member has caused. */
@@ -372,8 +394,9 @@ export class Routing {
     if (this.#hint !== undefined) ids.add(this.#hint.id)
     for (const { id } of this.#announcedNow) ids.add(id)
     const wanted = this.connection.select(ids, this.#primaryId())
+    const standby = this.#wantsStandby ? this.#standbyId : undefined
     this.members.follow(
-      this.#known.filter((s) => wanted.has(s.id)),
+      this.#known.filter((s) => wanted.has(s.id) || s.id === standby),
       delayMs,
     )
     this.connection.attach()

@@ -116,7 +116,7 @@ async function recoverHost(
   await withDirectory(dataDir, 'coppice recover', async () => {
     const { configServer, replica } = before
     const survivor = { ...before, configDir: join(dataDir, configServer.id), replicaDir: join(dataDir, replica.id) }
-    let host: Machine = { ...before, configServers: [configServer], settled: true }
+    let host: Machine = { ...before, configServers: [configServer], settled: true, standby: undefined }
     let keepsCa = true
     const result = await recover(
       settings,

@@ -1,13 +1,21 @@
 // coppice join: adds this host to a cluster and runs its servers.
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { parseHostPort } from '@coppice/protocol'
+import { holdRefusal, parseHostPort, THIS_RELEASE } from '@coppice/protocol'
 import { Credentials } from '@coppice/runtime'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
+import {
+  adminOf,
+  refuseSecondSetup,
+  refuseUsed,
+  runHost,
+  withDirectory,
+  type Machine,
+} from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { print, printJson } from '../../base/output.js'
+import { whyNoStandby } from '../../change/standbys.js'
 import { joinLineFrom } from '../../security/join-line.js'
 import { AddressProof } from '../../host/address-proof.js'
 import { newMachine } from '../../host/new-machine.js'
@@ -19,6 +27,7 @@ import { hostSettingsOf } from '../../settings/host-settings.js'
 interface JoinFlags {
   readonly from?: string
   readonly listen?: Place
+  readonly standby?: boolean
 }
 
 export function addJoin(program: Command): void {
@@ -34,6 +43,7 @@ export function addJoin(program: Command): void {
       'the address at which others reach this host (default: the one from which it connects to them)',
       placeOption,
     )
+    .option('--standby', 'keep a live copy of the data that no write waits for, and never vote or become a member')
     .addHelpText(
       'after',
       `
@@ -43,13 +53,20 @@ the host with "coppice run".
 
 Examples:
   coppice join                                       and paste the line
-  coppice join --data /var/lib/coppice --from ./join-line`,
+  coppice join --data /var/lib/coppice --from ./join-line
+  coppice join --standby --zone backup-site`,
     )
     .action(async (flags: JoinFlags, command: Command) => {
       const settings = settingsFor(command)
       const { runOptions, save } = await hostSettingsOf(command, settings)
       const dataDir = resolve(settings.data)
       refuseSecondSetup(dataDir)
+      const { holdVersion = THIS_RELEASE } = settings
+      if (flags.standby === true && holdVersion !== THIS_RELEASE)
+        throw new ExitError(
+          EXIT.conditionNotMet,
+          holdRefusal("a standby needs a newer format of the host's files", holdVersion),
+        )
       const line = await joinLineFrom(flags.from)
       await withDirectory(dataDir, 'coppice join', async () => {
         refuseUsed(dataDir)
@@ -68,15 +85,17 @@ Examples:
         const { ids, configServers } = await enrolled.catch((error: Error) => {
           throw new ExitError(EXIT.error, `this host cannot join: ${proof.problem ?? withAdvice(error)}`)
         })
-        await completeProof(
-          proof,
-          ids.map((id) => join(dataDir, id)),
-        )
+        const dirs = ids.map((id) => join(dataDir, id))
+        await proof.complete(dirs.map((dir) => Credentials.open(dir)!)).catch(({ message }: Error) => {
+          giveUp(dirs, EXIT.error, proof.problem ?? message)
+        })
         const [configServer, replica] = ids as [string, string]
-        const machine = save(newMachine(place, [configServer, replica], configServers))
+        const described = newMachine(place, [configServer, replica], configServers)
+        if (flags.standby === true) await checkStandby(dataDir, described, dirs)
+        const machine = save(flags.standby === true ? { ...described, standby: true } : described)
         const whenReady = (): void => {
           if (settings.output === 'json') printJson({ configServer, replica, address: host })
-          else print(`joined as ${replica}, at ${host}`)
+          else print(`joined as ${flags.standby === true ? 'standby ' : ''}${replica}, at ${host}`)
         }
         await runHost(dataDir, machine, {
           ...runOptions,
@@ -88,15 +107,24 @@ Examples:
   addServerSettings(joinCommand)
 }
 
+/** Only a host with certificates can ask the servers for their versions. */
+async function checkStandby(dataDir: string, machine: Machine, dirs: readonly string[]): Promise<void> {
+  const admin = await adminOf(dataDir, machine)
+  const refusal = await admin
+    .getGroup()
+    .then(({ state }) => whyNoStandby(admin, state))
+    .catch(({ message }: Error) => giveUp(dirs, EXIT.error, message))
+    .finally(() => admin.close())
+  if (refusal !== undefined) giveUp(dirs, EXIT.conditionNotMet, refusal)
+}
+
 /** `dirs` are the new servers' directories, which hold only their certificates. */
-async function completeProof(proof: AddressProof, dirs: readonly string[]): Promise<void> {
-  await proof.complete(dirs.map((dir) => Credentials.open(dir)!)).catch(({ message }: Error) => {
-    for (const dir of dirs) rmSync(join(dir, 'tls'), { recursive: true })
-    throw new ExitError(
-      EXIT.error,
-      `this host cannot join: ${proof.problem ?? message}. This attempt has counted as a use of the join line; "coppice invite" prints another`,
-    )
-  })
+function giveUp(dirs: readonly string[], exitCode: number, reason: string): never {
+  for (const dir of dirs) rmSync(join(dir, 'tls'), { recursive: true })
+  throw new ExitError(
+    exitCode,
+    `this host cannot join: ${reason}. This attempt has counted as a use of the join line; "coppice invite" prints another`,
+  )
 }
 
 function withAdvice({ message }: Error): string {

@@ -40,6 +40,7 @@ interface ServerFlags {
   readonly affinity?: AffinityMode
   readonly ca?: string
   readonly cert?: string
+  readonly standby?: boolean
   readonly key?: string
 }
 
@@ -109,6 +110,7 @@ Example:
 
   addServerSettings(common(server.command('replica')), 'replica')
     .description('run a replica that hosts the key-value store')
+    .option('--standby', 'keep a live copy of the data, and never become a member automatically')
     .addHelpText(
       'after',
       `
@@ -134,6 +136,7 @@ Example:
           ...options,
           ...common,
           configServers: settings.config.map(configServerOf),
+          standby: flags.standby,
           groupLogger: (group) =>
             createLogger({ id: flags.id, role: 'replica', level: settings.logLevel ?? 'info', group }),
         })

@@ -51,6 +51,8 @@ type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'condition
   readonly commitIndex: number | null
   readonly durableIndex: number | null
   readonly lease: ProcessStatus['lease'] | null
+  /** Present for a standby, whose `role` is `spare`: it has every write that was acknowledged this long ago. */
+  readonly standbyLagMs?: number | undefined
   /** The free space on the server's disk, or null if not reported. */
   readonly freeDiskBytes: number | null
   /** The server's memory limit and free memory, or null if not reported. */
@@ -234,6 +236,7 @@ function lineOf(server: AskedServer, group: string): Line {
     commitIndex,
     durableIndex,
     lease,
+    standbyLagMs: answer.standbyLagMs,
     freeDiskBytes: answer.freeDiskBytes ?? null,
     memory: answer.memory ?? null,
     fullIn: answer.fullIn ?? {},
@@ -264,9 +267,9 @@ function show(settings: Settings, status: Status): void {
   // The zone column is omitted when no server has a zone.
   const zoned = status.processes.some(({ zone }) => zone !== null)
   const rows = status.processes.map(
-    ({ id, role, pid, address, zone, epoch, nextIndex, commitIndex, lease, note: remark }) => [
+    ({ id, role, pid, address, zone, epoch, nextIndex, commitIndex, lease, standbyLagMs, note: remark }) => [
       id,
-      role,
+      standbyLagMs === undefined ? role : 'standby',
       pid ?? '-',
       address,
       ...(zoned ? [zone ?? '-'] : []),
@@ -274,7 +277,9 @@ function show(settings: Settings, status: Status): void {
       nextIndex ?? '-',
       commitIndex ?? '-',
       lease === null || lease === 'none' ? '-' : `${Math.round(lease)} ms`,
-      remark,
+      [standbyLagMs === undefined ? '' : `${(standbyLagMs / 1_000).toFixed(1)} s behind`, remark]
+        .filter(Boolean)
+        .join('; '),
     ],
   )
   const follows = status.affinity === 'auto' ? ', the primary follows its writers' : ''

@@ -17,6 +17,7 @@ export function addWatch(kv: Command): void {
     .argument('[prefix]', 'only keys with this prefix', '')
     .option('--from <n>', 'the first version to print (default: only new changes)', countOption(1))
     .option('--exact', 'watch the argument as one key, not as a prefix')
+    .option('--stale', 'let a standby on this host or in this zone serve the watch')
     .addHelpText(
       'after',
       `
@@ -27,13 +28,13 @@ Examples:
   coppice kv watch users/
   coppice kv watch users/ --from 1042 -o json`,
     )
-    .action(async (prefix: string, flags: { from?: number; exact?: boolean }, command: Command) => {
+    .action(async (prefix: string, flags: { from?: number; exact?: boolean; stale?: boolean }, command: Command) => {
       const settings = settingsFor(command)
       const json = settings.output === 'json'
       endWithReader()
-      const { from, exact = false } = flags
+      const { from, exact = false, stale = false } = flags
       const follow = async (db: Db, signal: AbortSignal): Promise<void> => {
-        const watch = db.kv.bytes.watch(prefix, { from, exact, signal })
+        const watch = db.kv.bytes.watch(prefix, { from, exact, signal, consistency: stale ? 'stale' : undefined })
         for await (const event of watch) if (event.type !== 'sync') await printChange(event, json, signal)
       }
       await interruptible(async (signal) => {

@@ -12,6 +12,7 @@ import type {
   ServerEntry,
 } from '@coppice/protocol'
 import { assert } from '@coppice/protocol'
+import type { Placement } from '../group/preference.js'
 import type { Offence } from '../group/probation.js'
 import type { Detector } from '../liveness/detector.js'
 import type { Leases } from '../liveness/leases.js'
@@ -45,8 +46,8 @@ export interface AttemptPlan {
   readonly removes?: ReadonlyMap<NodeId, Offence>
   /** The wanted number of members after this attempt. */
   readonly wanted: number
-  /** P9: whether the group follows the size of the cluster after this attempt. Default: as before. */
-  readonly followsSize?: boolean
+  /** P9: where the members belong after this attempt. Default: as before. */
+  readonly placement?: Placement
   /**
    * The id of the operator request that this attempt carries out. The request's result is stored in the same register
    * value that activates the new epoch.

@@ -3,7 +3,7 @@
 import { GENESIS_LINEAGE, GENESIS_NEXT, MAX_ADMIN_RESULTS, configurationOf } from '@coppice/protocol'
 import type { CatchUp, ConfigState, Epoch, EpochSummary, Index, Lineage, NodeId } from '@coppice/protocol'
 import { MAX_HISTORY } from '../tuning.js'
-import { following } from '../group/size.js'
+import { placementOf, withPlacement } from '../group/preference.js'
 import { losesRestoredState } from '../register/restored-start.js'
 import { abandoned, choose, entryOf } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
@@ -217,7 +217,7 @@ function activation(
       ? []
       : [{ requestId: plan.adminId, ok: true, message: `epoch ${r}: ${summary.members.join(', ')}`, epoch: r }]
   return {
-    ...following(s, plan.followsSize ?? s.followsSize === true),
+    ...withPlacement(s, plan.placement ?? placementOf(s)),
     epoch: r,
     members: summary.members,
     start,

@@ -1,6 +1,7 @@
 // The removal of a group (PROTOCOL P7). The group's register is kept so that its name is never reused. Otherwise,
 // clients and servers of the removed group would mistake a new group with the same name for their own.
 import { firstStoreOf, type ConfigState, type NodeId } from '@coppice/protocol'
+import { withoutServers } from './preference.js'
 
 /**
  * Returns the register value of a removed group. It resembles the value of a group that has not started, except that no
@@ -8,7 +9,8 @@ import { firstStoreOf, type ConfigState, type NodeId } from '@coppice/protocol'
  */
 export function ended(s: ConfigState): ConfigState {
   const reservedEpoch = Math.max(s.reservedEpoch, 1)
-  return { ...s, reservedEpoch, epoch: 0, members: [], start: 0, checkpointId: '', servers: [], history: [] }
+  const ids = s.servers.map(({ id }) => id)
+  return { ...withoutServers(s, ids), reservedEpoch, epoch: 0, members: [], start: 0, checkpointId: '', history: [] }
 }
 
 /**

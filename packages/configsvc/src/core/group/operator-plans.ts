@@ -7,7 +7,7 @@ import { startedFor } from './ended.js'
 import { adminProblem } from './operators.js'
 import type { PendingAdmin } from './pending-admin.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { agreesWithSize } from './size.js'
+import { placementFor } from './placement.js'
 import { unable, unwell } from './triggers.js'
 
 /**
@@ -62,7 +62,7 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
     const refusal = timeoutsProblem(withTimeouts(chosen, admin.timeouts))
     return answer(refusal === undefined, refusal ?? `the timeouts of group ${chosen.group} are set`)
   }
-  const problem = adminProblem(chosen, admin.to)
+  const problem = adminProblem(chosen, admin.to, admin.standbys)
   if (problem !== undefined) return answer(false, problem)
   if (to === undefined)
     return answer(
@@ -92,7 +92,7 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
     least: to.length,
     planned: running,
     wanted: admin.handover ? chosen.wanted : to.length,
-    ...(admin.handover ? {} : { followsSize: agreesWithSize(chosen, at.size, to) }),
+    ...(admin.handover ? {} : { placement: placementFor(chosen, at.size, to, admin.standbys) }),
     adminId: admin.adminId,
   })
 }

@@ -7,18 +7,22 @@ import { MAX_WAITING_ADMINS, OPERATOR_TRIES } from '../tuning.js'
 import type { ControllerHost } from './controller-host.js'
 import { ended } from './ended.js'
 import type { Asker, PendingAdmin } from './pending-admin.js'
-import { agreesWithSize, following } from './size.js'
+import { placementFor } from './placement.js'
+import { withoutServers, withPlacement } from './preference.js'
 
 export type AdminRequest = Extract<ClientToConfig, { kind: 'admin' }>
 
 export class Operators {
   readonly #host: ControllerHost
+  readonly #whyNoStandby: () => string | undefined
   readonly #waiting: PendingAdmin[] = []
   /** Requests whose results have been proposed and are not chosen yet. */
   readonly #concluding: PendingAdmin[] = []
 
-  constructor(host: ControllerHost) {
+  /** `whyNoStandby` returns the reason why the group can have no standby, if there is one. */
+  constructor(host: ControllerHost, whyNoStandby: () => string | undefined) {
     this.#host = host
+    this.#whyNoStandby = whyNoStandby
   }
 
   /** The request that is carried out next, or is being carried out. */
@@ -41,13 +45,15 @@ export class Operators {
     }
     if (request.adminId === '') return refuse('the request has no adminId')
     const handover = request.handover === true
-    const { affinity, unregister, timeouts, size } = request
+    const { affinity, unregister, timeouts, size, standbys } = request
     const remove = request.remove === true
-    const problem =
-      (affinity ?? unregister ?? timeouts ?? size) === undefined && !remove
-        ? adminProblem(chosen, request.to)
-        : undefined
+    const namesMembers = (affinity ?? unregister ?? timeouts ?? size) === undefined && !remove
+    const problem = namesMembers ? adminProblem(chosen, request.to, standbys) : undefined
     if (problem !== undefined) return refuse(problem)
+    if (standbys !== undefined && (handover || !namesMembers))
+      return refuse('standbys can be named only together with the members')
+    const noStandby = (standbys ?? []).length > 0 ? this.#whyNoStandby() : undefined
+    if (noStandby !== undefined) return refuse(noStandby)
     if (
       timeouts !== undefined &&
       (remove || handover || (affinity ?? unregister) !== undefined || request.to.length > 0)
@@ -82,6 +88,7 @@ export class Operators {
       adminId,
       to,
       handover,
+      standbys,
       affinity,
       timeouts,
       size,
@@ -158,11 +165,16 @@ export class Operators {
 }
 
 /** Validates the list of servers. Returns a message, or undefined if an attempt may start. */
-export function adminProblem(s: ConfigState, to: readonly NodeId[]): string | undefined {
+export function adminProblem(
+  s: ConfigState,
+  to: readonly NodeId[],
+  standbys: readonly NodeId[] = [],
+): string | undefined {
   if (to.length === 0) return 'no server is named; name at least one'
-  for (const [i, id] of to.entries()) if (to.indexOf(id) !== i) return `server ${id} is named twice`
+  const named = [...to, ...standbys]
+  for (const [i, id] of named.entries()) if (named.indexOf(id) !== i) return `server ${id} is named twice`
   const known = s.servers.map((e) => e.id)
-  const unknown = to.filter((id) => !known.includes(id))
+  const unknown = named.filter((id) => !known.includes(id))
   if (unknown.length === 0) return undefined
   const names =
     known.length === 0 ? 'no replica has registered yet' : `registered servers: ${[...known].sort().join(', ')}`
@@ -177,17 +189,18 @@ export function withResult(s: ConfigState, result: AdminResult): ConfigState {
 
 /** Returns the register after a request that was carried out without a new epoch. */
 function asAsked(s: ConfigState, admin: PendingAdmin, clusterSize: ClusterSize | undefined): ConfigState {
-  const { to, handover, affinity, timeouts, size, remove, unregister } = admin
-  if (size !== undefined) return following(s.group === DEFAULT_GROUP ? { ...s, size } : s, true)
+  const { to, handover, standbys, affinity, timeouts, size, remove, unregister } = admin
+  if (size !== undefined) return withPlacement(s.group === DEFAULT_GROUP ? { ...s, size } : s, { followsSize: true })
   if (timeouts !== undefined) return withTimeouts(s, timeouts)
   if (remove) return ended(s)
   if (unregister !== undefined) {
     // P7: a member is never unregistered, because the leader needs the member's address to seal the epoch.
-    return { ...s, servers: s.servers.filter(({ id }) => !unregister.includes(id) || s.members.includes(id)) }
+    const outside = unregister.filter((id) => !s.members.includes(id))
+    return withoutServers(s, outside)
   }
   if (affinity !== undefined)
     return { ...s, params: { ...s.params, affinity: { ...s.params.affinity, mode: affinity } } }
-  return handover ? s : following({ ...s, wanted: to.length }, agreesWithSize(s, clusterSize, to))
+  return handover ? s : withPlacement({ ...s, wanted: to.length }, placementFor(s, clusterSize, to, standbys))
 }
 
 /** Truncates the result to the register's limits, because a value that acceptors cannot parse would never be chosen. */

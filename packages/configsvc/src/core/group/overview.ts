@@ -3,15 +3,16 @@ import type { GroupStats, GroupLiveness, NodeId } from '@coppice/protocol'
 import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
 import { minReplicas } from '../liveness/verdict.js'
 import { missingHistoryOf } from './history-holders.js'
+import { candidatesOf, preferredOf } from './preference.js'
 import type { SlowServers } from './slow-servers.js'
 import { healthyServers } from './triggers.js'
 
 export function statsOf(detector: Detector): GroupStats {
   const { now, chosen } = detector.judge
-  const { epoch, wanted, members, servers } = chosen
+  const { epoch, wanted, members } = chosen
   const isAlive = (id: NodeId): boolean => detector.alive(now, id)
   const serving = members.filter(isAlive).length
-  const spares = servers.filter(({ id }) => !members.includes(id) && isAlive(id)).length
+  const spares = candidatesOf(chosen).filter((id) => !members.includes(id) && isAlive(id)).length
   const primary = members[0] === undefined ? undefined : detector.freshReport(now, members[0])
   const hasPrimary = primary?.leading === true && primary.epoch === epoch ? 1 : 0
   return { epoch, wanted, serving, silent: members.length - serving, spares, hasPrimary }
@@ -19,7 +20,8 @@ export function statsOf(detector: Detector): GroupStats {
 
 export function livenessOf(detector: Detector, { servers: slow, probation }: SlowServers): GroupLiveness {
   const { now, chosen } = detector.judge
-  const { members, wanted } = chosen
+  const { members, wanted, standbys, nonVoting } = chosen
+  const preferred = preferredOf(chosen)
   const ids = chosen.servers.map(({ id }) => id)
   const isSpare = (id: NodeId): boolean =>
     !members.includes(id) && probation.until(id) !== Infinity && machineMismatch(detector, members, id) === undefined
@@ -36,6 +38,9 @@ export function livenessOf(detector: Detector, { servers: slow, probation }: Slo
     timeoutMs: Math.round(Math.max(chosen.params.failMs, ...members.map((id) => detector.timeoutOf(id)))),
     ...(chosen.timeouts === undefined ? {} : { hasTimeoutBounds: true as const }),
     ...(chosen.followsSize === true && { followsSize: true as const }),
+    ...(preferred && { preferred }),
+    ...(standbys && { namedStandbys: standbys }),
+    ...(nonVoting && { nonVoting }),
     ...(full.length === 0 ? {} : { full }),
     ...(slow.length === 0 ? {} : { slow }),
     ...(missingHistory.length === 0 ? {} : { missingHistory }),

@@ -13,6 +13,8 @@ export interface PendingAdmin {
   readonly to: readonly NodeId[]
   /** True if `to` names only the next primary, and the set of members does not change. */
   readonly handover: boolean
+  /** The standbys that go with the members `to`, or undefined if they stay. */
+  readonly standbys: readonly NodeId[] | undefined
   /** The affinity mode to set. A request with this field changes nothing else. */
   readonly affinity: Affinity['mode'] | undefined
   /** The timeouts to set. A request with this field changes nothing else. */

@@ -6,12 +6,13 @@ import type { AttemptPlan } from '../attempt/attempt.js'
 import { fullMembers, handOverFromFull, leaveOutFull, replaceFull, returningFull } from './cures.js'
 import type { Cure } from './cures.js'
 import { LAG_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.js'
-import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
+import { holdsState, machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
 import { backupsBySpeed, delayOf, hostOf } from '../liveness/lag.js'
 import { hasEnded } from './ended.js'
 import { operator } from './operator-plans.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { followSize, preferredSpares, votingHostsFirst } from './size.js'
+import { followPreference, preferredFirst, preferredSpares, standbysFirst } from './placement.js'
+import { candidatesOf } from './preference.js'
 import { copyNote, tooFewNote, tooOldNote } from './stopped-notes.js'
 import {
   bootstrapServers,
@@ -53,7 +54,7 @@ export function nextPlan(at: Situation): Planned {
   }
   const sick = withoutSlow(at)
   if (sick?.plan !== undefined) return sick
-  const sized = sick === undefined ? followSize(at) : NOTHING
+  const sized = sick === undefined ? followPreference(at) : NOTHING
   if (sized.plan !== undefined) return sized
   const restored = chosen.members.length < chosen.wanted ? restore(at) : replaceIll(at)
   if (restored.plan !== undefined) return restored
@@ -163,7 +164,7 @@ function bootstrap(at: Situation): Planned {
     return { ...NOTHING, note }
   }
   const able = trusted(at, bootstrapServers(at.chosen, at.detector, at.now))
-  const servers = restored.length > 0 ? able : votingHostsFirst(at.chosen, able)
+  const servers = restored.length > 0 ? able : preferredFirst(at.chosen, able)
   if (restored.length > 0 && !servers.some((id) => restored.includes(id)))
     return { ...NOTHING, note: `group ${group} waits for ${restored.join(', ')}, which holds the restored backup` }
   if (restored.length === 0 && awaitsRestoredState(at.chosen)) {
@@ -245,14 +246,14 @@ function failover(at: Situation, trigger: Trigger): Planned {
 /**
  * Plans to replace the missing members with spares. Any surviving member has every acknowledged write, so the spares
  * can copy the state from that member. The group is stalled during the copy, so the missing members first get some time
- * to return. A former member, which usually lacks only the end of the log, steps in at once (S5). So does a spare for
- * which the group had a vacant place anyway.
+ * to return. A standby or a former member, which usually lacks only the end of the log, steps in at once (F2, S5). So does
+ * a spare for which the group had a vacant place anyway.
  */
 function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly NodeId[], least: number): Planned {
   const { chosen, detector, now } = at
   const running = [...healthyServers(chosen, detector, now), ...fullFormerMembers(chosen, detector, now)]
   const usable = running.filter((id) => machineMismatch(detector, left, id) === undefined)
-  const others = usable.filter((id) => !chosen.members.includes(id))
+  const others = standbysFirst(chosen, usable).filter((id) => !chosen.members.includes(id))
   const healthy = others.filter((id) => detector.report(id)!.epoch > 0 || mayUseEmptySpares(at, left))
   // M8: the last resort is to rebuild the members that have lost data.
   const rebuilds = usable.filter((id) => chosen.members.includes(id) && detector.lostData(now, id))
@@ -265,7 +266,7 @@ function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly No
       note: healthy.length < others.length ? 'after a restart, a majority of the replicas must run' : '',
     }
   const waitUntil = (at.tooFewSince ?? now) + SPARE_AFTER_FACTOR * chosen.params.failMs
-  const ready = healthy.filter((id) => spares.includes(id) && detector.report(id)!.epoch > 0)
+  const ready = healthy.filter((id) => spares.includes(id) && holdsState(detector, id))
   const isVacant = least - left.length <= chosen.wanted - chosen.members.length
   if (now < waitUntil && !isVacant && left.length + ready.length < least) return { ...NOTHING, waitUntil }
   const next = [...left, ...[...new Set([...ready, ...spares])].slice(0, least - left.length)]
@@ -287,8 +288,9 @@ function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly No
  * helps restarted members only as part of a majority of the group's replicas.
  */
 function mayUseEmptySpares({ chosen, detector, now }: Situation, left: readonly NodeId[]): boolean {
-  const running = chosen.servers.filter(({ id }) => detector.alive(now, id))
-  return 2 * running.length > chosen.servers.length || left.some((id) => detector.report(id)?.restarted !== true)
+  const all = candidatesOf(chosen)
+  const running = all.filter((id) => detector.alive(now, id))
+  return 2 * running.length > all.length || left.some((id) => detector.report(id)?.restarted !== true)
 }
 
 /**
@@ -337,10 +339,18 @@ function restore(at: Situation): Planned {
 function leaving(at: Situation): Planned | undefined {
   const { chosen, detector, now } = at
   const gone = leavers(chosen, detector, now)
-  const next = membersWithout(chosen, detector, now, gone)
-  if (gone.length === 0 || next === undefined) return undefined
+  if (gone.length === 0) return undefined
+  const next = membersWithout(chosen, detector, now, gone) ?? membersWithout(chosen, detector, now, gone, standIns(at))
+  if (next === undefined) return undefined
   const detail = `${gone.join(', ')} ${gone.length === 1 ? 'goes' : 'go'} down`
   return planOf({ cause: 'leave', detail, next, least: next.length, planned: true, wanted: chosen.wanted })
+}
+
+/** F2: the standbys that can take the place of a member which the group cannot do without. */
+function standIns(at: Situation): NodeId[] {
+  const { chosen, detector, now } = at
+  const isReady = (id: NodeId): boolean => chosen.standbys?.includes(id) === true && holdsState(detector, id)
+  return trusted(at, healthyServers(chosen, detector, now)).filter((id) => !chosen.members.includes(id) && isReady(id))
 }
 
 /** Affinity has the lowest priority, because it only reduces write latency. */

@@ -5,7 +5,10 @@ import type { ConfigState, Epoch, GroupName, NodeId, Report, ServerEntry } from 
 import { MAX_SERVERS } from '../tuning.js'
 import type { Outbox } from '../outbox.js'
 import { hasEnded } from './ended.js'
+import { withNonVoting } from './preference.js'
 import { forkIndexOf, hasOtherHistory } from '../register/forks.js'
+
+type Registering = Pick<Report, 'server' | 'wanted' | 'nonVoting'>
 
 export type Registration =
   | { readonly kind: 'known' }
@@ -30,9 +33,7 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
     return { kind: 'register', entry: server }
   }
   if (held.storeId === server.storeId) {
-    return held.address === server.address && held.zone === server.zone
-      ? { kind: 'known' }
-      : { kind: 'register', entry: server }
+    return isRegistered(s, report) ? { kind: 'known' } : { kind: 'register', entry: server }
   }
   // P7: an empty store must not take the place of a member's lost store.
   if (s.members.includes(server.id))
@@ -45,9 +46,12 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
 
 /**
  * Returns the register value with the entry added, or undefined if the entry is already present or no longer allowed.
- * `wanted` sets the number of members if this is the first server of a new group.
+ * The report's `wanted` sets the number of members if this is the first server of a new group.
  */
-export function register(s: ConfigState, entry: ServerEntry, wanted?: number): ConfigState | undefined {
+export function register(before: ConfigState, report: Registering): ConfigState | undefined {
+  if (isRegistered(before, report)) return undefined
+  const { server: entry, wanted, nonVoting } = report
+  const s = withNonVoting(before, entry.id, nonVoting === true)
   const held = s.servers.find((e) => e.id === entry.id)
   if (held === undefined) {
     if (hasEnded(s) || s.servers.length >= MAX_SERVERS) return undefined
@@ -55,8 +59,14 @@ export function register(s: ConfigState, entry: ServerEntry, wanted?: number): C
     return { ...s, servers: [...s.servers, entry], wanted: isFirst ? (wanted ?? s.wanted) : s.wanted }
   }
   if (held.storeId !== entry.storeId && s.members.includes(entry.id)) return undefined
-  if (held.storeId === entry.storeId && held.address === entry.address && held.zone === entry.zone) return undefined
   return { ...s, servers: s.servers.map((e) => (e.id === entry.id ? entry : e)) }
+}
+
+function isRegistered(s: ConfigState, { server: { id, storeId, address, zone }, nonVoting }: Registering): boolean {
+  const isListed = s.servers.some(
+    (e) => e.id === id && e.storeId === storeId && e.address === address && e.zone === zone,
+  )
+  return isListed && (s.nonVoting?.includes(id) === true) === (nonVoting === true)
 }
 
 /**

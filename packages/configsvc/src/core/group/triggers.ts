@@ -4,6 +4,7 @@ import { GENESIS_NEXT } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { holdsState, spaceShortage, type Detector } from '../liveness/detector.js'
 import { deathOf, minReplicas } from '../liveness/verdict.js'
+import { candidatesOf } from './preference.js'
 import type { Offence } from './probation.js'
 
 export interface Trigger {
@@ -71,15 +72,17 @@ export function leavers(s: ConfigState, detector: Detector, now: Millis): NodeId
 
 /**
  * Returns the members that remain without `gone`, with the primary first if it remains. Undefined if the group is not
- * allowed or not able to continue with only those members.
+ * allowed or not able to continue with only those members and as many `standIns` as it needs.
  */
 export function membersWithout(
   s: ConfigState,
   detector: Detector,
   now: Millis,
   gone: readonly NodeId[],
+  standIns: readonly NodeId[] = [],
 ): readonly NodeId[] | undefined {
-  const stay = s.members.filter((id) => !gone.includes(id))
+  const left = s.members.filter((id) => !gone.includes(id))
+  const stay = [...left, ...standIns.slice(0, Math.max(0, minReplicas(s) - left.length))]
   if (stay.length === 0 || stay.length < minReplicas(s)) return undefined
   if (stay.some((id) => unable(detector, now, id) !== undefined)) return undefined
   if (stay[0] === s.members[0]) return stay
@@ -105,9 +108,9 @@ export function cannotDoWithout(s: ConfigState, detector: Detector, now: Millis,
   return stay.some((id) => unable(detector, now, id) !== undefined && !mayBeWell(id))
 }
 
-/** The registered servers that respond, have free space and report no trouble, in order of preference. */
+/** The possible members that respond, have free space and report no trouble, in order of preference. */
 export function healthyServers(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
-  const healthy = s.servers.map((e) => e.id).filter((id) => unwell(detector, now, id) === undefined)
+  const healthy = candidatesOf(s).filter((id) => unwell(detector, now, id) === undefined)
   // The server with the longest log has the least to fetch, so a former member is preferred to an empty spare.
   return healthy.sort((a, b) => {
     const [x, y] = [detector.report(a)!, detector.report(b)!]
@@ -117,8 +120,7 @@ export function healthyServers(s: ConfigState, detector: Detector, now: Millis):
 
 /** The former members that lack nothing but free space. They can still serve reads and deletes. */
 export function fullFormerMembers(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
-  return s.servers
-    .map(({ id }) => id)
+  return candidatesOf(s)
     .filter((id) => !s.members.includes(id) && holdsState(detector, id))
     .filter((id) => unable(detector, now, id) === undefined && spaceShortage(detector, id) !== undefined)
 }

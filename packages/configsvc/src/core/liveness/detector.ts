@@ -353,9 +353,13 @@ export function spaceShortage(detector: Detector, id: NodeId): string | undefine
   return report === undefined ? undefined : shortageOf(report)
 }
 
-/** Whether a server has been a member. It needs no room for another copy, because it keeps or replaces its own. */
+/**
+ * Whether a server has been a member, or is a standby that has caught up. It needs no room for another copy, because it
+ * keeps or replaces its own.
+ */
 export function holdsState(detector: Detector, id: NodeId): boolean {
-  return (detector.report(id)?.epoch ?? 0) > 0
+  const { epoch = 0, isStandby = false } = detector.report(id) ?? {}
+  return epoch > 0 || isStandby
 }
 
 /** D1: why a server cannot join `members`, if it lacks the version of the state machine that they run. */

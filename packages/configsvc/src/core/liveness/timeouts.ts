@@ -3,6 +3,7 @@ import { CURRENT_MS, IDLE_REPORTS_PER_FAIL_MS, RECENT_MS, timeoutsOf } from '@co
 import type { Millis, NodeId, Report } from '@coppice/protocol'
 import { completed } from '../compat/timing.js'
 import { ALLOWANCE_FACTOR, MARGIN, PROMPT_MS } from '../tuning.js'
+import { candidatesOf } from '../group/preference.js'
 import type { Evidence } from './evidence.js'
 
 /** The time at which `id` will count as dead unless it sends a message. */
@@ -15,8 +16,8 @@ export function deadlineOf(e: Evidence, id: NodeId): Millis {
 /** S1: T_fail, or the longest timeout while the judge or most of the other replicas are overloaded. */
 export function timeoutOf(e: Evidence, id: NodeId): Millis {
   const { now, chosen, health } = e.judge
-  const others = chosen.servers.flatMap((other) =>
-    other.id === id ? [] : (e.report(other.id, RECENT_MS)?.timing ?? []),
+  const others = candidatesOf(chosen).flatMap((other) =>
+    other === id ? [] : (e.report(other, RECENT_MS)?.timing ?? []),
   )
   const overloaded = others.filter((t) => completed(t).overloaded)
   const isOverload = health.stalls.isOverloaded(now) || 2 * overloaded.length > others.length
@@ -25,14 +26,14 @@ export function timeoutOf(e: Evidence, id: NodeId): Millis {
 
 /** S3: the earlier deadline of a member that its prompt peers miss too, or Infinity. */
 function frozenAt(e: Evidence, id: NodeId): Millis {
-  const { members, servers, epoch, params } = e.judge.chosen
+  const { members, epoch, params } = e.judge.chosen
   const reportOf = (server: NodeId): Report | undefined => e.report(server, e.failMs)
   const isPrimary = id === members[0]
   const witnesses = (isPrimary ? members.slice(1) : members.slice(0, 1)).map(reportOf)
   if (witnesses.length === 0 || witnesses.some((w) => w?.timing?.overdue !== id || w.epoch !== epoch)) return Infinity
   const suspect = reportOf(id)
   // Without a third server, the group could not go on anyway.
-  if (suspect?.timing === undefined || servers.filter((server) => reportOf(server.id)).length < 3) return Infinity
+  if (suspect?.timing === undefined || candidatesOf(e.judge.chosen).filter(reportOf).length < 3) return Infinity
   const { load, lateMs } = completed(suspect.timing)
   // The commit of a snapshot stalls a disk without warning.
   const ms = timeoutsOf(e.judge.chosen).minFailMs * (isPrimary || load.includes('disk') ? MARGIN : 1)

@@ -81,13 +81,14 @@ function cellsOf(
   const place = zone === undefined ? '' : `, zone ${zone}`
   if (silence !== null)
     return { Role: `${roleOf(kind, members.includes(id))}${place}`, Address: address, Status: silence }
-  const { role, lease, freeDiskBytes, note, uptimeMs, version } = status!
+  const { role, lease, freeDiskBytes, note, standbyLagMs, uptimeMs, version } = status!
   const label = role === 'leader' ? 'config leader' : role === 'configsvc' ? 'config server' : role
+  // The lag of a member is measured by the primary.
+  const entries = kind === 'config' || lag?.[id] === undefined ? '' : count(lag[id])
   return {
-    Role: `${label}${place}`,
+    Role: `${standbyLagMs === undefined ? label : 'standby'}${place}`,
     Address: address,
-    // The lag is measured by the primary.
-    Lag: kind === 'config' || lag?.[id] === undefined ? '' : count(lag[id]),
+    Lag: standbyLagMs === undefined ? entries : duration(standbyLagMs),
     Lease: kind === 'config' || role === 'spare' ? '' : lease === 'none' ? 'none' : duration(lease),
     'Disk free': freeDiskBytes === undefined ? '' : bytes(freeDiskBytes),
     Status: note === '' ? `up for ${duration(uptimeMs)}, version ${version}` : note,

@@ -3,6 +3,7 @@ import type { FailureTolerance, GroupName, Liveness } from '@coppice/protocol'
 import {
   failureTolerance,
   hostOfAddress,
+  hostsThatMayVote,
   isLoopback,
   separatedHosts,
   sharesHost,
@@ -113,18 +114,17 @@ function tooFewVoters(
   { state, context }: Assessment,
   isOfHosts: boolean,
 ): Text | undefined {
-  const { configServers, servers } = state!
-  const voters = configServers.length
+  const [voters, hosts] = [state!.configServers.length, hostsThatMayVote(state!)]
   // Before 0.7.0 a cluster had no size, and never more than three of its hosts got a vote.
   const isUnsized = isOfHosts && context.size === undefined && 2 * promised + 1 <= voters
-  const needed = sizeFor(isUnsized ? servers.length : 2 * promised + 1)
+  const needed = sizeFor(isUnsized ? hosts : 2 * promised + 1)
   // Another finding reports a cluster with one or two config servers.
   if (voters >= needed || voters < 3 || !context.hasQuorum || context.by === 'dev') return undefined
   const individually = manually(
     `If the servers were started with "coppice server", start ${needed - voters} more with "coppice server configsvc --join", and add each: coppice configsvc add ID=HOST:PORT`,
   )
   const ofHosts =
-    servers.length < needed
+    hosts < needed
       ? run(
           `Bring the cluster to ${needed} hosts with "coppice join", using the line from`,
           commandOf(context, 'invite'),
@@ -152,7 +152,8 @@ function badPlacement(tolerance: GroupTolerance, assessment: Assessment, isOfHos
       isHint: true,
       ...manually('Give each config server and each replica a host of its own; one of each may share a host'),
     }
-  const all = new Set(Object.values(places).flatMap(({ zone }) => zone ?? []))
+  const { nonVoting = [] } = assessment.liveness!.groups[group]!
+  const all = new Set(Object.entries(places).flatMap(([id, { zone }]) => (nonVoting.includes(id) ? [] : (zone ?? []))))
   if (zones !== 0 || hosts === 0 || all.size < MIN_ZONES) return undefined
   return {
     cause: `the hosts are in ${all.size} zones, but one of them has too many of the config servers or members`,

@@ -1,9 +1,9 @@
-// Finds a group of three whose writes all wait for one member in a distant zone. That host could merely vote.
+// Finds a group of three whose writes all wait for one member in a distant zone. That host could be a standby.
 import type { Finding } from '../finding.js'
 import { commandOf, run, type Context } from '../remedies.js'
 import type { InspectedCluster } from '../view/inspection.js'
 
-/** A copy of the data is worth giving up only if writes become this many times faster, and by at least MIN_GAIN_MS. */
+/** A member is worth making a standby only if writes become this many times faster, and by at least MIN_GAIN_MS. */
 const FACTOR = 4
 const MIN_GAIN_MS = 10
 
@@ -22,11 +22,11 @@ export function farMemberFindings({ state, servers }: InspectedCluster, context:
     {
       name: 'far-member',
       cause: `${far.id} in ${zoneOf(far.id)} takes ${far.ms} ms to acknowledge a write, and ${near.id} only ${near.ms} ms`,
-      effect: `Every write of group ${state.group} waits for ${far.id}. Without it, the group would keep two copies of its data, and after the loss of a member it would pause until ${far.id} has copied the state`,
+      effect: `Every write of group ${state.group} waits for ${far.id}. As a standby, it would keep its copy a moment late, and step in when a member fails. An acknowledged write would then be on two disks instead of three`,
       groups: [state.group],
       ...run(
-        'To keep the data on the near hosts only',
-        commandOf(context, `reconfigure --to ${primary},${near.id}`, state.group),
+        `To make ${far.id} a standby`,
+        commandOf(context, `reconfigure --to ${primary},${near.id} --standby ${far.id}`, state.group),
       ),
       isAdvice: true,
       isHint: true,

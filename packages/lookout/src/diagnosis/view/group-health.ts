@@ -78,7 +78,8 @@ function healthOf(
   const empty = members.filter((id) =>
     observed.some((each) => each.id === id && each.role === 'spare' && each.epoch === 0),
   )
-  const others = ids.filter((id) => !members.includes(id))
+  const nonVoting = leaderView?.nonVoting ?? []
+  const others = ids.filter((id) => !members.includes(id) && !nonVoting.includes(id))
   const spares = countOf(others, seen)
   const hasSpace = (id: NodeId): boolean => {
     const { freeDiskBytes, memory } = seen.find((each) => each.id === id)!

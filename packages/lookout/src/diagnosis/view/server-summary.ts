@@ -33,6 +33,8 @@ export interface ServerSummary {
   readonly machine?: string | null | undefined
   /** The time since the server started, if reported. */
   readonly uptimeMs?: number | null | undefined
+  /** Present for a standby: it has every write that was acknowledged this long ago. */
+  readonly standbyLagMs?: number | undefined
   /** The user's code on a replica, if reported. */
   readonly code?: DeployedCode | null | undefined
   /** The reason why the server does not respond, if that was investigated. */
@@ -65,6 +67,7 @@ export function summarize(
     machine: status?.machine,
     code: status?.code,
     uptimeMs: status?.uptimeMs,
+    standbyLagMs: status?.standbyLagMs,
     diagnosis,
     isWithheld: status?.version === '',
   }

@@ -19,10 +19,12 @@ import { viewOf, type ReplicaView } from './view.js'
 /** The end of a replica's log, for taking a backup file from it. */
 export interface ReplicaEnd {
   /**
-   * True if the replica has been a member of an epoch and has a valid state. A spare does not qualify, because its log
-   * may be incomplete.
+   * True if the replica has been a member of an epoch or is a standby, and has a valid state. A spare does not qualify,
+   * because its log may be incomplete.
    */
   readonly isWhole: boolean
+  /** Present at a standby: the log has every write that was acknowledged this many ms ago. */
+  readonly lagMs?: Millis | undefined
   readonly nextIndex: Index
   readonly commitIndex: Index
   /** The epoch of the last committed entry. */
@@ -66,14 +68,15 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   /** The position at which a backup file would end now. */
   get end(): ReplicaEnd {
     const { commits, log, disk, versions } = this.#s
-    const { commitIndex, meta, reloading } = this.#s.role
+    const { commitIndex, isStandby, meta, reloading } = this.#s.role
     const { stateless } = this.#s.state
-    const isWhole = meta.epoch > 0 && !stateless && !reloading && meta.diverged === undefined
+    const isWhole = (meta.epoch > 0 || isStandby) && !stateless && !reloading && meta.diverged === undefined
     const { durableIndex } = disk
     const { journalUser } = this.#s.rules
     const commitEpoch = this.#s.role.epochAt(commitIndex - 1)
     return {
       isWhole,
+      lagMs: this.#s.lag.ms,
       nextIndex: log.nextIndex,
       commitIndex,
       commitEpoch,
@@ -122,7 +125,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
    */
   get format(): string | undefined {
     const s = this.#s
-    return s.state.stateless || s.role.reloading || s.role.meta.epoch === 0 ? undefined : s.versions.current
+    const hasNoState = s.role.meta.epoch === 0 && !s.role.isStandby
+    return s.state.stateless || s.role.reloading || hasNoState ? undefined : s.versions.current
   }
 
   /** Statistics for monitoring, which are computed on demand. */
@@ -201,6 +205,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       this.#released = s.role.commitIndex
       s.due.advanceRuns()
       s.scheduler.onCommitted()
+      this.#parts.followers.onCommitted()
     }
     s.scheduler.settle()
     s.commits.update()

@@ -7,7 +7,7 @@ import { REPLICATION } from '../tuning.js'
 
 type Needs = Pick<
   Services,
-  'counts' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
+  'counts' | 'disk' | 'lag' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
 >
 
 export function statsOf(s: Needs, { lease, backup, replication, scrub, watches }: Parts): ReplicaStats {
@@ -44,6 +44,7 @@ export function statsOf(s: Needs, { lease, backup, replication, scrub, watches }
     fsyncs: counts.fsyncs.counted,
     uncommittedMs: leads ? Math.round(replication.latency.oldestMs) : 0,
     lag: leads ? replication.latency.lag : {},
+    standbyLagMs: s.lag.ms,
     watchers: watches.watchers,
     slowWatchers: watches.slow,
     scrub: s.options.scrub && { endedAt: scrub.endedAt ?? 0, bytes: counts.scrubbedBytes, repairs: counts.repairs },
@@ -64,7 +65,7 @@ export function statsOf(s: Needs, { lease, backup, replication, scrub, watches }
  * in its store.
  */
 function isMember(s: Needs): boolean {
-  return s.role.meta.epoch > 0 && s.role.configuration?.members.includes(s.options.id) !== false
+  return s.role.meta.epoch > 0 && !s.role.isStandby && s.role.configuration?.members.includes(s.options.id) !== false
 }
 
 function byName(counts: Float64Array, names: OperationNames): Record<string, number> {

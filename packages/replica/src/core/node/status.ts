@@ -9,6 +9,7 @@ type Needs = Pick<
   | 'access'
   | 'bytes'
   | 'disk'
+  | 'lag'
   | 'log'
   | 'options'
   | 'recovered'
@@ -22,7 +23,7 @@ type Needs = Pick<
 
 export function statusOf(
   s: Needs,
-  { backfill, fetch, lease, scrub }: Pick<Parts, 'backfill' | 'fetch' | 'lease' | 'scrub'>,
+  { backfill, fetch, lease, scrub, standby }: Pick<Parts, 'backfill' | 'fetch' | 'lease' | 'scrub' | 'standby'>,
   mayNameKeys: boolean,
 ): ProcessStatus {
   const left = lease.left(s.step.now)
@@ -32,6 +33,9 @@ export function statusOf(
   const { freeDiskBytes, memory, forecast } = s.space
   const journal = s.recovered.changes
   const role = s.role.leading ? 'primary' : s.role.activated ? 'backup' : 'spare'
+  const standbyLagMs = s.lag.ms
+  const isStuck = s.role.follows && standby.problem !== undefined
+  const stuck = isStuck ? [{ code: 'standby-stuck', message: `cannot follow the log: ${standby.problem}` }] : []
   return {
     id: s.options.id,
     group: s.role.meta.group,
@@ -49,11 +53,12 @@ export function statusOf(
     logBytes: s.log.bytesKept,
     fullBytes:
       s.log.snapshotBytes + s.log.bytesSinceSnapshot + (journal.id === undefined ? 0 : journal.end - journal.start),
-    ...remarksOf(conditionsNow(s, fetch.progress ?? backfill.progress, scrub, mayNameKeys)),
+    ...remarksOf([...conditionsNow(s, fetch.progress ?? backfill.progress, scrub, mayNameKeys), ...stuck]),
     version: s.options.version,
     machine: s.versions.machine,
     ...(upgradesTo === undefined ? {} : { upgradesTo }),
     ...(code === undefined ? {} : { code }),
+    ...(standbyLagMs === undefined ? {} : { standbyLagMs }),
     protocol: NEWEST_PROTOCOL,
     freeDiskBytes,
     ...(memory === undefined ? {} : { memory }),
@@ -103,7 +108,7 @@ function phaseOf(s: Needs, mayNameKeys: boolean): StatusCondition | undefined {
     return { code: 'entry-waits', message: `cannot apply its log, because ${reason}` }
   }
   if (s.role.leaving) return { code: 'leaving', message: 'waits until the group continues without it' }
-  if (s.role.sealed) return { code: 'sealed', message: `sealed for epoch ${s.role.meta.sealedFor}` }
+  if (s.role.sealed && !s.role.follows) return { code: 'sealed', message: `sealed for epoch ${s.role.meta.sealedFor}` }
   if (s.role.draining)
     return {
       code: 'draining',

@@ -11,6 +11,7 @@ import { Learning } from './epochs/learn.js'
 import { Leaving } from './epochs/leaving.js'
 import { Membership } from './epochs/membership.js'
 import { Sealing } from './epochs/seal.js'
+import { Standby } from './epochs/standby.js'
 import { SearchingClerks } from './epochs/searching-clerks.js'
 import { Backfill } from './history/backfill.js'
 import { BlockFetcher } from './history/block-fetcher.js'
@@ -29,6 +30,7 @@ import { StatusLease } from './health/status-lease.js'
 import { Timing } from './health/timing.js'
 import { CopyPace } from './transfer/copy-pace.js'
 import { Fetch } from './transfer/fetch.js'
+import { Followers } from './transfer/followers.js'
 import { Snapshots } from './snapshots/snapshots.js'
 import { TransferSource } from './transfer/source.js'
 import { ValueConversion } from './values/conversion.js'
@@ -85,6 +87,8 @@ export function createParts(s: Services) {
   const leaving = new Leaving(s, reporter)
   const attached = new AttachedClerks(s, questions, leaving)
   const forwarder = new Forwarder(s, attached)
+  const learning = new Learning(s, fetch, membership, install)
+  const followers = new Followers(s, reporter)
   // The hooks of the parts are called in this order.
   const parts = {
     renewals: new SharedRenewals(
@@ -128,9 +132,11 @@ export function createParts(s: Services) {
     membership,
     searching,
     install,
-    learning: new Learning(s, fetch, membership, install),
+    learning,
+    standby: new Standby(s, fetch, learning, install),
+    followers,
     announcement: new Announcement(s, membership, upkeep, questions),
-    source: new TransferSource(s, copyPace, blocks),
+    source: new TransferSource(s, copyPace, blocks, followers),
     copyPace,
     timing,
     alarms: new SpaceAlarms(s),

@@ -66,6 +66,10 @@ export class EpochState {
   readonly running: boolean = false
   /** Whether a planned change is ending this replica's epoch, so that it admits no more writes. */
   readonly draining: boolean = false
+  /** Whether the configuration names this replica as a standby, and no attempt at a later epoch has claimed it (F1). */
+  readonly follows: boolean = false
+  /** Whether this replica is a standby that has caught up once, and so serves stale reads (F4). */
+  readonly isStandby: boolean = false
 
   readonly #writable: Writable<EpochState> = this
   readonly #onTransition: () => void
@@ -91,6 +95,9 @@ export class EpochState {
     state.sealed = meta.sealedFor > meta.epoch
     state.running = this.activated && !this.sealed && !this.reloading
     state.draining = drain !== undefined && meta.epoch < drain.epoch
+    const { standbys = [], epoch = 0 } = this.configuration ?? {}
+    state.follows = standbys.includes(meta.id) && meta.epoch < epoch && meta.sealedFor <= epoch && !this.reloading
+    state.isStandby = meta.standby !== undefined
     this.#onTransition()
   }
 

@@ -6,6 +6,8 @@ import type { Services } from './services.js'
 type Needs = Pick<Services, 'log' | 'versions'>
 
 export class Retention {
+  /** Whether a snapshot is being fetched. Committing one of this replica's own would delete its chunks. */
+  receivesSnapshot = false
   readonly #s: Needs
   #shippingUntil: Millis = -Infinity
   /** Invariant: at most the end of the log, because no snapshot could satisfy a higher index. */

@@ -25,7 +25,7 @@ interface ClientState {
 }
 
 /** Each set of tasks is a bit mask. */
-const MAX_TASKS = 31
+const MAX_TASKS = 32
 
 export class Scheduler {
   #tasks: readonly Task[] = []
@@ -68,13 +68,13 @@ export class Scheduler {
 
   get wakeAt(): Millis {
     let at = Infinity
-    for (let rest = this.#active & this.#timed, i = 0; rest !== 0; rest >>= 1, i++)
+    for (let rest = this.#active & this.#timed, i = 0; rest !== 0; rest >>>= 1, i++)
       if ((rest & 1) !== 0) at = Math.min(at, this.#tasks[i]!.wakeAt!)
     return at
   }
 
   tick(): void {
-    for (let i = 0; this.#active >> i !== 0; i++) {
+    for (let i = 0; i < MAX_TASKS && this.#active >> i !== 0; i++) {
       if ((this.#active & (1 << i)) === 0) continue
       const task = this.#tasks[i]!
       if (task.isActive) task.tick?.()
@@ -87,12 +87,12 @@ export class Scheduler {
   }
 
   onCommitted(): void {
-    for (let i = 0; (this.#active & this.#committing) >> i !== 0; i++)
+    for (let i = 0; i < MAX_TASKS && (this.#active & this.#committing) >> i !== 0; i++)
       if ((this.#active & this.#committing & (1 << i)) !== 0) this.#tasks[i]!.onCommitted!()
   }
 
   settle(): void {
-    for (let i = 0; (this.#active & this.#settling) >> i !== 0; i++) {
+    for (let i = 0; i < MAX_TASKS && (this.#active & this.#settling) >> i !== 0; i++) {
       if ((this.#active & this.#settling & (1 << i)) === 0) continue
       const task = this.#tasks[i]!
       task.settle!()

@@ -19,6 +19,7 @@ import type { Log } from '../storage/log/log.js'
 import { ReplicaTime } from './time/replica-time.js'
 import { Scheduler } from './scheduler.js'
 import { Space } from './space.js'
+import { StandbyLag } from './standby-lag.js'
 import type { Applier } from '../state/apply.js'
 import { DueEntries } from './due-entries.js'
 import type { ClerkTable } from '../state/exactly-once.js'
@@ -77,6 +78,7 @@ export interface Services {
   readonly activity: Readonly<Activity>
   readonly commits: CommitWaits
   readonly retention: Retention
+  readonly lag: StandbyLag
   /** The free space for writes. */
   readonly space: Space
   readonly counts: Counts
@@ -131,6 +133,7 @@ export function createServices(
     activity,
     commits: new CommitWaits({ log, role, step }),
     retention: new Retention({ log, versions }),
+    lag: new StandbyLag({ options, role, step, time }),
     space: new Space(),
     counts,
   }

@@ -1,6 +1,6 @@
 // Takes a backup of a running replica. It first waits until all entries that the replica had at the time of the request
 // are committed. Every member has every acknowledged write, so the backup holds all writes that were acknowledged
-// before the request.
+// before the request. The backup of a standby is dated at the time up to which it has them.
 import { monotonicMs, setTimeout, wallMs } from '@coppice/runtime'
 import type { ReplicaEnd } from '../../core/node/replica-node.js'
 import type { ReplicaStorage } from '../store/storage.js'
@@ -42,11 +42,11 @@ export async function backupOf(
 
   const source = { ...replica, end, snapshotIndex, isInMemory: store.journal === undefined }
   const { from, postponed, hasOldValues } = await cutHistory(source, history)
-  const { commitIndex, durableIndex, version, logBytes } = end()
+  const { commitIndex, durableIndex, version, logBytes, lagMs = 0 } = end()
   const committed = isCommitted()
   const held = store.hold(from, postponed)
   const index = Math.max(committed ? Math.min(commitIndex, durableIndex) : durableIndex, held.snapshot?.index ?? 0)
-  const takenAt = new Date(wallMs()).toISOString()
+  const takenAt = new Date(wallMs() - lagMs).toISOString()
   const point = {
     takenAt,
     index,

@@ -1,6 +1,6 @@
 // Encodes a store as a backup: its snapshot and the log after it, as they are on the disk. No state is captured in
 // memory, and the replica keeps serving.
-import { GENESIS_NEXT, LOG_PIECE_BYTES, type BackupEnd, type BackupHead } from '@coppice/protocol'
+import { GENESIS_NEXT, lastOf, LOG_PIECE_BYTES, type BackupEnd, type BackupHead } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { lineageBelow } from '../../core/storage/log/lineage.js'
 import type { HeldStore } from '../store/storage.js'
@@ -55,7 +55,9 @@ export async function* takeBackup(
 }
 
 function headOf({ meta, snapshot }: HeldStore, point: BackupPoint): BackupHead {
-  const { clusterId: cluster, group, id: from, epoch } = meta
+  const { clusterId: cluster, group, id: from } = meta
+  // A standby has entries of epochs that it has not entered.
+  const epoch = Math.max(meta.standby?.configuration.epoch ?? meta.epoch, lastOf(meta.lineage)[0])
   const lineage = lineageBelow(meta.lineage, point.index).map(([at, start]): [number, number] => [at, start])
   return { cluster, group, from, epoch, ...point, lineage, snapshot: snapshot === undefined ? null : copyOf(snapshot) }
 }

@@ -253,6 +253,7 @@ export class ReplicaProcess implements RunningServer {
       ...(zone === undefined ? {} : { zone }),
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
       holdVersion: this.#options.holdVersion,
+      nonVoting: this.#options.nonVoting,
       valueCacheBytes: this.#options.valueCacheBytes,
       ...(snapshotEveryBytes === undefined ? {} : { snapshotEveryBytes }),
       ...(minLogBytesKept === undefined ? {} : { minLogBytesKept }),

@@ -39,6 +39,7 @@ export class CallersAccess {
       | 'isCutOff'
       | 'epoch'
       | 'isUndone'
+      | 'isStandby'
       | 'stats'
       | 'entryAge'
       | 'isMemberInContact'

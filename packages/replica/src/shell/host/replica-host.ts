@@ -172,6 +172,7 @@ export class ReplicaHost implements LivingServer {
     const state = {
       epoch: () => this.#core?.activeEpoch ?? store.meta.epoch,
       isUndone: (entriesAhead: number) => store.meta.isRolledBack === true && entriesAhead > MAX_FUTURE_ENTRIES,
+      isStandby: () => store.meta.standby !== undefined,
       stats: () => this.#core?.stats,
       entryAge: (index: number) => this.#lookout.entryAge(index),
     }
@@ -598,6 +599,7 @@ export class ReplicaHost implements LivingServer {
       // The heartbeats of a process's first group prove liveness for all its groups.
       ...(this.#options.sharedHost === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       holdVersion: this.#options.holdVersion,
+      nonVoting: this.#options.nonVoting,
       counts: this.#counts,
       maxFeeds: Math.floor(watchMemory.limitBytes / FEED_BYTES),
       configServers: [...configServers, ...newer],

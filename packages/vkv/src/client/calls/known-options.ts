@@ -28,7 +28,7 @@ export const KNOWN = {
   commit: new Set([...CALL, ...ONCE]),
   merge: new Set([...CALL, ...ONCE]),
   getMergeable: new Set([...READ, 'since', 'whole']),
-  watch: new Set([...CALL, 'from', 'exact', 'withoutValues', 'onInvalid']),
+  watch: new Set([...CALL, 'from', 'exact', 'consistency', 'withoutValues', 'onInvalid']),
   lock: new Set([...LOCK, 'owner', 'token', 'suspend']),
   releaseLock: new Set([...CALL, 'token']),
   elect: new Set([...LOCK, 'value', 'suspend']),

@@ -170,12 +170,18 @@ export type ConditionalDelete<K, V> =
 /** Returns the clerk's options for a read. Throws TIMEOUT after the deadline, and INVALID_ARGUMENT for a bad option. */
 export function readOptions(budget: Budget, options: ReadOptions | undefined): ClerkReadOptions {
   const { consistency, from } = options ?? {}
-  if (consistency !== undefined && consistency !== 'stale' && consistency !== 'linearizable')
-    throw invalid(`consistency must be 'linearizable' or 'stale', not ${JSON.stringify(consistency)}`)
+  const stale = isStale(consistency)
   if (from !== undefined && from !== 'any' && from !== 'primary')
     throw invalid(`from must be 'any' or 'primary', not ${JSON.stringify(from)}`)
   const { signal, timeoutMs } = budget.next('read')
-  return { signal, timeoutMs, from, stale: consistency === 'stale' }
+  return { signal, timeoutMs, from, stale }
+}
+
+/** Throws INVALID_ARGUMENT for an unknown value of the option `consistency`. */
+export function isStale(consistency: ReadOptions['consistency']): boolean {
+  if (consistency !== undefined && consistency !== 'stale' && consistency !== 'linearizable')
+    throw invalid(`consistency must be 'linearizable' or 'stale', not ${JSON.stringify(consistency)}`)
+  return consistency === 'stale'
 }
 
 /**

@@ -5,6 +5,7 @@ import { ToldChanges, type ClerkLike, type Told } from '@coppice/clerk/core'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { Budget, type Options } from '../calls/budget.js'
 import type { KvPorts } from '../ports.js'
+import { isStale } from './kv-types.js'
 import type { View } from '../values/view.js'
 import { InvalidValueError, unlessInvalid, type InvalidValueOptions } from '../values/invalid-value.js'
 
@@ -18,6 +19,8 @@ export interface WatchOptions extends Options, InvalidValueOptions {
   readonly from?: Index | undefined
   /** Watches only this key, instead of all keys with this prefix. */
   readonly exact?: boolean | undefined
+  /** `stale` lets the client's standby serve the watch, which may then start and deliver a little late. */
+  readonly consistency?: 'linearizable' | 'stale' | undefined
   /**
    * Lets the replica send empty values, for a working copy that only needs to know when to pull.
    * @internal
@@ -79,7 +82,15 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
     this.#options = { onInvalid: options.onInvalid }
     const { exact = false, from, signal, withoutValues } = options
     const { timeoutMs } = new Budget(clerk, ports, options).next('watch')
-    const filter = { stream: STREAM_KEYS, topic, exact, from, ...(withoutValues && { topicsOnly: true as const }) }
+    const stale = isStale(options.consistency)
+    const filter = {
+      stream: STREAM_KEYS,
+      topic,
+      exact,
+      from,
+      stale,
+      ...(withoutValues && { topicsOnly: true as const }),
+    }
     const settings = { signal, timeoutMs: timeoutMs!, hold: ports.hold, key: ports.text.decode(topic) }
     this.#changes = new ToldChanges(clerk, filter, (batch) => this.#validEventOf(batch), settings)
   }

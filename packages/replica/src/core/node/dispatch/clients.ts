@@ -9,6 +9,7 @@ type Needs = Pick<
   | 'access'
   | 'bytes'
   | 'disk'
+  | 'lag'
   | 'log'
   | 'options'
   | 'recovered'

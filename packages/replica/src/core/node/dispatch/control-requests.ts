@@ -12,6 +12,7 @@ type Needs = Pick<
   | 'access'
   | 'bytes'
   | 'disk'
+  | 'lag'
   | 'log'
   | 'options'
   | 'recovered'
@@ -45,7 +46,8 @@ function answerRequest(s: Needs, parts: Parts, connection: ConnectionId, m: Cont
     case 'getConfig': {
       // A clerk asks a replica for the configuration when all config servers that it knows are gone. This replica
       // knows only the configuration of its own group.
-      const configuration = m.group === s.role.meta.group ? (s.role.configuration ?? null) : null
+      const configuration =
+        m.group === s.role.meta.group ? (s.role.configuration ?? parts.standby.storedConfiguration ?? null) : null
       const { requestId } = m
       return s.step.reply(connection, { kind: 'config', requestId, leader: parts.reporter.leader, configuration })
     }

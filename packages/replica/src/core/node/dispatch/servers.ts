@@ -70,6 +70,8 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
       return parts.fetch.onRefused(from, m)
     case 'logLeft':
       return parts.fetch.onLogLeft(m.token, m.bytes)
+    case 'logGrown':
+      return parts.standby.onLogGrown()
     case 'hashAt':
       return parts.hash.onHashAt(from, m)
     case 'deeds':

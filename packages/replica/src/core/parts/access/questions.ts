@@ -90,11 +90,14 @@ export class Questions implements Task {
   #authorize(connection: ConnectionId, then: (judged: Judged | undefined) => void): void {
     const caller = this.#s.access.callers.of(connection)
     if (caller?.kind !== 'token') return then(FREE)
+    // A standby asks the members only about a token that it would refuse, because that token may be new.
+    const known = this.lastKnown(() => this.#s.access.permitFor(caller.hash, null))
+    if (known !== undefined && known.refusal === undefined) return then(known)
     if (this.#judged >= ACCESS.maxJudged) return then(undefined)
     this.#judged++
     const onJudged = (judged: Judged | undefined): void => {
       this.#judged--
-      then(judged)
+      then(judged ?? known)
     }
     this.#judge(caller.hash, null, (judged) => {
       if (judged !== undefined) onJudged(judged)
@@ -108,6 +111,13 @@ export class Questions implements Task {
     // A missing token is rejected whatever the log contains.
     if (hash === '') return then(s.access.permitFor(hash, scope))
     this.whenSure(() => s.access.permitFor(hash, scope), then)
+  }
+
+  /** F4: evaluates `read` on the log of a standby. Returns undefined elsewhere, and if the result is not committed. */
+  lastKnown<T extends { readonly dep: Index }>(read: () => T): T | undefined {
+    const { commitIndex, isStandby } = this.#s.role
+    const result = isStandby ? read() : undefined
+    return result !== undefined && result.dep <= commitIndex ? result : undefined
   }
 
   /**

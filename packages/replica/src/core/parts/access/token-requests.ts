@@ -107,7 +107,9 @@ export class TokenRequests implements Task {
       const { refusal, dep } = this.#permitFor(connection, query)
       return { refusal, dep: Math.max(dep, users.version + 1) }
     }
-    this.#questions.whenSure(authorize, (permit) => {
+    this.#questions.whenSure(authorize, (sure) => {
+      // This query also authorizes a backup, which a standby serves.
+      const permit = sure ?? (query.kind === 'status' ? this.#questions.lastKnown(authorize) : undefined)
       if (permit === undefined) step.reply(connection, notLeading(requestId))
       else if (permit.refusal !== undefined) step.reply(connection, { kind: 'denied', requestId, ...permit.refusal })
       else {

@@ -229,7 +229,7 @@ export class Install {
     const { epoch, checkpointId, start } = m
     // The primary claims the epoch in the same write (PROTOCOL 2.7), which saves waiting clients one disk write.
     const claim = m.members[0]?.id === s.options.id ? epoch : s.role.meta.claim
-    s.disk.writeMeta({ epoch, checkpointId, start, sealedFor: epoch, lineage, claim }, () => {
+    s.disk.writeMeta({ epoch, checkpointId, start, sealedFor: epoch, lineage, claim, standby: undefined }, () => {
       s.step.event('entered', { how: this.#how, start, bytes: this.#bytes })
       this.#ack(asker, m)
     })

@@ -2,7 +2,7 @@
 // ENTER has little to transfer. The config leader sends LEARN repeatedly, and the replica catches up further each time.
 // A removed member does the same as a standby (S5), but copies no snapshot, because it may be too sick ever to finish.
 import { lastOf, SHORT_ROUND_MS } from '@coppice/protocol'
-import type { ConfigToReplica, Lineage, NodeId, ReplicaToConfig } from '@coppice/protocol'
+import type { ConfigToReplica, Index, Lineage, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Fetch } from '../transfer/fetch.js'
 import type { Install } from './install.js'
 import { reportFork, truncation } from './divergence.js'
@@ -16,7 +16,15 @@ type Needs = Pick<Services, 'disk' | 'lifecycle' | 'log' | 'options' | 'recovere
 type LearnMessage = Extract<ConfigToReplica, { kind: 'learn' }>
 type LearnReply = Extract<ReplicaToConfig, { kind: 'learnReply' }>
 
+/** If only a snapshot can repair this replica, returns the lowest index that the snapshot may have. */
+export function leastSnapshot({ role, state }: Pick<Services, 'role' | 'state'>): Index | undefined {
+  const { rebuildAfter } = state
+  return role.hasUncommittedSkip ? role.commitIndex : rebuildAfter && Math.max(rebuildAfter + 1, role.commitIndex)
+}
+
 export class Learning {
+  /** The time of the last LEARN of an attempt. */
+  askedAt: Millis = -Infinity
   readonly #s: Needs
   readonly #fetch: Fetch
   readonly #membership: Membership
@@ -40,6 +48,9 @@ export class Learning {
 
   onLearn(from: NodeId, m: LearnMessage): void {
     const s = this.#s
+    // A standby that an operator has asked for follows the log by itself (F1).
+    if (m.standby === true && s.role.follows) return
+    if (m.standby !== true) this.askedAt = s.step.now
     if (m.attempt !== this.#attempt) {
       this.#attempt = m.attempt
       this.#state = 'learning'
@@ -114,8 +125,11 @@ export class Learning {
         this.#running = false
         this.#count()
         if (reason === 'compacted') this.#bringSnapshot(source)
-        else if (reason === 'mismatch') this.#cutBack(lineage)
-        else this.#fail(detail)
+        else if (reason !== 'mismatch') this.#fail(detail)
+        else {
+          const problem = this.cutBack(lineage)
+          if (problem !== undefined) this.#fail(problem)
+        }
       },
     })
     if (this.#bytes === 0 && !this.#isStandby)
@@ -124,8 +138,6 @@ export class Learning {
 
   #bringSnapshot(source: NodeId): void {
     if (this.#isStandby) return void (this.#state = 'failed')
-    const { commitIndex } = this.#s.role
-    const { rebuildAfter } = this.#s.state
     this.#running = true
     this.#source = source
     this.#how = 'full'
@@ -137,7 +149,7 @@ export class Learning {
       lineage: undefined,
       name: this.#name,
       rebuild: true,
-      minIndex: this.#s.role.hasUncommittedSkip ? commitIndex : rebuildAfter && Math.max(rebuildAfter + 1, commitIndex),
+      minIndex: leastSnapshot(this.#s),
       done: () => {},
       failed: (reason, detail) => {
         this.#running = false
@@ -151,9 +163,10 @@ export class Learning {
    * Called when the end of this log differs from the source's log, which happens when only some of an epoch's entries
    * survived a reconfiguration. Truncates this log where it parts from `theirs`, the source's lineage. A source of an
    * earlier release gives none, so the last epoch's entries are removed, and the next LEARN shows whether more must be.
-   * The log is never truncated below the known commit index, because that would hide a data loss (D4).
+   * The log is never truncated below the known commit index, because that would hide a data loss (D4). Returns the reason
+   * if it cannot be truncated.
    */
-  #cutBack(theirs: Lineage | undefined): void {
+  cutBack(theirs: Lineage | undefined): string | undefined {
     const s = this.#s
     const { meta, commitIndex } = s.role
     const end = s.log.nextIndex
@@ -162,7 +175,7 @@ export class Learning {
         ? Math.max(segmentStart(meta.lineage, end - 1), commitIndex)
         : commonEnd(meta.lineage, theirs, end)
     if (theirs !== undefined && (to === end || lastOf(theirs)[0] < s.role.epochAt(end - 1)))
-      return this.#fail('the log of the source is older than that of this replica')
+      return 'the log of the source is older than that of this replica'
     if (to < commitIndex) reportFork(s, to)
     if (to < commitIndex || to === end) {
       s.step.event('dataLossSuspected', {
@@ -170,11 +183,12 @@ export class Learning {
         commitIndex: s.role.commitIndex,
         index: to,
       })
-      return this.#fail('divergence below a committed index: data loss suspected')
+      return 'divergence below a committed index: data loss suspected'
     }
     s.role.updateMeta({ lineage: lineageBelow(s.role.meta.lineage, to), rewoundIn: s.role.meta.epoch })
     s.disk.write([truncation(s, to, to), { kind: 'meta', meta: s.role.meta }], -1)
     s.lifecycle.reloadWhenDurable()
+    return undefined
   }
 
   /** The prefix of the names of the snapshots that are fetched in this attempt. */

@@ -206,7 +206,7 @@ export class Reporter implements Task {
 
   #report(singleLeaseMs: Millis | undefined): Report {
     const s = this.#s
-    const { id, address, zone, wanted } = s.options
+    const { id, address, zone, wanted, nonVoting } = s.options
     const { freeDiskBytes, copyBytes, memory } = s.space
     const meta = s.disk.durableMeta // Only durable metadata is reported.
     const entered = meta.epoch > 0 && meta.epoch === s.role.meta.epoch
@@ -268,6 +268,8 @@ export class Reporter implements Task {
       ...(trouble === undefined ? {} : { trouble }),
       ...(writes === undefined ? {} : { writes }),
       ...(s.role.leaving || this.#leavesToRebuild ? { leaving: true as const } : {}),
+      ...(nonVoting === true && { nonVoting }),
+      ...(s.role.isStandby && { isStandby: true as const }),
       ...(s.activity.resting ? { rests: true as const } : {}),
       ...(isIdle ? { idle: true as const } : {}),
       ...(knownVersion === undefined ? {} : { knownVersion }),

@@ -128,7 +128,8 @@ export class ReadReplies implements Task {
    * tells the client to retry instead.
    */
   wait(w: Waiting): void {
-    if (this.#s.role.sealed) return this.refuseSome(w.connection, w.firstReadId, w.offsets, 'retry')
+    if (this.#s.role.sealed && !this.#s.role.isStandby)
+      return this.refuseSome(w.connection, w.firstReadId, w.offsets, 'retry')
     if (this.#full(w.count)) return this.refuseSome(w.connection, w.firstReadId, w.offsets, 'overloaded')
     this.#waitingReads += w.count
     this.#waitingBytes += w.answers.length

@@ -12,7 +12,7 @@ import { Ping, type PingOutcome } from './ping.js'
 import { Queries, type QueryNeeds } from './queries.js'
 import { ReadReplies } from './read-replies.js'
 
-type Needs = QueryNeeds & Pick<Services, 'random'>
+type Needs = QueryNeeds & Pick<Services, 'lag' | 'random'>
 
 export class Reads {
   readonly ping: Ping
@@ -41,7 +41,7 @@ export class Reads {
     this.#queries = new Queries(s, this.replies, cold, hold)
   }
 
-  /** `mayWait` is false for reads that have already waited for the next epoch. */
+  /** `mayWait` is false for reads that have already waited for the next epoch, or for a standby to catch up. */
   onReads(connection: ConnectionId, m: ReadsMessage, askedAt: Millis, mayWait: boolean): void {
     const s = this.#s
     // The clerk has seen entries that this replica does not have. Refusing the read preserves read-your-writes even if
@@ -51,6 +51,9 @@ export class Reads {
     if (s.role.reloading) return this.replies.refuse(connection, m, 'retry')
     // The replica's state was discarded or must be rebuilt, so the client must ask another member.
     if (s.state.stateless || s.state.rebuildAfter !== undefined) return this.replies.refuse(connection, m, 'moved')
+    if (m.stale && s.role.isStandby) return this.#answerAsStandby(connection, m, askedAt, mayWait)
+    // A standby that has never caught up may have only the beginning of the log.
+    if (s.role.follows) return this.replies.refuse(connection, m, 'moved')
     const leased = this.#lease.valid(s.step.now) // (a) the clock is read after the request arrived
     if (leased) this.#currentAt = s.step.now
     // PROTOCOL 10: if the caller uses a token, a stale read needs a lease or a ping round like any other read.
@@ -64,6 +67,19 @@ export class Reads {
     if (!s.role.activated || !this.#stillChosen()) return this.replies.refuse(connection, m, 'moved')
     const own = this.replies.keep(connection, m)
     if (own !== undefined) this.ping.join((outcome) => this.#onRound(outcome, connection, own, askedAt))
+  }
+
+  /** F4: tokens count as the standby knows them, but an unknown one may have been created a moment ago. */
+  #answerAsStandby(connection: ConnectionId, m: ReadsMessage, askedAt: Millis, mayWait: boolean): void {
+    const { access, lag } = this.#s
+    if (!mayWait || access.permitOf(connection).refusal?.why !== 'unknown')
+      return this.#answer(connection, m, lag.ms!, 0, askedAt)
+    const own = this.replies.keep(connection, m)
+    if (own === undefined) return
+    lag.afterCatchUp(() => {
+      this.replies.drop(own)
+      this.onReads(connection, own, askedAt, false)
+    })
   }
 
   /** Called when the replica is sealed or its epoch changes. */

@@ -87,11 +87,12 @@ export class Snapshots implements Task {
 
   /** Whether a snapshot could begin now. */
   get isPossible(): boolean {
-    const { recovered, role, versions } = this.#s
+    const { recovered, retention, role, versions } = this.#s
     if (recovered.applier.continued.isOpenIn(role.meta.epoch)) return false
+    const isCurrent = role.running || (role.follows && !retention.receivesSnapshot && !this.#s.state.stateless)
     // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
     // so that a restart with a higher limit can replay it.
-    return (role.running || this.#freesSpaceToReturn) && this.#fits && versions.poisonedEntry === undefined
+    return (isCurrent || this.#freesSpaceToReturn) && this.#fits && versions.poisonedEntry === undefined
   }
 
   /** V4: a snapshot that is due frees log or values. One that has begun holds space until it ends. */

@@ -42,6 +42,7 @@ type Needs = Pick<
   | 'options'
   | 'random'
   | 'recovered'
+  | 'retention'
   | 'role'
   | 'rules'
   | 'scheduler'
@@ -62,6 +63,8 @@ export interface Goal {
   readonly committedOnly: boolean
   /** True if the source should not keep its log for this replica. */
   readonly standby?: boolean
+  /** True for the rounds of a standby that an operator has asked for (F1). */
+  readonly follows?: boolean
   /**
    * The epochs and start indexes that all fetched data must match. Undefined while the replica is copying from a
    * running epoch (LEARN).
@@ -129,6 +132,10 @@ export class Fetch implements Task {
     return this.#goal !== undefined
   }
 
+  pursues(goal: Goal): boolean {
+    return this.#goal === goal
+  }
+
   /** The number of bytes fetched in the current transfer. */
   get bytes(): number {
     return this.#progress.bytes
@@ -151,6 +158,7 @@ export class Fetch implements Task {
     this.stop()
     this.#snapshots.onFetchBegun()
     this.#goal = goal
+    this.#s.retention.receivesSnapshot = goal.what === 'snapshot'
     this.#progress = new BulkProgress(this.#s.step.now)
     this.#logLeft = 0
     this.#source = 0
@@ -170,6 +178,7 @@ export class Fetch implements Task {
   stop(): void {
     this.#dropIncoming()
     this.#goal = undefined
+    this.#s.retention.receivesSnapshot = false
     this.#firstToken = ++this.#token
     this.#retryAt = Infinity
   }
@@ -218,7 +227,7 @@ export class Fetch implements Task {
     }
     if (writes.length > 0) s.disk.write(writes, s.log.nextIndex)
     // A source in a running epoch sends only committed entries, so the commit index can advance to the end of the log.
-    if (goal.committedOnly) s.role.commitUpTo(s.log.nextIndex)
+    if (goal.committedOnly) this.#commit(records.at(-1))
     if (refusal !== undefined) return this.#fail(INVALID, refusal)
     if (s.log.nextIndex === goal.to || (goal.committedOnly && m.end)) {
       this.stop()
@@ -227,6 +236,16 @@ export class Fetch implements Task {
     if (records.length === 0) return this.#nextSource('notServing')
     this.#refusals = 0
     this.#goOn(goal)
+  }
+
+  /** F4: a standby shows only entries that a crash cannot take back, and no part of a chain (R8). */
+  #commit(last: CheckedRecord | undefined): void {
+    const { disk, log, role, supervision } = this.#s
+    const end = log.nextIndex
+    if (!role.follows) return role.commitUpTo(end)
+    if (supervision !== undefined && last !== undefined && scanRecord(last.header.firstIndex, last.bytes).isContinued)
+      return
+    disk.whenDurable(() => role.commitUpTo(end))
   }
 
   /**
@@ -477,6 +496,7 @@ export class Fetch implements Task {
         to: end,
         committedOnly,
         ...(goal.standby === true ? { standby: true } : {}),
+        ...(goal.follows === true ? { follows: true } : {}),
       })
     } else if (this.#incoming === undefined) {
       s.step.send(to, {

@@ -17,6 +17,7 @@ import { decodeMark, markFrom, storedEnd } from '../../journal/mark.js'
 import { isPacked } from '../../journal/values/packing.js'
 import type { BlockFetcher } from '../history/block-fetcher.js'
 import type { CopyPace } from './copy-pace.js'
+import type { Followers } from './followers.js'
 import { journalOffer, portableOffer, type Offer } from './offer.js'
 import { withValues } from './outgoing-values.js'
 import { sendProbes } from '../health/timing.js'
@@ -51,6 +52,8 @@ interface Question {
   readonly token: number
   readonly limit: Index
   readonly isStandby?: boolean
+  /** Set if a standby must not take the end of this log for the end of the group's. */
+  readonly isUnsure?: boolean
   readonly wireVersion?: number
   /** The offer that a chunk belongs to, or for a first chunk, the kind of offer that the peer can use. */
   readonly offer?: Offer | OfferKind
@@ -74,6 +77,7 @@ export class TransferSource {
   readonly #s: Needs
   readonly #pace: CopyPace
   readonly #fetcher: BlockFetcher
+  readonly #followers: Followers
   readonly #questions = new Map<number, Question>()
   /** The newest requests of each peer. */
   readonly #asked = new Map<NodeId, Map<number, Asked>>()
@@ -81,8 +85,9 @@ export class TransferSource {
   readonly #offers = new Map<string, Offer>()
   #token = 0
 
-  constructor(s: Needs, pace: CopyPace, fetcher: BlockFetcher) {
+  constructor(s: Needs, pace: CopyPace, fetcher: BlockFetcher, followers: Followers) {
     this.#s = s
+    this.#followers = followers
     this.#pace = pace
     this.#fetcher = fetcher
   }
@@ -112,6 +117,8 @@ export class TransferSource {
       return this.#refuse(from.id, m.token, 'mismatch')
     const have = m.committedOnly ? Math.min(s.role.commitIndex, s.disk.durableIndex) : s.disk.durableIndex
     const limit = Math.min(m.to, have)
+    const isUnsure = m.follows === true && !this.#followers.onAsked(from.id)
+    if (m.from >= limit && isUnsure) return this.#refuse(from.id, m.token, 'notServing')
     if (m.from >= limit) {
       s.step.send(from.id, {
         kind: 'logChunk',
@@ -123,7 +130,7 @@ export class TransferSource {
       })
       return
     }
-    const token = this.#ask({ peer: from.id, token: m.token, limit, isStandby: m.standby === true })
+    const token = this.#ask({ peer: from.id, token: m.token, limit, isStandby: m.standby === true, isUnsure })
     if (token !== 0) s.step.effects.push({ kind: 'readLog', token, from: m.from, to: limit, maxBytes: LOG_PIECE_BYTES })
   }
 
@@ -198,7 +205,8 @@ export class TransferSource {
     if (records.length === 0) return this.#refuse(q.peer, q.token, 'compacted')
     this.#shipped(q, records.length)
     this.#sendLogLeft(q, from)
-    this.#pace.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records }, () => {
+    const end = next >= q.limit && q.isUnsure !== true
+    this.#pace.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end, records }, () => {
       // S5: the probe arrives behind the records, so its echo acknowledges them.
       if (q.isStandby === true) sendProbes(this.#s, [q.peer])
     })

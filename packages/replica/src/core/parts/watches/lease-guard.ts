@@ -1,13 +1,13 @@
 // Watchers that use a token are notified only while the replica has a valid lease, or once after each successful ping
 // round (PROTOCOL 10). Without this check, a replica that has been removed from the group would keep notifying them,
-// because it would not learn that a token was revoked.
+// because it would not learn that a token was revoked. A standby applies the tokens as it knows them (F4).
 import type { Millis } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
 import type { Services } from '../../services/services.js'
 import { WATCHES } from '../../tuning.js'
 
-type Needs = Pick<Services, 'access' | 'step'>
+type Needs = Pick<Services, 'access' | 'role' | 'step'>
 
 export class WatchLeaseGuard {
   readonly #s: Needs
@@ -48,7 +48,7 @@ export class WatchLeaseGuard {
    */
   take(): boolean {
     const s = this.#s
-    if (!s.access.callers.anyAsked || this.#lease.valid(s.step.now)) return true
+    if (!s.access.callers.anyAsked || s.role.isStandby || this.#lease.valid(s.step.now)) return true
     if (this.#state === 'none' && !this.waits) {
       this.#state = 'asked'
       this.#ping.join((outcome) => {

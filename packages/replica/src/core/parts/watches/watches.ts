@@ -32,7 +32,7 @@ import { WATCHES } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
-  'access' | 'bytes' | 'log' | 'recovered' | 'role' | 'rules' | 'scheduler' | 'state' | 'step'
+  'access' | 'bytes' | 'lag' | 'log' | 'recovered' | 'role' | 'rules' | 'scheduler' | 'state' | 'step'
 >
 
 const NOTHING: Ops = { buffer: new Uint8Array(0), start: 0, end: 0 }
@@ -128,14 +128,22 @@ export class Watches implements Task {
     if (!this.#open.add(watch)) return this.#refuse(connection, m.watchId, 'overloaded')
     const futureEntries = s.rules.journalUser === undefined ? 0 : MAX_FUTURE_ENTRIES
     // A member has every committed entry, so this client has seen writes that the rollback has undone.
-    if (s.role.meta.isRolledBack === true && m.from > s.log.nextIndex + futureEntries)
+    if (s.role.meta.isRolledBack === true && !s.role.isStandby && m.from > s.log.nextIndex + futureEntries)
       return this.#end(watch, 'compacted', s.log.nextIndex)
     s.scheduler.activate(this)
     if (m.from > 0 && !s.access.asks(connection)) this.#beginAt(watch, m.from)
+    else if (s.role.isStandby) this.#beginAsStandby(watch)
     // Starting a watch determines the current position and the token's permissions. Like a read, this needs a lease
     // that is valid after the request arrived, or a ping round.
     else if (this.#lease.valid(s.step.now)) this.#begin(watch)
     else this.#ping.join((outcome) => this.#onRound(watch, outcome))
+  }
+
+  /** F4: tokens count as the standby knows them, but an unknown one may have been created a moment ago. */
+  #beginAsStandby(watch: Watch): void {
+    const { access, lag, role } = this.#s
+    if (access.permitOf(watch.connection).refusal?.why !== 'unknown') return this.#begin(watch)
+    lag.afterCatchUp(() => this.#onRound(watch, role.isStandby ? 'confirmed' : 'refused'))
   }
 
   #onRound(watch: Watch, outcome: PingOutcome): void {
@@ -283,11 +291,13 @@ export class Watches implements Task {
 
   get #isFine(): boolean {
     const { role, step } = this.#s
+    if (role.isStandby) return true
     return role.running && (this.#lease.holds(step.now) || this.#reporter.unanswered <= WATCHES.maxUnanswered)
   }
 
   #mayServe(): boolean {
     const s = this.#s
+    if (s.role.isStandby) return !s.role.reloading && !s.state.stateless
     // Only ticks move `#fineAt`, and with long leases they are seconds apart.
     const stuck = this.#open.size > 0 && s.step.now - this.#fineAt > WATCHES.timeoutMs && !this.#isFine
     const cutOff = !this.#lease.valid(s.step.now) && this.#reporter.unanswered > WATCHES.maxUnanswered
@@ -296,7 +306,7 @@ export class Watches implements Task {
 
   #isLeftOut(): boolean {
     const s = this.#s
-    return (s.role.configuration?.epoch ?? 0) > s.role.meta.epoch
+    return !s.role.isStandby && (s.role.configuration?.epoch ?? 0) > s.role.meta.epoch
   }
 
   get #mayRelease(): boolean {

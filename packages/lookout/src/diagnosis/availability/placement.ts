@@ -1,0 +1,72 @@
+// Finds standbys that hold no live copy, and groups that are away from the members that an operator has named.
+import { findCondition, MAX_STANDBY_LAG_MS, type GroupLiveness, type Liveness } from '@coppice/protocol'
+import { listOf, type Finding } from '../finding.js'
+import { bringBack, commandOf, manually, removeHosts, run, together, type Context } from '../remedies.js'
+import type { GroupHealth } from '../view/group-health.js'
+import { describeSilence } from '../view/server-summary.js'
+
+const NAME = 'standby'
+
+export function standbyFindings(
+  { group, seen }: GroupHealth,
+  liveness: Liveness | undefined,
+  context: Context,
+): Finding[] {
+  const { nonVoting = [], members = [], down = [] } = liveness?.groups[group] ?? {}
+  // A failed standby that could have stepped in is reported like a spare.
+  const gone = nonVoting.filter((id) => down.includes(id) && !members.includes(id))
+  const silent = gone.map((id) => ({
+    cause: describeSilence([id], seen),
+    effect: `Its copy of group ${group} is not kept up to date`,
+    ...together(bringBack([id], 1, 'replica', context, seen), removeHosts([id], context, seen)),
+  }))
+  const behind = seen.flatMap((server) => {
+    const { id, standbyLagMs = 0 } = server
+    const stuck = findCondition(server, 'standby-stuck')
+    if (standbyLagMs <= MAX_STANDBY_LAG_MS || gone.includes(id)) return []
+    const copying = findCondition(server, 'copying')
+    return {
+      cause: `standby ${id} is ${Math.round(standbyLagMs / 1_000)} s behind group ${group}${stuck === undefined ? '' : `, and ${stuck.message}`}`,
+      effect: 'Its stale reads are that old, and a recovery from it would lose the writes of that time',
+      ...(copying === undefined
+        ? manually(`Check the free space of ${id}, and its link to the members. It catches up by itself`)
+        : { next: `Wait: it is ${copying.message}` }),
+    }
+  })
+  return [...silent, ...behind].map((finding) => ({ name: NAME, ...finding, groups: [group] }))
+}
+
+/** These are advice, because the group has all its members. Other findings report a preferred member that is down. */
+export function preferenceFindings(liveness: Liveness | undefined, context: Context): Finding[] {
+  return Object.entries(liveness?.groups ?? {}).flatMap(([group, each]) => {
+    const { members, preferred, wanted } = each
+    const others = members.filter((id) => preferred?.includes(id) === false)
+    if (others.length === 0 || members.length < wanted) return []
+    const away = preferred!.filter((id) => !members.includes(id))
+    const instead = away.length === 0 ? 'a replica that was removed' : listOf(away)
+    return {
+      name: 'preferred-members',
+      cause: `group ${group} is away from its preferred members: it has ${listOf(others)} instead of ${instead}`,
+      effect: `Its writes wait for ${listOf(others)}`,
+      groups: [group],
+      ...remedyFor(group, each, away, context),
+      isAdvice: true,
+    }
+  })
+}
+
+function remedyFor(group: string, liveness: GroupLiveness, away: readonly string[], context: Context) {
+  const { members, preferred = [], namedStandbys = [], up, wanted } = liveness
+  const command = (to: readonly string[]): string => {
+    const standbys = namedStandbys.filter((id) => !to.includes(id))
+    return commandOf(
+      context,
+      `reconfigure --to ${to.join()}${standbys.length === 0 ? '' : ` --standby ${standbys.join()}`}`,
+      group,
+    )
+  }
+  if (preferred.length < wanted) return run('Name the members again, or keep the present ones', command(members))
+  if (away.some((id) => !up.includes(id)))
+    return manually(`The group returns by itself once ${listOf(away)} runs again`)
+  return run('The group returns by itself after a probation. To return now', command(preferred))
+}

@@ -1,0 +1,20 @@
+// Standbys that an operator has asked for keep their rules (PROTOCOL 2.9).
+import { MUTANT_SCENARIOS, MUTANTS, SCENARIOS } from '@coppice/sim'
+import { test } from 'vitest'
+import { runCleanScenario } from './clean-run.js'
+
+const names = MUTANTS.filter(({ rule }) => rule.startsWith('F')).map(({ scenario }) => scenario)
+
+test.each(MUTANT_SCENARIOS.filter(({ name }) => names.includes(name)))(
+  '$name holds every invariant',
+  async (scenario) => {
+    await runCleanScenario(scenario, 1)
+  },
+)
+
+test.each([1, 2, 3])('standbys hold every invariant under the random faults of seed %i', async (seed) => {
+  await runCleanScenario(
+    SCENARIOS.find(({ name }) => name === 'standbys-under-random-faults')!,
+    seed,
+  )
+})
