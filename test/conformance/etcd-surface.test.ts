@@ -23,13 +23,8 @@ const UNUSED_FIELDS = [
   'DowngradeInfo.targetVersion',
   // etcd reports a failed grant in the call's status too.
   'LeaseGrantResponse.error',
-  // A replica is listed only once it is a member.
-  'Member.isLearner',
   // The list is answered during an outage too, because clients replace their endpoints with it.
   'MemberListRequest.linearizable',
-  // Every read is linearizable.
-  'RangeRequest.serializable',
-  'StatusResponse.isLearner',
 ]
 const SERVED_ROUTES = `/version /metrics /health /livez /livez/serializable_read /readyz /readyz/data_corruption
   /readyz/serializable_read /readyz/linearizable_read /readyz/non_learner`.split(/\s+/)

@@ -43,6 +43,16 @@ const STALE_CALLS = `
   console.log(await db.kv.get('greeting', { consistency: 'stale' }), (await watch.next()).value.value)
   process.exit()`
 
+/** Calls the JSON gateway of the standby's etcd API, and returns the first response. */
+async function etcd(path: string, body: object, token = env.COPPICE_TOKEN) {
+  const source = `
+    const headers = { authorization: '${token}' }
+    const response = await fetch('https://${ADDRESS}/v3${path}', { method: 'POST', headers, body: '${JSON.stringify(body)}' })
+    console.log(Buffer.from((await response.body.getReader().read()).value).toString().split('\\n')[0])
+    process.exit()`
+  return JSON.parse(await program(source, { NODE_EXTRA_CA_CERTS: join(standby.dataDir, 'r2/tls/roots.crt') }))
+}
+
 describe.skipIf(network === undefined)('a standby at another site', { timeout: 2 * STEP_MS }, () => {
   test('joins without a vote, follows the log, and is shown with its lag', async () => {
     const lines = JSON.parse(await home.start(['init', '--listen', network!.addressOf(1), '-o', 'json']))
@@ -55,6 +65,10 @@ describe.skipIf(network === undefined)('a standby at another site', { timeout: 2
     const { members, processes } = await json(home, 'status')
     expect(members).toEqual(['r1'])
     expect(processes).toMatchObject([{ id: 'c1' }, { id: 'r1' }, { id: 'r2', standbyLagMs: expect.any(Number) }])
+    expect((await etcd('/cluster/member/list', {})).members).toMatchObject([
+      { name: 'r1' },
+      { name: 'r2', isLearner: true },
+    ])
   })
 
   test('serves stale reads, watches and backups while it is cut off, also after a restart', async () => {
@@ -64,6 +78,9 @@ describe.skipIf(network === undefined)('a standby at another site', { timeout: 2
     await standby.start(['run'])
     expect(await program(STALE_CALLS)).toBe('hello hello')
     expect(await program(STALE_CALLS, { COPPICE_TOKEN: `${env.COPPICE_TOKEN}x` })).toContain('UNAUTHORIZED')
+    const key = btoa('greeting')
+    expect((await etcd('/kv/range', { key, serializable: true })).kvs).toMatchObject([{ value: btoa('hello') }])
+    expect((await etcd('/watch', { create_request: { key } })).result).toMatchObject({ created: true })
     const backup = await standby.coppice(['backup', join(standby.dataDir, 'copy.backup'), '--from', ADDRESS])
     expect(backup.code, backup.err).toBe(0)
   })

@@ -15,7 +15,7 @@ const methodOf = (name: string) =>
 function callWith(access: object): Call {
   const store = { clerk: {}, status: async () => ({ revision: 1, nextIndex: 2, sizeBytes: 0 }) }
   const gateway = {
-    access: { id: 'r1', authMode: () => 'open', audit: () => undefined, ...access },
+    access: { id: 'r1', authMode: () => 'open', isStandby: () => false, audit: () => undefined, ...access },
     leader: { isReachable: async () => true },
     group: { learn: () => undefined, configuration: async () => undefined },
     header: () => ({}),

@@ -115,8 +115,12 @@ export class GrpcCall implements Call {
     return (this.#slots ??= new CallSlots(this, this.#owner.slots, () => this.#write(undefined)))
   }
 
-  withStore<T>(work: (store: Store) => Promise<T>): Promise<T> {
-    return this.gateway.connections.use(this.token, (store) => (store.enabled ? work(store) : whenReady(store, work)))
+  withStore<T>(work: (store: Store) => Promise<T>, isStale?: boolean): Promise<T> {
+    return this.gateway.connections.use(
+      this.token,
+      (store) => (store.enabled ? work(store) : whenReady(store, work)),
+      isStale,
+    )
   }
 
   atEnd(release: () => void): void {

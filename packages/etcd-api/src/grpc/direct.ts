@@ -10,6 +10,7 @@ import type { Call, UnaryMethod } from '../services/method.js'
 import { checkTxn, needsPreparation } from '../store/check-txn.js'
 import { scansValues } from '../store/scans-values.js'
 import { asOps } from '../store/local-reads.js'
+import { mayBeStale } from '../store/may-be-stale.js'
 import { completeTxn, runTxn, type TxnOutcome } from '../store/run-txn.js'
 import { checked, needsNewSession, UNORDERED, type Store } from '../store/store.js'
 import { encodeFrame } from './frames.js'
@@ -34,7 +35,8 @@ export type Response = Uint8Array | object
 export function runDirectly(call: Call, method: UnaryMethod, txn: TxnRequest): Promise<Response> {
   const store = call.gateway.connections.ready(call.token)
   const isWrite = mayWrite(txn)
-  if (store === undefined || needsPreparation(txn)) return runGenerally(call, method, txn)
+  if (store === undefined || needsPreparation(txn) || mayBeStale(call.gateway.access, txn))
+    return runGenerally(call, method, txn)
   checkTxn(txn)
   const context = { call, method, txn, store }
   if (isWrite && scansValues(txn)) return call.withStore((current) => runScan({ ...context, store: current }))
@@ -97,7 +99,10 @@ async function runScan(context: Context): Promise<Response> {
 }
 
 function runGenerally(call: Call, method: UnaryMethod, txn: TxnRequest): Promise<Response> {
-  return call.withStore(async (store) => responseOf({ call, method, store }, await runTxn(store, txn, call)))
+  return call.withStore(
+    async (store) => responseOf({ call, method, store }, await runTxn(store, txn, call)),
+    mayBeStale(call.gateway.access, txn),
+  )
 }
 
 function responseOf({ call, method, store }: Omit<Context, 'txn'>, outcome: TxnOutcome): Response {

@@ -121,7 +121,7 @@ export class JsonCall implements Call {
     if (this.#isClosed || this.#carrier.request.socket.destroyed) this.#slots?.release()
   }
 
-  withStore<T>(work: (store: Store) => Promise<T>): Promise<T> {
-    return this.gateway.connections.use(this.token, (store) => whenReady(store, work, this.fallback))
+  withStore<T>(work: (store: Store) => Promise<T>, isStale?: boolean): Promise<T> {
+    return this.gateway.connections.use(this.token, (store) => whenReady(store, work, this.fallback), isStale)
   }
 }

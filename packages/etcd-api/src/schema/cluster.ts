@@ -1,5 +1,5 @@
 // The messages of etcd's Lock, Election, Cluster and Maintenance services, and of gRPC's health service.
-import { bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.js'
+import { bool, bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.js'
 import { Empty, header, KeyValue } from './kv.js'
 import { message, repeated } from './message.js'
 
@@ -20,6 +20,7 @@ export const Member = message({
   name: [2, string],
   peerUrls: [3, repeated(string), 'peerURLs'],
   clientUrls: [4, repeated(string), 'clientURLs'],
+  isLearner: [5, bool, 'isLearner'],
 })
 export const MemberListResponse = message({ header, members: [2, repeated(Member)] })
 
@@ -35,6 +36,7 @@ export const StatusResponse = message({
   raftAppliedIndex: [7, integer, 'raftAppliedIndex'],
   errors: [8, repeated(string)],
   dbSizeInUse: [9, integer, 'dbSizeInUse'],
+  isLearner: [10, bool, 'isLearner'],
   storageVersion: [11, string, 'storageVersion'],
   dbSizeQuota: [12, integer, 'dbSizeQuota'],
   downgradeInfo: [13, Empty, 'downgradeInfo'],

@@ -32,6 +32,7 @@ export const RangeRequest = message({
   revision: [4, integer],
   sortOrder: [5, enumOf('NONE', 'ASCEND', 'DESCEND')],
   sortTarget: [6, enumOf('KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE')],
+  serializable: [7, bool],
   keysOnly: [8, bool],
   countOnly: [9, bool],
   minModRevision: [10, integer],

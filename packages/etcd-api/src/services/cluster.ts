@@ -171,11 +171,19 @@ function usableBytesAt(access: GroupAccess): number | undefined {
 }
 
 /** Where no limit is known, the quota is the largest exact integer, because tools divide by it. */
-function storageOf({ version }: Gateway, sizeBytes: number, usableBytes = Infinity): Status {
+function storageOf({ access, version }: Gateway, sizeBytes: number, usableBytes = Infinity): Status {
   const dbSize = Math.max(MIN_DB_BYTES, sizeBytes)
   const dbSizeQuota = Math.min(dbSize + usableBytes, Number.MAX_SAFE_INTEGER)
   const storageVersion = minorVersionOf(version)
-  return { version, storageVersion, downgradeInfo: {}, dbSize, dbSizeInUse: dbSize, dbSizeQuota }
+  return {
+    version,
+    storageVersion,
+    downgradeInfo: {},
+    dbSize,
+    dbSizeInUse: dbSize,
+    dbSizeQuota,
+    isLearner: access.isStandby(),
+  }
 }
 
 type SendPart = Send<Encodable<typeof pb.SnapshotResponse>>

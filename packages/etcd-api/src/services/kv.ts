@@ -3,6 +3,7 @@ import { OP_ETCD_COMPACT, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from '@coppice/
 import type { RequestOp, StepResult, TxnRequest, TxnResult } from '@coppice/vkv/etcd'
 import { CompactedRevision } from '../errors.js'
 import * as pb from '../schema/kv.js'
+import { mayBeStale } from '../store/may-be-stale.js'
 import { loneStep, runTxn, type TxnOutcome } from '../store/run-txn.js'
 import { WatchStream } from '../watch/watch-stream.js'
 import { method, withHeader, type Method, type Transaction, type UnaryMethod } from './method.js'
@@ -61,7 +62,7 @@ export const kvMethods: readonly Method[] = [
     request: pb.WatchRequest,
     response: pb.WatchResponse,
     stream: (call, requests, _send, write) =>
-      call.withStore((store) => new WatchStream(call, store, write).run(requests)),
+      call.withStore((store) => new WatchStream(call, store, write).run(requests), call.gateway.access.isStandby()),
   }),
 ]
 
@@ -70,10 +71,13 @@ type Handlers<In, Out> = Pick<UnaryMethod<In, Out>, 'unary' | 'transaction'>
 function handlersOf<In, Out>(transaction: Transaction<In, Out>): Handlers<In, Out> {
   return {
     transaction,
-    unary: (call, request) =>
-      call.withStore(async (store) =>
-        transaction.respond(call, store, await runTxn(store, transaction.of(request), call)),
-      ),
+    unary: (call, request) => {
+      const txn = transaction.of(request)
+      return call.withStore(
+        async (store) => transaction.respond(call, store, await runTxn(store, txn, call)),
+        mayBeStale(call.gateway.access, txn),
+      )
+    },
   }
 }
 

@@ -25,11 +25,12 @@ export const memberMethods: readonly Method[] = [
     request: Empty,
     response: pb.MemberListResponse,
     unary: async ({ gateway }) => {
-      const { members, absent = [], servers } = await configurationAt(gateway)
+      const { members, absent = [], standbys = [], servers } = await configurationAt(gateway)
       const scheme = gateway.access.authMode() === 'closed' ? 'https' : 'http'
-      const listed = [...members, ...absent].map((name) => {
+      const voting = [...members, ...absent]
+      const listed = [...new Set([...voting, ...standbys])].map((name) => {
         const urls = servers.filter(({ id }) => id === name).map(({ address }) => `${scheme}://${address}`)
-        return { id: numericId(name), name, peerUrls: urls, clientUrls: urls }
+        return { id: numericId(name), name, peerUrls: urls, clientUrls: urls, isLearner: !voting.includes(name) }
       })
       return { header: gateway.header(undefined, 0), members: listed }
     },

@@ -61,8 +61,11 @@ export interface Call {
   admitsPassword(): boolean
   /** Calls `release` when the response is complete or the call has failed. */
   atEnd(release: () => void): void
-  /** Runs `work` with the caller's connection to the group, once the group can serve etcd requests. */
-  withStore<T>(work: (store: Store) => Promise<T>): Promise<T>
+  /**
+   * Runs `work` with the caller's connection to the group, once the group can serve etcd requests. With `isStale`, the
+   * connection reads the state of this standby.
+   */
+  withStore<T>(work: (store: Store) => Promise<T>, isStale?: boolean): Promise<T>
 }
 
 /**

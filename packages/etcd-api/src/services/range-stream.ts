@@ -7,6 +7,7 @@ import type { RangeRequest, StepResult } from '@coppice/vkv/etcd'
 import { Code, CompactedRevision, EtcdError } from '../errors.js'
 import { encodeFrameInParts } from '../grpc/frames.js'
 import * as pb from '../schema/kv.js'
+import { mayBeStale } from '../store/may-be-stale.js'
 import { keyAfter, keysIn, protobufOf, readPage, type Read } from '../store/pages.js'
 import { listOf } from '../store/read-range.js'
 import { loneStep, runTxn } from '../store/run-txn.js'
@@ -36,7 +37,10 @@ export const rangeStream = method({
   response: pb.RangeStreamResponse,
   isList: true,
   stream: async (call, requests, _send, write) => {
-    for await (const range of requests) return call.withStore((store) => streamRange(call, store, range, write))
+    for await (const range of requests) {
+      const isStale = mayBeStale(call.gateway.access, loneStep({ requestRange: range }))
+      return call.withStore((store) => streamRange(call, store, range, write), isStale)
+    }
     throw new EtcdError(Code.INTERNAL, 'the stream ended without a complete request')
   },
 })

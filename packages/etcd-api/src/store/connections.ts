@@ -58,13 +58,14 @@ export class Connections {
   }
 
   /** Runs `work` with the connection that belongs to `token`. Errors are translated into etcd's errors. */
-  async use<T>(token: string, work: (store: Store) => Promise<T>): Promise<T> {
+  async use<T>(token: string, work: (store: Store) => Promise<T>, isStale = false): Promise<T> {
     const key = this.#keyOf(token)
     const connection = this.#byToken.get(key) ?? this.#open(key)
     connection.users++
     connection.checksSinceUse = 0
     try {
-      return await work(connection.store ?? (await connection.connecting))
+      const store = connection.store ?? (await connection.connecting)
+      return await work(isStale ? store.stale : store)
     } catch (error) {
       return await this.rethrow(error, token, connection.store)
     } finally {

@@ -72,6 +72,8 @@ export class NotEnabled extends Error {}
 /** The age up to which `recentStatus` reuses a status, in ms. */
 const RECENT_MS = 1_000
 
+type Reader = Pick<ClerkLike, 'clock' | 'readAnswer' | 'watch'>
+
 const feedMemory = new FeedMemory()
 
 export class Store {
@@ -87,13 +89,26 @@ export class Store {
   /** The running attempts to prepare, for reads (false) and for writes (true). */
   readonly #preparing = new Map<boolean, Promise<string | undefined>>()
   readonly #resumes: SharedReads<WatchStart>
+  readonly #reader: Reader
+  #stale: Store | undefined
   #recent: { readonly at: number; readonly status: Promise<Status> } | undefined
 
-  constructor(clerk: ClerkLike) {
+  constructor(clerk: ClerkLike, reader: Reader = clerk) {
     this.clerk = clerk
+    this.#reader = reader
     this.direct = directOf(clerk)
-    this.events = new EventHub(clerk, feedMemory, watchMemory)
+    this.events = new EventHub(reader, feedMemory, watchMemory)
     this.#resumes = new SharedReads(clerk.clock)
+  }
+
+  /** The same caller's access to the state of this process's standby. It only reads and watches. */
+  get stale(): Store {
+    const { clerk } = this
+    return (this.#stale ??= new Store(clerk, {
+      clock: clerk.clock,
+      readAnswer: (query) => clerk.readAnswer(query, { stale: true }),
+      watch: (filter, ...rest) => clerk.watch({ ...filter, stale: true }, ...rest),
+    }))
   }
 
   /**
@@ -160,12 +175,12 @@ export class Store {
     return this.#resumes.read(key, () => this.watchStart(range))
   }
 
-  /** A linearizable query. Throws unless the status is OK or `tolerated`. */
+  /** A query, which is linearizable except in a `stale` store. Throws unless the status is OK or `tolerated`. */
   async read(request: EtcdRequest, tolerated?: number, caller?: Cancelable): Promise<QueryReply> {
     const query = encodeEtcdRequest(request)
     for (;;) {
       if (caller?.isCanceled === true) throw CANCELED
-      const { bytes, minIndex } = await this.clerk.readAnswer(query)
+      const { bytes, minIndex } = await this.#reader.readAnswer(query)
       const { status, revision, body } = decodeEtcdReply(bytes)
       const reply = { status, revision, body, nextIndex: minIndex }
       if (status !== EtcdStatus.INDEXING) return checked(reply, tolerated)

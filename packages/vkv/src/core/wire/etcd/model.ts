@@ -53,6 +53,8 @@ export interface RangeRequest extends KeyRange {
   readonly maxModRevision: Revision
   readonly minCreateRevision: Revision
   readonly maxCreateRevision: Revision
+  /** Only the gateway reads it, so it is not encoded. */
+  readonly serializable?: boolean | undefined
   /**
    * A `ListForm`. With one, a query visits a bounded number of keys, and its sender continues in pages. Operations and
    * earlier releases ignore it.
