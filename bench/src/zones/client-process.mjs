@@ -1,6 +1,6 @@
 // Runs the loads that its parent names, from inside the benchmark's network.
 import { GrpcClient } from '../base/grpc.mjs'
-import { LOADS } from './loads.mjs'
+import { LOADS, STANDBY_LOADS } from './loads.mjs'
 
 const clients = new Map()
 
@@ -10,7 +10,8 @@ function clientOf(address) {
 }
 
 process.on('message', ({ addresses, load, ms }) => {
-  LOADS[load](addresses.map(clientOf), ms).then(
+  const run = LOADS[load] ?? STANDBY_LOADS[load]
+  run(addresses.map(clientOf), ms).then(
     (figure) => process.send({ figure }),
     (error) => process.send({ failure: error.message }),
   )

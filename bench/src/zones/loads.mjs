@@ -9,6 +9,7 @@ import { decode } from '../fleet/grpc-client.mjs'
 const KEYS = 10_000
 const VALUE_BYTES = 200
 const LEASE_SECONDS = 600
+const PROBE_EVERY_MS = 20
 const NOISE = randomBytes(8_000_000)
 
 const someKey = () => `key/${randomInt(KEYS)}`
@@ -29,6 +30,33 @@ export const LOADS = {
   'put to event at a follower, 300/s': putToEvent,
   'lock and unlock, 3 contenders': contendedLock,
   'a put of 1 MB, at a follower': ([, follower], ms) => openLoop(ms, 3, () => put(follower, 'large', valueOf(1e6))),
+}
+
+/** The third host is far away. `fill` gets a number of MiB instead of a time. */
+export const STANDBY_LOADS = {
+  fill: ([leader], mib) => fill(leader, mib),
+  lag: ([leader, , far], ms) => putToEvent([leader, far], ms),
+  staleGet: ([, , far], ms) => closedLoop(ms, 1, () => far.call('KV/Range', { 1: someKey(), 7: 1 })),
+  longestPause: ([, follower], ms) => longestPause(follower, ms),
+}
+
+async function fill(client, mib) {
+  let left = 16 * mib
+  await together(16, async () => {
+    while (left > 0) await put(client, `filler/${left--}`, valueOf(64 * 1024))
+  })
+}
+
+/** The longest time without an acknowledged put. The puts overlap, because one that a failure has caught may never end. */
+async function longestPause(client, ms) {
+  const times = [performance.now()]
+  await together(ms / PROBE_EVERY_MS, async (n) => {
+    await sleep(n * PROBE_EVERY_MS)
+    const [{ status }] = await Promise.allSettled([client.call('KV/Put', { 1: someKey() }, ms)])
+    if (status === 'fulfilled') times.push(performance.now())
+  })
+  times.push(times[0] + ms)
+  return Math.max(...times.slice(1).map((time, i) => time - times[i]))
 }
 
 function busyWriters(callers) {

@@ -7,12 +7,11 @@
 //   --only TEXT          measures only the loads whose names contain this text
 //   --runs 3  --ms 2000  the number and the length of the runs of each load
 //   -o json
-import { fork } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Network } from '../../../test/kit/network.mjs'
-import { nextMessage } from '../../dist/base/script.js'
 import { note, numberOf, numbersOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
 import { commandsOf, measureRow, printResults } from '../base/results.mjs'
+import { startClient } from './client.mjs'
 import { LOADS, LONE_PUT } from './loads.mjs'
 import { CLIENT, startSystems } from './systems.mjs'
 
@@ -59,17 +58,3 @@ await runTool(async (atEnd) => {
   }
   printResults('latency, ms', results, options.output)
 })
-
-/** Returns a function that runs a load on the client's host, and resolves with its figure. */
-async function startClient(atEnd, network, ms) {
-  const [execPath, ...execArgv] = [...network.on(CLIENT), process.execPath]
-  const child = fork(new URL('client-process.mjs', import.meta.url), { execPath, execArgv })
-  atEnd(() => void child.kill())
-  await nextMessage(child)
-  return async ({ addresses }, load) => {
-    child.send({ addresses, load, ms })
-    const { figure, failure } = await nextMessage(child)
-    if (failure !== undefined) throw new Error(failure)
-    return figure
-  }
-}

@@ -1,4 +1,5 @@
-// Starts each system on the same three hosts. `arrange` makes the first host lead, and gives Coppice these members.
+// Starts each system on the same three hosts. `arrange` makes the first host lead, and gives Coppice these members
+// and standbys.
 import { spawn } from 'node:child_process'
 import { supervise } from '../../../test/kit/command.mjs'
 import { until } from '../../../test/kit/index.mjs'
@@ -15,9 +16,11 @@ export async function startSystems(atEnd, network, cwd, commands) {
     start(host, command, flags) {
       const [program, ...args] = [...network.on(host), ...command]
       args.push(...Object.entries(flags).map(([name, value]) => `--${name}=${value}`))
-      const child = spawn(program, args, { cwd, env, stdio: 'ignore' })
-      void supervise(child)
+      let child
+      const start = () => void supervise((child = spawn(program, args, { cwd, env, stdio: 'ignore' })))
+      start()
       atEnd(() => stop(child, 'SIGKILL'))
+      return { host, start, signal: (signal) => child.kill(signal) }
     },
     run(...command) {
       const [program, ...args] = [...network.on(CLIENT), ...command]
@@ -32,7 +35,7 @@ export async function startSystems(atEnd, network, cwd, commands) {
 
 function etcd(site) {
   const [addresses, peers] = [2_379, 2_380].map(site.addressesAt)
-  for (const [i, host] of HOSTS.entries()) {
+  const servers = HOSTS.map((host, i) =>
     site.start(host, ['etcd'], {
       name: `e${i}`,
       'listen-client-urls': `http://${addresses[i]}`,
@@ -41,26 +44,32 @@ function etcd(site) {
       'initial-advertise-peer-urls': `http://${peers[i]}`,
       'initial-cluster': peers.map((peer, n) => `e${n}=http://${peer}`).join(),
       'quota-backend-bytes': 8 * 2 ** 30,
-    })
-  }
+    }),
+  )
   const lead = async () => {
     const [, id] = (await site.run('etcdctl', '--endpoints', addresses[0], 'endpoint', 'status')).split(', ')
     return site.run('etcdctl', '--endpoints', addresses.join(), 'move-leader', id)
   }
-  return { addresses, arrange: () => until('the leader of etcd', lead, PATIENCE_MS) }
+  return { addresses, servers, arrange: () => until('the leader of etcd', lead, PATIENCE_MS) }
 }
 
 function coppice(site, bin, port) {
   const [voters, addresses] = [port + 1, port + 11].map(site.addressesAt)
   const peers = voters.map((address, i) => `c${HOSTS[i]}=${address}`).join()
   const config = voters.join()
-  for (const [i, host] of HOSTS.entries()) {
+  const servers = HOSTS.flatMap((host, i) => {
     const start = (kind, id, flags) =>
       site.start(host, [process.execPath, bin, 'server', kind], { id, data: `${port}-${id}`, ...flags })
-    start('configsvc', `c${host}`, { listen: voters[i], peers, wanted: HOSTS.length })
-    start('replica', `r${host}`, { listen: addresses[i], config, zone: `zone-${host}` })
+    return [
+      start('configsvc', `c${host}`, { listen: voters[i], peers, wanted: HOSTS.length }),
+      start('replica', `r${host}`, { listen: addresses[i], config, zone: `zone-${host}` }),
+    ]
+  })
+  const reconfigure = (members, flags) =>
+    site.run(process.execPath, bin, 'reconfigure', '--to', members, ...flags, '--config', config).then(() => true)
+  return {
+    addresses,
+    servers,
+    arrange: (members, ...flags) => until(`the members ${members}`, () => reconfigure(members, flags), PATIENCE_MS),
   }
-  const reconfigure = (members) =>
-    site.run(process.execPath, bin, 'reconfigure', '--to', members, '--config', config).then(() => true)
-  return { addresses, arrange: (members) => until(`the members ${members}`, () => reconfigure(members), PATIENCE_MS) }
 }
