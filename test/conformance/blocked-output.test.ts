@@ -1,5 +1,5 @@
 // A server's output is queued, dropped and counted when its destination is stuck, full or gone.
-import { spawn, type StdioOptions } from 'node:child_process'
+import { spawn, spawnSync, type StdioOptions } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -97,6 +97,15 @@ test("a command that supervises a user's program is not stopped by a full socket
   const child = spawn(process.execPath, ['-e', program])
   onTestFinished(() => void child.kill('SIGKILL'))
   expect(await once(child, 'exit')).toEqual([0, null])
+})
+
+test.runIf(process.getuid?.() === 0)("a supervising command writes its messages to another user's pipe", () => {
+  const program = `import('./packages/cli/dist/hold/note-aside.js').then(({ noteAside }) => {
+    process.setuid(65534)
+    noteAside('waiting for the lock')
+  })`
+  const { stdout } = spawnSync('sh', ['-c', '"$0" -e "$1" 2>&1 | cat', process.execPath, program], { encoding: 'utf8' })
+  expect(stdout).toBe('waiting for the lock\n')
 })
 
 test("a slow reader does not set the pace of a machine's process, and learns how many lines were dropped", async () => {

@@ -10,16 +10,25 @@ import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 export function writeAvailable(fd: 1 | 2, bytes: Uint8Array, keepsBlocking = false): number {
   try {
     const canReopen = keepsBlocking && process.platform === 'linux' && fstatSync(fd).isFIFO()
-    return canReopen ? writeReopened(fd, bytes) : writeShared(fd, bytes, keepsBlocking)
+    return (canReopen ? writeReopened(fd, bytes) : undefined) ?? writeShared(fd, bytes, keepsBlocking)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return 0
     throw error
   }
 }
 
-/** A pipe that is opened again has a mode of its own. */
-function writeReopened(fd: 1 | 2, bytes: Uint8Array): number {
-  const own = openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK)
+/**
+ * A pipe that is opened again has a mode of its own. Returns undefined if the pipe belongs to another user, as it does
+ * under `sudo -u`, because only its owner can open it.
+ */
+function writeReopened(fd: 1 | 2, bytes: Uint8Array): number | undefined {
+  let own: number
+  try {
+    own = openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EACCES') return undefined
+    throw error
+  }
   try {
     return writeSync(own, bytes)
   } finally {
