@@ -11,15 +11,16 @@ import { createServer } from 'node:http'
 
 const cluster = `coppice://${process.env.COPPICE_CONFIG ?? '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'}`
 const here = new URL('./', import.meta.url)
-const packages = new URL('../../', import.meta.url)
+const coppice = new URL('./', import.meta.resolve('coppice/package.json'))
 
 /** Serves only the page and the modules that it imports. */
 async function contentOf(path) {
   if (path === '/') return ['text/html', await readFile(new URL('page.html', here))]
   if (path === '/cluster') return ['application/json', JSON.stringify({ cluster })]
   if (path === '/list.js') return ['text/javascript', await readFile(new URL('list.js', here))]
-  if (/^\/node_modules\/(@coppice|zod|node-diff3)\/[\w./-]+\.m?js$/.test(path))
-    return ['text/javascript', await readFile(new URL(`.${path}`, packages))]
+  if (path === '/node-diff3.js') return ['text/javascript', await readFile(new URL(import.meta.resolve('node-diff3')))]
+  const [, module] = /^\/coppice\/(dist\/[\w./-]+\.js)$/.exec(path) ?? []
+  if (module !== undefined) return ['text/javascript', await readFile(new URL(module, coppice))]
   throw new Error('not here')
 }
 

@@ -1,13 +1,11 @@
 // Replaces the module behind `import 'coppice'` with one bundle for Node and one for browsers. Node would otherwise
 // resolve and link hundreds of modules, and an application's bundler would keep code that only servers need.
 import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { manifestOf, specifierOf, writeIfChanged } from './entries.mjs'
-import { privateNames } from './private-names.mjs'
+import { bundleWithNotices } from './notices.mjs'
 
-const require = createRequire(import.meta.url)
 const INVALID_VALUE = 'vkv/dist/client/values/invalid-value.js'
 /**
  * The modules that stay outside: the error classes, so that `instanceof` works across entry points, and the import of
@@ -31,7 +29,7 @@ export async function bundleClient(packages) {
   )
 }
 
-async function bundle(packages, entry, platform) {
+function bundle(packages, entry, platform) {
   const shared = SHARED.map((file) => join(packages, file))
   const ownModules = ({ onLoad, onResolve, resolve }) => {
     // Without its import, the flag is a global, which `define` replaces.
@@ -47,27 +45,20 @@ async function bundle(packages, entry, platform) {
       return { path: found.path, errors: found.errors, sideEffects: path.endsWith('/dispose.js') }
     })
   }
-  const { outputFiles } = await require('esbuild').build({
+  return bundleWithNotices({
     stdin: {
       contents: "import './protocol/dist/base/dispose.js'; export * from './vkv/dist/index.js'",
       resolveDir: packages,
     },
     absWorkingDir: packages,
-    write: false,
-    bundle: true,
     format: 'esm',
     platform,
     ...(platform === 'browser' && {
       define: { HAS_SERVER_HALF: 'false' },
       minifySyntax: true,
-      mangleProps: privateNames(packages),
     }),
-    banner: {
-      js: `/* This file includes parts of zod.\n${readFileSync(join(require.resolve('zod/package.json'), '../LICENSE'), 'utf8')}*/`,
-    },
     logLevel: 'error',
     logOverride: { 'import-is-undefined': 'error' },
     plugins: [{ name: 'own modules', setup: ownModules }],
   })
-  return outputFiles[0].text
 }

@@ -6,6 +6,7 @@ import { createRequire } from 'node:module'
 import { dirname, join, relative, sep } from 'node:path'
 import { directImports, singleExports } from './direct-imports.mjs'
 import { writeIfChanged } from './entries.mjs'
+import { bundleWithNotices } from './notices.mjs'
 
 const require = createRequire(import.meta.url)
 /** The libraries that are bundled: small ones without native code. All others are loaded from node_modules. */
@@ -18,6 +19,7 @@ export const BUNDLER_FILES = [
   'bundle-command.mjs',
   'bundle-client.mjs',
   'light-zod.mjs',
+  'notices.mjs',
   'direct-imports.mjs',
   'command-loader.cjs',
 ].map((name) => new URL(name, import.meta.url))
@@ -50,14 +52,11 @@ export async function bundleMachinePrograms(dir) {
 }
 
 /** Returns the code of `entry`, a module of the package in `dir`, as one file for `outdir`. */
-async function bundle(entry, dir, outdir, options) {
-  // esbuild is loaded here, because nothing may be installed yet when this file is imported.
-  const { outputFiles } = await require('esbuild').build({
+function bundle(entry, dir, outdir, options) {
+  return bundleWithNotices({
     ...options,
     entryPoints: [entry],
     absWorkingDir: dir,
-    write: false,
-    bundle: true,
     platform: 'node',
     target: 'node20',
     // Less text is parsed sooner and takes less memory. Names stay, for stack traces.
@@ -67,7 +66,6 @@ async function bundle(entry, dir, outdir, options) {
     logLevel: 'error',
     plugins: [singleExports, externalLibraries, oneLanguage, ownModules(dirname(dir), outdir)],
   })
-  return outputFiles[0].text
 }
 
 const hex = (char) => char.charCodeAt(0).toString(16).padStart(4, '0')

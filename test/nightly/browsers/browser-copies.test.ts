@@ -4,18 +4,20 @@ import { readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { within } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../../process/support/browser.js'
+import { ForeignProject } from '../../process/support/foreign-project.js'
+import { INSTALL_MS } from '../../process/support/tarball.js'
+import { unpackTodaysPackage } from '../../process/support/unpacked-package.js'
 
-const root = fileURLToPath(new URL('../../..', import.meta.url))
+const project = new ForeignProject()
 
 /** Loads itself again once. */
 const PAGE = `<!doctype html><script type="importmap">
-{ "imports": { "@coppice/mergeable": "/packages/mergeable/dist/browser.js", "node-diff3": "/node_modules/node-diff3/index.mjs" } }
+{ "imports": { "coppice/mergeable": "/coppice/dist/packages/mergeable/dist/browser.js", "node-diff3": "/node-diff3/index.mjs" } }
 </script><script type="module">
-import { openWorkspace, set } from '@coppice/mergeable'
+import { openWorkspace, set } from 'coppice/mergeable'
 const tell = (seen) => fetch('/seen', { method: 'POST', body: JSON.stringify(seen) })
 try {
   const offline = () => Promise.reject(new Error('no network'))
@@ -38,6 +40,7 @@ let onSeen: () => void
 const seenTwice = new Promise<void>((resolve) => (onSeen = () => seen.length === 2 && resolve()))
 let server: Server
 beforeAll(async () => {
+  await unpackTodaysPackage(project.dir)
   server = createServer((request, response) => {
     if (request.method === 'POST') {
       let body = ''
@@ -48,14 +51,15 @@ beforeAll(async () => {
         onSeen()
       })
     } else if (request.url === '/') response.setHeader('content-type', 'text/html').end(PAGE)
-    else if (/^\/(packages\/mergeable\/dist|node_modules\/node-diff3)\/[\w./-]+\.m?js$/.test(request.url!))
-      response.setHeader('content-type', 'text/javascript').end(readFileSync(join(root, request.url!)))
+    else if (/^\/(coppice|node-diff3)\/[\w./-]+\.m?js$/.test(request.url!))
+      response.setHeader('content-type', 'text/javascript').end(readFileSync(join(project.dir, 'node_modules', request.url!)))
     else response.writeHead(404).end()
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-})
+}, INSTALL_MS)
 afterAll(() => {
   server.close()
+  project.remove()
 })
 
 test.skipIf(BROWSER === undefined)(

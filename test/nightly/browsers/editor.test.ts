@@ -2,13 +2,16 @@
 // Skipped where no Chromium is installed.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import type { BrowserContext, Page, WebSocketRoute } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePort } from '../../kit/index.mjs'
 import { withoutSettings } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { BROWSER, startBrowser } from '../../process/support/browser.js'
+import { ForeignProject } from '../../process/support/foreign-project.js'
+import { INSTALL_MS } from '../../process/support/tarball.js'
+import { unpackExample } from '../../process/support/unpacked-package.js'
 
 const WAIT = { timeout: 90_000 }
 
@@ -65,26 +68,29 @@ class Person {
 
 describe.skipIf(BROWSER === undefined)('the CodeMirror example', () => {
   const dev = new Dev()
+  const project = new ForeignProject()
   let server: ChildProcess | undefined
   let browser: BrowserContext | undefined
   let url: string
 
   beforeAll(async () => {
+    await unpackExample('editor', project.dir)
     const port = await freePort()
     url = `http://127.0.0.1:${port}`
     await dev.start(['--allow-origin', url, '--replicas', '1', '--config-servers', '1', '--spares', '0'])
     const config = dev.clusterJson.configServers.map(({ address }) => address).join(',')
-    server = spawn(process.execPath, [fileURLToPath(new URL('../../../examples/editor/serve.mjs', import.meta.url))], {
+    server = spawn(process.execPath, [join(project.dir, 'serve.mjs')], {
       env: { ...withoutSettings(), COPPICE_CONFIG: config, PORT: String(port) },
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     await once(server.stdout!, 'data')
     browser = await startBrowser()
-  })
+  }, INSTALL_MS)
   afterAll(async () => {
     server?.kill('SIGKILL')
     await browser?.close()
     await dev.remove()
+    project.remove()
   })
 
   test('two pages share their text and cursors, edit offline, come back, and undo only their own edits', async () => {

@@ -1,7 +1,7 @@
 // The shopping list's page of each release works unchanged on today's packages. Its import map names files of those.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -9,7 +9,7 @@ import { Dev } from '../../kit/dev.mjs'
 import { freePort, within } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../../process/support/browser.js'
 import { settingsOf } from '../../process/support/example-output.js'
-import { REPOSITORY } from '../../process/support/foreign-project.js'
+import { unpackTodaysPackage } from '../../process/support/unpacked-package.js'
 import { RELEASES, unpackReleased } from '../../released/archive.mjs'
 
 // 0.1.0 has no page.
@@ -17,7 +17,7 @@ test.skipIf(BROWSER === undefined).each(RELEASES.slice(1))('two pages of %s shar
   const project = mkdtempSync(join(tmpdir(), 'coppice-released-page-'))
   onTestFinished(() => rmSync(project, { recursive: true, force: true }))
   unpackReleased('examples', join(project, 'examples'), release)
-  symlinkSync(join(REPOSITORY, 'node_modules'), join(project, 'node_modules'), 'junction')
+  await unpackTodaysPackage(project)
   const [dev, port] = [new Dev(), await freePort()]
   const origin = `http://127.0.0.1:${port}`
   onTestFinished(() => dev.remove())

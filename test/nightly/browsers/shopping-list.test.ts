@@ -5,7 +5,6 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { freePorts } from '../../../packages/cli/src/base/free-ports.js'
@@ -13,9 +12,10 @@ import { withoutSettings } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../../process/support/browser.js'
+import { INSTALL_MS } from '../../process/support/tarball.js'
+import { unpackExample } from '../../process/support/unpacked-package.js'
 
-const example = fileURLToPath(new URL('../../../examples/shopping-list', import.meta.url))
-const lists = mkdtempSync(join(tmpdir(), 'coppice-lists-'))
+const example = mkdtempSync(join(tmpdir(), 'coppice-lists-'))
 const dev = new Dev()
 const started = new Set<ChildProcess>()
 let ports: readonly number[]
@@ -23,15 +23,16 @@ let allowed: readonly string[]
 let cluster: string
 
 beforeAll(async () => {
+  await unpackExample('shopping-list', example)
   ports = await freePorts('127.0.0.1', 2)
   allowed = ['--allow-origin', `http://127.0.0.1:${ports[0]}`]
   await dev.start(allowed)
   cluster = dev.clusterJson.configServers.map(({ address }) => address).join(',')
-})
+}, INSTALL_MS)
 afterAll(async () => {
   for (const child of started) child.kill('SIGKILL')
   await dev.remove()
-  rmSync(lists, { recursive: true, force: true })
+  rmSync(example, { recursive: true, force: true })
 })
 
 class Program {
@@ -40,7 +41,7 @@ class Program {
 
   constructor(name: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {
     this.#child = spawn(process.execPath, [join(example, name), ...args], {
-      env: { ...withoutSettings(), COPPICE_CONFIG: cluster, SHOPPING_LIST_DIR: lists, ...env },
+      env: { ...withoutSettings(), COPPICE_CONFIG: cluster, SHOPPING_LIST_DIR: join(example, 'lists'), ...env },
       stdio: ['pipe', 'pipe', 'inherit'],
     })
     started.add(this.#child)

@@ -131,10 +131,29 @@ test('a bundled client runs without installed packages', async () => {
   }
 })
 
-test('the client is a few modules, and at most 300 KB in a page', async () => {
+test('the minified bundle for browsers stores and reads a key', async () => {
+  const stdin = { contents: CLIENT, resolveDir: project.dir }
+  const { outputFiles, metafile } = await build({ stdin, bundle: true, minify: true, write: false, metafile: true })
+  expect(Object.keys(metafile.inputs).join()).toContain('vkv/dist/browser.js')
+  project.write('page.cjs', `globalThis.WebSocket = require('ws')\n${outputFiles[0]!.text}`)
+  expect(await project.run(['page.cjs'], { env: { COPPICE_URL: dev.url } })).toEqual(SAYS_HELLO)
+})
+
+test.each([
+  ['cli/bundle/main.cjs', ['commander', 'node-diff3', 'zod']],
+  ['vkv/dist/index.js', ['zod']],
+  ['vkv/dist/browser.js', ['zod']],
+])('the bundle %s has the licenses of its libraries', (file, libraries) => {
+  const read = (...path: string[]) => readFileSync(join(project.dir, 'node_modules', ...path), 'utf8')
+  const code = read('coppice/dist/packages', file)
+  for (const name of libraries)
+    expect(code.includes(read(name, name === 'node-diff3' ? 'LICENSE.md' : 'LICENSE').trim()), name).toBe(true)
+})
+
+test('the client is a few modules, and at most 350 KB in a page', async () => {
   const stdin = { contents: "export * from 'coppice'", resolveDir: project.dir }
   const options = { stdin, bundle: true, minify: true, format: 'esm', write: false, metafile: true } as const
-  expect((await build(options)).outputFiles[0]!.contents.length).toBeLessThan(300_000)
+  expect((await build(options)).outputFiles[0]!.contents.length).toBeLessThan(350_000)
   expect(Object.keys((await build({ ...options, platform: 'node' })).metafile.inputs).length).toBeLessThan(30)
 })
 

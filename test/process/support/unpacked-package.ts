@@ -1,6 +1,6 @@
 // A project with today's package, made without an install.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { REPOSITORY } from './foreign-project.js'
 import { packed } from './tarball.js'
@@ -17,4 +17,10 @@ export async function unpackTodaysPackage(project: string): Promise<void> {
   const modules = join(REPOSITORY, 'node_modules')
   for (const name of readdirSync(modules))
     if (name !== 'coppice' && !name.startsWith('.')) symlinkSync(join(modules, name), join(installed, name), 'junction')
+}
+
+/** Copies a directory of `examples` into `project`, where it runs on today's package. */
+export async function unpackExample(name: string, project: string): Promise<void> {
+  cpSync(join(REPOSITORY, 'examples', name), project, { recursive: true })
+  await unpackTodaysPackage(project)
 }
