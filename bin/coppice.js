@@ -12,7 +12,7 @@ const notBuilt =
 This happens with --ignore-scripts, and with package managers that block scripts by default.
 
 Build a tarball from a clone of the repository. The tarball then installs without any script:
-  npm pack --ignore-scripts=false /PATH/TO/coppice
+  npm pack --quiet --ignore-scripts=false /PATH/TO/coppice
   npm install --ignore-scripts ./coppice-${require('../package.json').version}.tgz`
 
 function fail(message) {

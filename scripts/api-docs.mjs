@@ -13,7 +13,7 @@ import { format, resolveConfig } from 'prettier'
 import { Declarations } from './api/declarations.mjs'
 import { codeOf, docOf, isDeprecated, isInternal, kindOf, referencesOf } from './api/describe.mjs'
 import { publicPackages } from './pack.mjs'
-import { build } from './prepack.mjs'
+import { compile } from './prepack.mjs'
 import { root } from './setup.mjs'
 
 const OUT = join(root, 'docs', 'api')
@@ -48,7 +48,7 @@ const allPackages = publicPackages().map((dir) => {
 const fileOf = new Map(allPackages.flatMap(({ all }) => all.map(({ specifier, file }) => [specifier, file])))
 const declarations = new Declarations((specifier) => fileOf.get(specifier))
 
-build(publicPackages())
+compile('-b', ...publicPackages())
 const documented = allPackages
   .map((each) => ({ ...each, entries: each.entries.filter(({ file }) => currentExportsOf(file).length > 0) }))
   .filter(({ entries }) => entries.length > 0)

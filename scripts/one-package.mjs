@@ -6,11 +6,10 @@
 //   dist/entries/NAME.js    the entry point `coppice/NAME`; its types are dist/NAME.d.ts
 //
 // An installed package has no workspaces, so imports between packages are rewritten to relative paths.
-import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, posix, relative } from 'node:path'
+import { dirname, join, posix, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { withBuildLock } from './package/build-lock.mjs'
 import { bundleClient } from './package/bundle-client.mjs'
@@ -28,7 +27,7 @@ import {
   writeIfChanged,
 } from './package/entries.mjs'
 import { beginPack } from './package/packing.mjs'
-import { build, removeRemains } from './prepack.mjs'
+import { compile, removeRemains } from './prepack.mjs'
 import { installTools, root } from './setup.mjs'
 
 const DIST = join(root, 'dist')
@@ -39,6 +38,7 @@ const COMMAND = join(DIST, 'packages', 'cli')
  */
 const STAMP = join(DIST, 'packages', '.inputs')
 const SPECIFIER = /(\bfrom |\bimport |\bimport\()(['"])(@coppice\/[^'"]+)\2/g
+const RELATIVE_SPECIFIER = /(?:\bfrom |\bimport |\bimport\()['"](\.[^'"]+)\.js['"]/g
 
 const read = (file) => readFileSync(file, 'utf8')
 const filesIn = (dir) => readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()
@@ -76,7 +76,16 @@ function packageFiles(dirs) {
     const browser = browserFiles(manifest)
     files.set(join(into, 'package.json'), JSON.stringify({ name, version, type, imports, browser }))
   }
+  removeUnusedTypes(files, [...byName.values()])
   return files
+}
+
+/** Removes the declaration files that no entry point imports, directly or not. npm spends time on each file. */
+function removeUnusedTypes(files, entries) {
+  const used = new Set(entries.map((entry) => join(DIST, entry.file.replace(/\.js$/, '.d.ts'))))
+  for (const file of used)
+    for (const [, path] of files.get(file)?.matchAll(RELATIVE_SPECIFIER) ?? []) used.add(join(dirname(file), `${path}.d.ts`))
+  for (const file of files.keys()) if (file.endsWith('.d.ts') && !used.has(file)) files.delete(file)
 }
 
 /**
@@ -106,10 +115,7 @@ function compileAdapters(entries) {
   const byName = new Map(entries.map((entry) => [entry.name, entry]))
   const outDir = mkdtempSync(join(tmpdir(), 'coppice-adapters-'))
   try {
-    const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
-    const args = [tsc, '-p', join(root, 'adapters', 'tsconfig.unchecked.json'), '--outDir', outDir]
-    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
-    if (status !== 0) throw new Error(`compiling the adapters failed:\n${stdout}${stderr}`)
+    compile('-p', join(root, 'adapters', 'tsconfig.unchecked.json'), '--outDir', outDir)
     const current = new Set()
     for (const file of filesIn(outDir).filter((name) => /\.(js|d\.ts)$/.test(name))) {
       const to = join(DIST, 'adapters', file.replace(/([\\/])src([\\/])/, '$1dist$2'))
@@ -160,9 +166,9 @@ export async function makeCommand() {
 export function makeOnePackage() {
   return withBuildLock(async () => {
     // `npm pack` may be the first command in a clone. Every other caller has installed the dependencies.
-    if (process.env.npm_command === 'pack') await installTools()
+    if (process.env.npm_command === 'pack') await installTools({ onlyToPack: true })
     const dirs = publicPackages()
-    build(dirs)
+    compile('-b', ...dirs)
     for (const dir of dirs) removeRemains(dir)
     await copyPackages(dirs)
     const entries = entriesOf([...dirs, ...adapterDirs()])

@@ -8,10 +8,14 @@ import { root } from './setup.mjs'
 
 const OUTPUT = /\.(d\.ts|js)(\.map)?$/
 
-/** Builds the packages in these directories and their dependencies. Throws with the compiler's output. */
-export function build(dirs) {
-  const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
-  const { status, stdout, stderr } = spawnSync(process.execPath, [tsc, '-b', ...dirs], { encoding: 'utf8' })
+/**
+ * Runs the compiler without checking types, which `npm test` does. Throws with the compiler's output. One thread and
+ * fewer garbage collections save CPU time.
+ */
+export function compile(...args) {
+  const tsc = [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), ...args, '--noCheck', '--singleThreaded']
+  const env = { GOGC: '400', ...process.env }
+  const { status, stdout, stderr } = spawnSync(process.execPath, tsc, { encoding: 'utf8', env })
   if (status !== 0) throw new Error(`build failed:\n${stdout}${stderr}`)
 }
 
@@ -51,7 +55,7 @@ export function checkPackage(dir) {
 }
 
 export function prepack(dirs) {
-  build(dirs)
+  compile('-b', ...dirs)
   for (const dir of dirs) {
     for (const file of removeRemains(dir))
       process.stderr.write(`${relative(root, dir)}: removed dist/${file}, its source is gone\n`)

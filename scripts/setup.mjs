@@ -12,6 +12,8 @@ import { writeForwardingEntries, writeForwardingPackage } from './package/entrie
 import { isPacking } from './package/packing.mjs'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
+/** Makes npm leave out the dependencies of the root package. */
+const ONLY_WORKSPACES = '--workspaces'
 /** Files of an npm project. */
 const filesOf = (dir) => ({
   lock: join(dir, 'package-lock.json'),
@@ -36,12 +38,17 @@ export async function setup() {
   return makeCommand()
 }
 
-/** Installs what the build needs, unless it is installed. The caller holds the build lock. */
-export async function installTools() {
+/**
+ * Installs the dependencies, unless they are installed. The caller holds the build lock. With `onlyToPack`, a clone that
+ * has never had the tools of the tests gets only the workspaces' dependencies, without their optional peers.
+ */
+export async function installTools({ onlyToPack = false } = {}) {
   const problem = nodeProblem(process.versions.node)
   if (problem !== undefined) throw new Error(problem)
+  const files = filesOf(root)
+  const isPartial = onlyToPack && (!existsSync(files.installed) || !needsInstall(files, [ONLY_WORKSPACES]))
   // `prepare` is skipped, because the package `coppice` is built when it is packed.
-  await install(root, '--ignore-scripts')
+  await install(root, '--ignore-scripts', ...(isPartial ? [ONLY_WORKSPACES, '--legacy-peer-deps'] : []))
 }
 
 /** Returns the reason why the linter and the test runner cannot use this version of Node, if there is one. */
@@ -51,15 +58,19 @@ export function toolsProblem(version) {
   return `The linter and the test runner need Node 20.19, 22.12 or 24, or a later release of those; this is Node ${version}.`
 }
 
-/** On a Node that is too old for the tools, npm leaves out their native parts, so a newer Node must install again. */
-function lockHash({ lock }) {
+/**
+ * Identifies an install with the further arguments `more`. On a Node that is too old for the tools, npm leaves out their
+ * native parts, so a newer Node must install again.
+ */
+function lockHash({ lock }, more) {
   const hash = createHash('sha256').update(readFileSync(lock)).digest('hex')
+  if (more.includes(ONLY_WORKSPACES)) return `${hash} only workspaces`
   return toolsProblem(process.versions.node) === undefined ? hash : `${hash} without tools`
 }
 
-function needsInstall(files) {
+function needsInstall(files, more) {
   if (!existsSync(files.installed)) return true
-  if (existsSync(files.stamp)) return readFileSync(files.stamp, 'utf8') !== lockHash(files)
+  if (existsSync(files.stamp)) return readFileSync(files.stamp, 'utf8') !== lockHash(files, more)
   return statSync(files.installed).mtimeMs < statSync(files.lock).mtimeMs
 }
 
@@ -68,7 +79,7 @@ function needsInstall(files) {
  */
 export async function install(dir, ...more) {
   const files = filesOf(dir)
-  if (!needsInstall(files)) return
+  if (!needsInstall(files, more)) return
   // Under npm this is the path of npm's script. Otherwise the shell finds npm by name.
   const npm = process.env.npm_execpath
   // NODE_ENV=production would leave out the compiler, and `npm pack --dry-run` passes its flag on to this npm.
@@ -76,7 +87,7 @@ export async function install(dir, ...more) {
   const what = dir === root ? 'installing packages' : `installing packages for ${basename(dir)}`
   if (npm !== undefined && npm.endsWith('.js')) await step(what, 'node', [npm, ...args], dir)
   else await step(what, 'npm', args, dir)
-  writeFileSync(files.stamp, lockHash(files))
+  writeFileSync(files.stamp, lockHash(files, more))
 }
 
 /** Compiles the projects that the tsconfig.json of `dir` names. */

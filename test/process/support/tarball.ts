@@ -11,7 +11,7 @@ import { madeOnce } from './made-once.js'
 /** The time limit of a test or hook that builds or installs. It may have to wait for another worker's build. */
 export const INSTALL_MS = 15 * 60_000
 const CLONE = '/PATH/TO/coppice'
-const PACK = `npm pack ${CLONE}`
+const PACK = `npm pack --quiet ${CLONE}`
 
 export interface Packed {
   /** A git repository whose one commit holds the working tree under test. It is installed and built. */
@@ -55,8 +55,9 @@ export function commandsOf(page: string, text: string): string {
 export async function follow(project: ForeignProject, commands: string, env: RunInProject['env'] = {}): Promise<void> {
   const { clone, tarball } = await packed()
   const lines = commands.split('\n')
-  expect(lines).toContain(PACK)
-  const script = lines.map((line) => (line === PACK ? `cp '${tarball}' .` : line.replaceAll(CLONE, `'${clone}'`)))
+  const isPack = (line: string) => [PACK, PACK.replace(' --quiet', '')].includes(line)
+  expect(lines.filter(isPack)).toHaveLength(1)
+  const script = lines.map((line) => (isPack(line) ? `cp '${tarball}' .` : line.replaceAll(CLONE, `'${clone}'`)))
   await runScript(project, script.join('\n'), env)
 }
 
