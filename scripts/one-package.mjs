@@ -84,7 +84,8 @@ function packageFiles(dirs) {
 function removeUnusedTypes(files, entries) {
   const used = new Set(entries.map((entry) => join(DIST, entry.file.replace(/\.js$/, '.d.ts'))))
   for (const file of used)
-    for (const [, path] of files.get(file)?.matchAll(RELATIVE_SPECIFIER) ?? []) used.add(join(dirname(file), `${path}.d.ts`))
+    for (const [, path] of files.get(file)?.matchAll(RELATIVE_SPECIFIER) ?? [])
+      used.add(join(dirname(file), `${path}.d.ts`))
   for (const file of files.keys()) if (file.endsWith('.d.ts') && !used.has(file)) files.delete(file)
 }
 

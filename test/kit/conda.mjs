@@ -12,12 +12,13 @@ const requested = new Map()
 
 /**
  * Returns the directory of the programs, or undefined if they are missing and there is no micromamba to install them.
+ * `version` applies to each package that names none.
  * @returns {Promise<string | undefined>}
  */
 export function condaPrograms(name, version, packages) {
   const home = join(CACHE, `${name}-${version}`)
   mkdirSync(CACHE, { recursive: true })
-  const specs = packages.map((each) => `${each}=${version}`)
+  const specs = packages.map((each) => (each.includes('=') ? each : `${each}=${version}`))
   if (!requested.has(home))
     requested.set(
       home,

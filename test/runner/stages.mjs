@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process'
 import { buildAdapters } from '../../scripts/pack-adapters.mjs'
 import { root } from '../../scripts/setup.mjs'
 import { endOf } from '../kit/command.mjs'
-import { nodeOf } from '../kit/conda.mjs'
 import { cpuSeconds, recordedCpuTimes } from './cpu-time.mjs'
 import { runSuites } from './suites.mjs'
 import { isSerial, testFiles } from './tiers.mjs'
@@ -63,9 +62,7 @@ async function runChecks({ checks }, report) {
   await Promise.all(Object.entries(checks).map(check))
 }
 
-async function runFolders({ name, folders, node: major, workers, background }, report) {
-  const node = major === undefined ? process.execPath : await nodeOf(major)
-  if (node === undefined) return report.skip(`the tests on Node ${major}, which need micromamba`)
+async function runFolders({ name, folders, workers, background }, report) {
   const all = testFiles(folders)
   if (all.length === 0) throw new Error(`there is no test file in ${folders.join(', ')}`)
   // The serial files come first, so that a background stage can use the core that they leave idle.
@@ -73,7 +70,7 @@ async function runFolders({ name, folders, node: major, workers, background }, r
     const files = all.filter((file) => isSerial(file) === serial)
     if (files.length === 0) continue
     const parallelism = serial ? ['--no-file-parallelism'] : workers === undefined ? [] : [`--maxWorkers=${workers}`]
-    const result = await runVitest(root, [...parallelism, ...files], { node, background })
+    const result = await runVitest(root, [...parallelism, ...files], { background })
     report.add(name, result, recordedCpuTimes())
     if (result.ok && result.files.length !== files.length)
       throw new Error(`vitest ran ${result.files.length} files instead of ${files.length}; see vitest.config.ts`)

@@ -11,7 +11,6 @@ import { root } from '../../scripts/setup.mjs'
  * @property {string[]} [adapters] The folders below adapters/ whose tests it runs. An empty list means all.
  * @property {number} [workers] The number of files that run side by side. Default: that of vitest.config.ts.
  * @property {boolean} [background] Runs at the lowest priority, beside the later stages. Its tests must use no real time.
- * @property {number} [node] The major version of Node. Default: the running one.
  */
 
 const TSC = 'node_modules/typescript/bin/tsc'
@@ -62,12 +61,6 @@ const NIGHTLY = [
     .filter((entry) => entry.isDirectory() && !SIMULATED.includes(entry.name))
     .map(({ name }) => shard(name)),
   { name: 'adapters', adapters: [] },
-  { name: 'node-22', node: 22, folders: ['smoke', 'process/machines'] },
-  {
-    name: 'node-24',
-    node: 24,
-    folders: ['unit', 'smoke', 'process/etcd', 'process/examples', 'process/machines', 'process/security'],
-  },
 ]
 
 /** @type {Stage[]} */

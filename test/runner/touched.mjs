@@ -9,11 +9,11 @@ const OLD_RELEASES = ['releases', 'generated']
 /** The shards whose subject is below a path. All rows that match apply. */
 export const SUBJECTS = {
   'adapters/': ['adapters'],
-  'bin/': ['packaging', 'clones'],
+  'bin/': ['packaging', 'platforms'],
   'deploy/': ['kubernetes', 'hosts'],
   'examples/': ['browsers', 'packaging'],
-  'package.json': ['packaging', 'clones'],
-  'package-lock.json': ['packaging', 'clones'],
+  'package.json': ['packaging', 'platforms'],
+  'package-lock.json': ['packaging', 'platforms'],
   'packages/authority/': ['hosts', 'procedures', 'migration'],
   'packages/clerk/': [...SIMULATED, ...OLD_RELEASES, 'adapters', 'replication', 'serial', 'store'],
   'packages/cli/': ['command', 'backups', 'hosts', 'procedures'],
@@ -26,12 +26,12 @@ export const SUBJECTS = {
   'packages/mergeable/': ['browsers', 'simulation', 'store'],
   'packages/protocol/': [...SIMULATED, ...OLD_RELEASES],
   'packages/replica/': [...SIMULATED, 'backups', 'full-disks', 'damage', 'releases', 'replication', 'serial', 'store'],
-  'packages/runtime/': ['full-disks', 'hosts', 'packaging', 'replication'],
+  'packages/runtime/': ['full-disks', 'hosts', 'packaging', 'platforms', 'replication'],
   'packages/server/': ['backups', 'hosts', 'procedures', 'releases', 'replication'],
   'packages/sim/': SIMULATED,
   'packages/simulate/': ['machines'],
   'packages/vkv/': [...SIMULATED, ...OLD_RELEASES, 'adapters', 'damage', 'serial', 'store'],
-  'scripts/': ['packaging', 'clones'],
+  'scripts/': ['packaging', 'platforms'],
   'test/released/': OLD_RELEASES,
 }
 

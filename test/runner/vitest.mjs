@@ -7,17 +7,17 @@ import { delimiter, dirname, join } from 'node:path'
 
 /**
  * Uses the vitest that is installed in `cwd`. `files` are the `testResults` of its JSON report. The programs that tests
- * start find `node` first on their PATH. A run in the `background` has the lowest priority, and shows its output at its end.
+ * start find this Node first on their PATH. A run in the `background` has the lowest priority, and shows its output at its end.
  */
-export async function runVitest(cwd, args, { node = process.execPath, env = {}, background = false } = {}) {
+export async function runVitest(cwd, args, { env = {}, background = false } = {}) {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-vitest-'))
   const json = join(dir, 'report.json')
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${json}`]
   const output = background ? 'pipe' : 'inherit'
   try {
-    const child = spawn(node, ['node_modules/vitest/vitest.mjs', 'run', ...reporters, ...args], {
+    const child = spawn(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...reporters, ...args], {
       cwd,
-      env: { ...process.env, PATH: [dirname(node), process.env.PATH].join(delimiter), ...env },
+      env: { ...process.env, PATH: [dirname(process.execPath), process.env.PATH].join(delimiter), ...env },
       stdio: ['ignore', output, output],
       detached: background,
     })

@@ -52,7 +52,9 @@ beforeAll(async () => {
       })
     } else if (request.url === '/') response.setHeader('content-type', 'text/html').end(PAGE)
     else if (/^\/(coppice|node-diff3)\/[\w./-]+\.m?js$/.test(request.url!))
-      response.setHeader('content-type', 'text/javascript').end(readFileSync(join(project.dir, 'node_modules', request.url!)))
+      response
+        .setHeader('content-type', 'text/javascript')
+        .end(readFileSync(join(project.dir, 'node_modules', request.url!)))
     else response.writeHead(404).end()
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))

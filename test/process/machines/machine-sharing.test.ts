@@ -1,5 +1,4 @@
-// A secured host on which the machines of two groups share a process. The nightly tier repeats it on Node 22 and 24,
-// because the blocking socket to the process depends on Node's internals.
+// A secured host on which the machines of two groups share a process.
 import { fileURLToPath } from 'node:url'
 import { parseClusterUrl } from '@coppice/protocol'
 import { askHttp, secureConnect } from '@coppice/runtime'

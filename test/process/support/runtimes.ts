@@ -9,7 +9,7 @@ import { madeOnce } from './made-once.js'
 
 export { nodeOf } from '../../kit/conda.mjs'
 
-const CACHE = process.env['RUNTIMES_CACHE'] ?? join(tmpdir(), 'coppice-runtimes')
+export const CACHE = process.env['RUNTIMES_CACHE'] ?? join(tmpdir(), 'coppice-runtimes')
 /** The version of each tool, the scope of its packages for each platform, and the program in those. */
 const TOOLS = {
   bun: ['1.5.0', '@oven', 'bin/bun'],
@@ -22,16 +22,21 @@ async function install(command: string, args: readonly string[], cwd: string): P
   await promisify(execFile)(command, args, { cwd, env })
 }
 
-/** The path of the program of Bun, Deno or pnpm. */
-export async function toolOf(name: keyof typeof TOOLS): Promise<string> {
-  const [version, scope, file] = TOOLS[name]
+/** Installs a package, and returns the node_modules that holds it. */
+export async function installedFromNpm(name: string, version: string): Promise<string> {
   const dir = join(CACHE, `${name}-${version}`)
   await madeOnce(dir, async () => {
     mkdirSync(dir)
     writeFileSync(join(dir, 'package.json'), '{}')
     await install('npm', ['install', '--ignore-scripts', '--prefer-offline', `${name}@${version}`], dir)
   })
+  return join(dir, 'node_modules')
+}
+
+/** The path of the program of Bun, Deno or pnpm. */
+export async function toolOf(name: keyof typeof TOOLS): Promise<string> {
+  const [version, scope, file] = TOOLS[name]
   // npm has installed only the packages for this platform.
-  const platforms = join(dir, 'node_modules', scope)
+  const platforms = join(await installedFromNpm(name, version), scope)
   return join(platforms, readdirSync(platforms).sort()[0]!, file)
 }

@@ -25,7 +25,7 @@ function checkNativeMethods(): void {
     cause = error
   }
   throw new Error(
-    `Coppice cannot run on Node ${process.versions.node}, whose Buffer methods fail. Use the latest Node 20, 22 or 24.`,
+    `Coppice cannot run on Node ${process.versions.node}, whose Buffer methods fail. Use the latest Node 20, 22, 24 or 26.`,
     { cause },
   )
 }

@@ -1,14 +1,14 @@
-// `npm test` on a reader's machine: without root, in an unusual clone, and on a Node that is too old for the tools.
+// `npm test` on a reader's machine: on the newest Node without root in an unusual clone, and on one that is too old.
 import { spawn } from 'node:child_process'
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { endOf } from '../../kit/command.mjs'
 import { condaPrograms } from '../../kit/conda.mjs'
 import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
+import { NOBODY, platformNamed } from '../../process/support/platforms.js'
 import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
 
-const NOBODY = 65_534
 const isRoot = process.getuid?.() === 0
 const home = new ForeignProject()
 const clone = join(home.dir, 'my server/coppice')
@@ -28,18 +28,20 @@ test('on Node 20.18, npm test names the versions that it needs before it install
   expect(existsSync(join(clone, 'node_modules'))).toBe(false)
 }, 600_000)
 
-test('npm test passes without root, with core.autocrlf, in a path with a space and "server"', async () => {
+test('npm test passes on Node 26 without root, with core.autocrlf, in a path with a space and "server"', async ({
+  skip,
+}) => {
+  const platform = platformNamed('Node 26')
+  const [node] = (await platform.install(platform)) ?? skip('needs micromamba')
   expect(readFileSync(join(clone, 'README.md'), 'utf8')).not.toContain('\r')
   // The other user can read neither root's settings of npm nor, often, root's installation of Node.
-  const npm = realpathSync((await home.run(['-c', 'command -v npm'], { command: 'sh' })).out.trim())
   await runScript(
     home,
-    `cp -a '${REPOSITORY}/node_modules' '${clone}' && cp -a '${dirname(dirname(npm))}' npm
-    mkdir bin && cp '${process.execPath}' bin/node && ln -s ../npm/bin/npm-cli.js bin/npm
-    ${isRoot ? `chown -R ${NOBODY}:${NOBODY} .` : ''}`,
+    `cp -a '${REPOSITORY}/node_modules' '${clone}' && cp -a '${dirname(dirname(node!))}' node
+    ${isRoot ? `chown -Rh ${NOBODY}:${NOBODY} .` : ''}`,
   )
   const user = isRoot ? { uid: NOBODY, gid: NOBODY } : {}
-  const env = { HOME: home.dir, PATH: `${home.dir}/bin:/usr/bin:/bin` }
+  const env = { HOME: home.dir, PATH: `${home.dir}/node/bin:/usr/bin:/bin` }
   const { code, out, err } = await endOf(spawn('npm', ['test'], { cwd: clone, env, ...user }))
   expect(code, `${out.slice(-8000)}${err.slice(-4000)}`).toBe(0)
   expect(out).toMatch(/^\d{4,} passed, 0 failed\n$/m)
