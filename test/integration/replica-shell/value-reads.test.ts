@@ -69,6 +69,8 @@ test.each([
   expect(into.equals(stored)).toBe(true)
   expect(seen.misses).toBeLessThanOrEqual(misses * REGIONS)
   expect(seen.pooled.filter((length) => length === REGION_BYTES)).toHaveLength(REGIONS)
+  // What has been read ahead needs no trip to the pool.
+  expect(seen.pooled.length).toBeLessThan(VALUES / 20)
 })
 
 test('a list from the page cache reads only its values, and does not use the thread pool', async () => {

@@ -52,6 +52,8 @@ export class ValueReads {
   readonly #waiting: (() => void)[] = []
   /** For the address of each region, how long scans have waited for it, or -Infinity once it has been read whole. */
   readonly #waitedMs = new Map<number, number>()
+  /** The regions that have been read whole, until a read misses one. Scans read them inline even if the disk is slow. */
+  readonly #cached = new Set<number>()
   #forgetRegionsAt = 0
   /** Buffers of REGION_BYTES that no read is using. */
   readonly #buffers: Uint8Array[] = []
@@ -81,12 +83,14 @@ export class ValueReads {
   async fill(into: Uint8Array, gaps: readonly Gap[], isScan = false): Promise<void> {
     if (monotonicMs() >= this.#forgetRegionsAt) {
       this.#waitedMs.clear()
+      this.#cached.clear()
       this.#forgetRegionsAt = monotonicMs() + REGION_KEPT_MS
     }
     const request = { into, left: gaps.toSorted((a, b) => b.address - a.address), isScan }
     const readInPool = (): Promise<void> => this.#inPool(() => this.#readNextInPool(request))
     while (request.left.length > 0) {
-      if (this.isSlow || this.#isRegionDue(request))
+      const region = this.#nextRegion(request)
+      if (this.#isDue(region) || (this.isSlow && (region === undefined || !this.#cached.has(region))))
         await Promise.all(Array.from({ length: Math.min(request.left.length, POOL.maxReads) }, readInPool))
       else if (this.#turnMs.requests >= TURN_MS) await nextTurn()
       else this.#readNextInline(request)
@@ -106,10 +110,11 @@ export class ValueReads {
     for (const gap of unread) this.#readSync(file, request.into, gap.at, gap.length, file.offsetOf(gap))
     const delayMs = this.#measure('requests', begunAt, to - from)
     if (request.isScan && delayMs > MISS_MS) this.#addWait(span, delayMs)
+    if (delayMs > SLOW.readMs && this.isSlow) this.#cached.delete(file.from + regionOf(from))
   }
 
   async #readNextInPool(request: Request): Promise<void> {
-    const isWholeRegion = this.#isRegionDue(request)
+    const isWholeRegion = this.#isDue(this.#nextRegion(request))
     const span = this.#takeSpan(request, isWholeRegion)
     if (span === undefined) return
     const { file, from, to, gaps } = span
@@ -127,7 +132,8 @@ export class ValueReads {
       const offset = current?.offsetOf(gap) ?? -1
       if (offset >= 0) await current!.handle.read(request.into, gap.at, gap.length, offset).catch(expectSystemError)
     }
-    if (request.isScan) this.#addWait(span, monotonicMs() - begunAt)
+    if (isWholeRegion) this.#cached.add(file.from + from)
+    else if (request.isScan) this.#addWait(span, monotonicMs() - begunAt)
   }
 
   /** Removes the gaps of the next read from the request. Returns undefined if the files lack the first of them. */
@@ -166,16 +172,20 @@ export class ValueReads {
     this.#waitedMs.set(region, (this.#waitedMs.get(region) ?? 0) + ms)
   }
 
-  /**
-   * Whether the region of a scan's next value should be read whole, because scans have waited for it as long as that takes.
-   * The order of the keys is random in the files, so the kernel's read-ahead does not help a scan of a large store.
-   */
-  #isRegionDue({ left, isScan }: Request): boolean {
+  /** Returns the address of the region of a scan's next value, unless that value is too large to gain from reading ahead. */
+  #nextRegion({ left, isScan }: Request): number | undefined {
     const gap = left.at(-1)
-    if (!isScan || this.#waitedMs.size === 0 || gap === undefined || gap.length >= REGION_BYTES / 2) return false
+    if (!isScan || this.#waitedMs.size === 0 || gap === undefined || gap.length >= REGION_BYTES / 2) return undefined
     const file = this.#fileOf(gap)
-    const waitedMs = file && this.#waitedMs.get(file.from + regionOf(file.offsetOf(gap)))
-    return waitedMs !== undefined && waitedMs >= REGION_BYTES / COPIED_BYTES_PER_MS
+    return file && file.from + regionOf(file.offsetOf(gap))
+  }
+
+  /**
+   * Whether a region should be read whole, because scans have waited for it as long as that takes. The order of the keys is
+   * random in the files, so the kernel's read-ahead does not help a scan of a large store.
+   */
+  #isDue(region: number | undefined): boolean {
+    return region !== undefined && (this.#waitedMs.get(region) ?? 0) >= REGION_BYTES / COPIED_BYTES_PER_MS
   }
 
   /** Returns the number of bytes that were read. */
