@@ -1,4 +1,4 @@
-// One replica in this process. It connects the store, the core, the network and the driver: the core decides, and this
+// The replica of one group in this process. It connects the store, the core, the network and the driver: the core decides, and this
 // code executes its effects. A core is loaded from disk at startup, and again whenever it requests a reload.
 import {
   Durations,
@@ -8,11 +8,6 @@ import {
   type Caller,
   type ConnectionId,
   type EventName,
-  type ListHistory,
-  type ServerAddress,
-  isRelocation,
-  replicaFactsOf,
-  usableConfigServers,
 } from '@coppice/protocol'
 import { Lookout, type HttpRefusal, type OwnStats, type ReplicaVitals } from '@coppice/lookout'
 import { randomSeed, setImmediate, systemClock, wallMs } from '@coppice/runtime'
@@ -21,10 +16,7 @@ import {
   cpuUsedMs,
   NodeDriver,
   ServerLife,
-  ServerWire,
-  SuccessorCheck,
   VERSION,
-  reachableAddress,
   wsTransport,
   type GroupOnWire,
   type HostWire,
@@ -37,7 +29,6 @@ import { hasBacklog, hasLeases, hasStorm, watchMemory } from '@coppice/runtime/i
 import { Counts } from '../../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '../../core/io.js'
 import { backupOf } from '../backup/backup-of.js'
-import { BackupPace } from '../backup/backup-pace.js'
 import { machineCodeRoute } from '../backup/machine-code.js'
 import { refusalOfAll } from '../backup/authorization.js'
 import { ValueLoads } from '../backup/value-loads.js'
@@ -46,12 +37,12 @@ import { CallersAccess, rightsAt } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
 import { CoreThread, type HostedCore } from '../groups/core-thread.js'
 import { isCutOffBy } from './cut-off.js'
-import { DialChecks } from './dial-checks.js'
 import { FinalSnapshot } from './final-snapshot.js'
+import { processFor, type GroupProcess } from './group-process.js'
 import { LoadingInbox, type ClientInput } from '../../core/parts/inbox/loading-inbox.js'
 import { internalDials } from './internal-dials.js'
 import { Leadership } from './leadership.js'
-import { HostMonitor, spaceOf, type MachineView } from '../monitor/host-monitor.js'
+import { spaceOf, type MachineView } from '../monitor/host-monitor.js'
 import { executeJournal, loadCore } from './load-core.js'
 import { readAs } from './read-as.js'
 import type { SharedHost, GroupAccess, HostReplicaOptions } from '../options.js'
@@ -63,10 +54,6 @@ import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
 import { TimelineFile } from '../store/timeline-file.js'
 import type { LogSlice, ReplicaStorage, SnapshotPiece } from '../store/storage.js'
 
-/** An additional group quiesces after this long without work, ms. */
-const REST_AFTER_MS = 10_000
-/** The first group of a process quiesces after this long without work, ms. */
-const IDLE_AFTER_MS = 3_000
 /** The heap that the core takes for a range that a gateway watches, at most. */
 const FEED_BYTES = 4_096
 
@@ -86,33 +73,19 @@ type HostEffect = Extract<
   }
 >
 
-/** The resources that only the first replica of a process owns. */
-interface Own {
-  readonly wire: ServerWire<'replica'>
-  readonly watch: HostMonitor
-  readonly successors: SuccessorCheck
-  readonly dialChecks: DialChecks | undefined
-}
-
 export class ReplicaHost implements LivingServer {
   readonly life = new ServerLife(this)
   readonly logger: Logger
   readonly dataDir: string | undefined
   readonly store: ReplicaStorage
   #address = ''
-  /** The address at which others reach the replica. It is known once the replica listens. */
-  #reached: string | undefined
   #onStarted!: () => void
   /** A wrong cluster is reported only after the start, because a halt during it would lose its reason. */
   readonly #started = new Promise<void>((resolve) => (this.#onStarted = resolve))
   readonly #startedAt = systemClock.now()
   readonly #options: HostReplicaOptions
   readonly #wire: HostWire<'replica'>
-  /**
-   * Set only for the first replica of a process. The replicas of additional groups share that replica's port and host
-   * monitor.
-   */
-  readonly #own: Own | undefined
+  readonly #process: GroupProcess
   readonly #machine: MachineView
   readonly #stalls = new StallMeter()
   readonly #finalSnapshot = new FinalSnapshot()
@@ -123,7 +96,6 @@ export class ReplicaHost implements LivingServer {
   readonly #callers = new Map<ConnectionId, Caller>()
   readonly #reads = new BulkReads()
   readonly #valueLoads = new ValueLoads((input) => this.#driver?.input(input))
-  readonly #backupPace: BackupPace
   readonly #commitTotals = () => this.#core?.end.commits
   readonly #access = new CallersAccess()
   readonly #cluster: ClusterCheck
@@ -148,7 +120,6 @@ export class ReplicaHost implements LivingServer {
 
   constructor(options: HostReplicaOptions) {
     const { id, group, store, supervisor, routes, transport = wsTransport } = options
-    this.#backupPace = options.sharedHost?.backupPace ?? new BackupPace()
     const running = {
       endNow: () => (this.life.ended ? undefined : this.#core?.end),
       headerFields: () => ({ clientTrust: transport.clientTrust?.current, timeline: this.#timeline?.spans }),
@@ -160,9 +131,9 @@ export class ReplicaHost implements LivingServer {
       configServers: this.configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
       backup: async (who: CallerCredentials, wanted?: Parameters<typeof backupOf>[2]) =>
-        (await refusalOfAll(who, this.#wire)) ?? this.#backupPace.paced(await backupOf(this.store, running, wanted)),
+        (await refusalOfAll(who, this.#wire)) ?? this.#process.backupPace.paced(await backupOf(this.store, running, wanted)),
     }
-    const dials = internalDials(options, this.configServers, () => options.sharedHost ?? this.sharedHost)
+    const dials = internalDials(options, this.configServers, () => this.#process.shared)
     const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
     const audit: GroupAccess['audit'] = (...entry) => this.#lookout.recordCall(...entry)
     const visit: GroupAccess['visit'] = (who, onAnswer) => this.#wire.visit(who, onAnswer)
@@ -192,8 +163,8 @@ export class ReplicaHost implements LivingServer {
         certificate: () => this.#wire.certificate,
         links: () => this.#wire.links,
         boundAddress: () => this.#address,
-        stranded: () => this.#own?.successors.stranded ?? [],
-        guard: () => this.#own?.wire.guard,
+        stranded: () => this.#process.stranded ?? [],
+        guard: () => this.#process.guard,
         replica: () => this.#vitals(),
         ask: (who, question) => this.#wire.ask(who, question),
         connect: transport.connect,
@@ -241,7 +212,7 @@ export class ReplicaHost implements LivingServer {
           this.#cluster.onMessageFrom(from.id)
           this.#driver?.input({ kind: 'message', from, message })
           if ((message.kind === 'grant' || message.kind === 'answer') && message.configuration !== null)
-            this.#own?.dialChecks?.onConfiguration(message.configuration)
+            this.#process.onConfiguration?.(message.configuration)
         },
         onProgress: (peer) => this.#driver?.input({ kind: 'progress', peer }),
         onClient: (connection, message, version) => this.#onClient({ kind: 'client', connection, version, message }),
@@ -258,10 +229,10 @@ export class ReplicaHost implements LivingServer {
       logger: this.#wireLogger(),
       requests: lookout.requests,
     }
-    const { sharedHost } = options
-    this.#own = sharedHost === undefined ? this.#makeOwn(onWire) : undefined
-    this.#wire = this.#own?.wire ?? sharedHost!.join(onWire)
-    this.#machine = this.#own?.watch ?? sharedHost!.machine
+    const halt: ServerLife['halt'] = (reason) => this.life.halt(reason)
+    this.#process = processFor({ options: this.#options, onWire, lookout, cluster: this.#cluster, halt, event: (name, fields) => this.#event(name, fields) })
+    this.#wire = this.#process.wire
+    this.#machine = this.#process.machine
     store.onWritten = (token) => this.#onWritten(token)
     store.onFailed = (reason) => this.life.halt(reason)
     store.outlastFullDisk?.({ ballast: this.#machine.ballast, warn: running.warn })
@@ -269,24 +240,14 @@ export class ReplicaHost implements LivingServer {
 
   /** Listens, loads the core and starts it. Rejects if the port is in use or the store is corrupt. */
   async start(): Promise<string> {
-    this.#own?.wire.guard?.load()
     // Listening comes first, so that a port in use is reported immediately, and peers can see the server while it is
     // still loading.
-    this.#address = await this.#wire.listen()
-    const { advertise, sharedHost } = this.#options
-    const towards = new Set([...this.#options.configServers.map(({ address }) => address), ...this.configServers()])
-    this.#reached = sharedHost?.reached ?? advertise ?? (await reachableAddress(this.#address, [...towards]))
-    const { configServers: stored = [] } = this.store.meta
-    if (isRelocation(stored, this.#options.configServers, this.#listHistory)) this.#own?.successors.onRelocated(stored)
-    this.#own?.wire.guard?.start()
-    this.#confirmList(stored)
-    this.#own?.successors.start()
-    await this.#own?.watch.start((message) => this.logger.warn(message))
+    this.#address = await this.#process.start()
     this.#refuseEnded()
     const core = await this.#load()
     this.#refuseEnded()
     this.#core = core
-    this.#backupPace.groups.add(this.#commitTotals)
+    this.#process.backupPace.groups.add(this.#commitTotals)
     this.#driver = new NodeDriver<ReplicaInput, ReplicaEffect>({
       core,
       clock: systemClock,
@@ -294,16 +255,16 @@ export class ReplicaHost implements LivingServer {
       write: (_token, writes, durable) => {
         const ours = ++this.#writes
         const list = writes.findLast((write) => write.kind === 'meta')?.meta.configServers
-        this.#onDurable.set(ours, list === undefined ? durable : () => (this.#confirmList(list), durable()))
+        this.#onDurable.set(ours, list === undefined ? durable : () => (this.#process.onListStored?.(list), durable()))
         this.store.write(ours, writes)
       },
       other: (effect) => this.#execute(effect),
       onHalt: (reason) => this.life.halt(reason),
       onEvent: (name, fields) => this.#event(name, fields),
       health: (sleptMs, lateMs) => this.#health(sleptMs, lateMs),
-      pulsed: sharedHost !== undefined,
+      pulsed: this.#process.isPulsed,
     })
-    this.#event('started', { address: this.#reached, version: VERSION, dataDir: this.#options.dataDir })
+    this.#event('started', { address: this.#process.reached, version: VERSION, dataDir: this.#options.dataDir })
     this.#resume()
     setImmediate(this.#onStarted)
     return this.#address
@@ -314,20 +275,9 @@ export class ReplicaHost implements LivingServer {
     if (this.life.ended) throw new Error('the server was stopped while it was loading its data')
   }
 
-  /** The resources that additional groups of this process share with this one. */
+  /** The resources that the groups of this process share. */
   get sharedHost(): SharedHost {
-    const { wire, watch, successors } = this.#own!
-    return {
-      reached: this.#reached!,
-      machine: watch.forOthers,
-      lookout: this.#lookout,
-      backupPace: this.#backupPace,
-      listHistory: () => this.#listHistory,
-      configServers: () => this.#configServers,
-      connectLocally: (asServer) => wire.connectLocally(asServer),
-      join: (group) => wire.join(group),
-      fenceForked: (fields) => successors.fenceForked(fields),
-    }
+    return this.#process.shared
   }
 
   /** Returns the reason why a caller may not change the groups that this server hosts, or undefined if it may. */
@@ -335,76 +285,10 @@ export class ReplicaHost implements LivingServer {
     return refusalOfAll(who, this.#wire)
   }
 
-  #makeOwn(onWire: GroupOnWire<'replica'>): Own {
-    const { id, listen, transport, maxProtocolVersion, dataDir } = this.#options
-    const { store } = this
-    const successors = new SuccessorCheck({
-      dataDir,
-      transport: transport ?? wsTransport,
-      clusterId: () => store.meta.clusterId,
-      peers: () => [
-        ...new Set(
-          [...this.#options.configServers, ...this.#configServers, ...this.#wire.links].flatMap(
-            ({ address }) => address || [],
-          ),
-        ),
-      ],
-      announces: false,
-      onDismiss: () => this.#own?.wire.guard?.dismissCopies(),
-      logger: this.logger,
-      halt: (reason) => this.life.halt(reason),
-    })
-    const wire = new ServerWire({
-      ...onWire,
-      succession: successors,
-      guard:
-        dataDir === undefined
-          ? undefined
-          : {
-              dataDir,
-              facts: () => replicaFactsOf(store.meta, this.#options.configServers, this.#listHistory),
-              halt: (reason) => this.life.halt(reason),
-            },
-      role: 'replica',
-      id,
-      listen,
-      address: () => this.#reached,
-      clusterId: () => store.meta.clusterId,
-      transport,
-      speaks: maxProtocolVersion,
-    })
-    const { knock } = transport ?? wsTransport
-    const watch = new HostMonitor(dataDir, (free) => store.heldBytes?.(free) ?? Promise.resolve(0))
-    return { wire, successors, watch, dialChecks: knock && new DialChecks(id, knock, wire) }
-  }
-
-  get #listHistory(): ListHistory {
-    const shared = this.#options.sharedHost?.listHistory?.()
-    return shared ?? { confirmed: this.#own?.wire.guard?.confirmed, main: this.store.meta.configServers }
-  }
-
-  /** M4: `stored` must be durable, or a clone that crashes now would take its new list for an outdated one. */
-  #confirmList(stored: readonly ServerAddress[]): void {
-    this.#own?.wire.guard?.confirm(stored, this.#options.configServers)
-  }
-
-  /**
-   * The process's list of config servers: those that its first group has stored, followed by the configured ones. Once
-   * the cluster has answered, configured servers that it has replaced are left out.
-   */
-  get #configServers(): readonly ServerAddress[] {
-    const { configServers: given, sharedHost } = this.#options
-    if (sharedHost?.configServers !== undefined) return sharedHost.configServers()
-    const stored = this.store.meta.configServers
-    const usable = usableConfigServers(stored, given, this.#listHistory)
-    const current = usable.filter(({ id }) => stored?.some((each) => each.id === id))
-    return this.#cluster.isConfirmed && current.length > 0 ? current : usable
-  }
-
-  readonly configServers = (): string[] => [...new Set(this.#configServers.map(({ address }) => address))]
+  readonly configServers = (): string[] => [...new Set(this.#process.configServers.map(({ address }) => address))]
 
   get advertised(): string | undefined {
-    return this.#reached
+    return this.#process.reached
   }
 
   leave(withinMs: number): boolean {
@@ -439,11 +323,9 @@ export class ReplicaHost implements LivingServer {
     const end = this.#core?.end
     this.#times.close(end?.isWhole === true ? [end.commitIndex, end.commitEpoch] : undefined)
     this.#finalSnapshot.end()
-    this.#own?.watch.stop()
-    this.#own?.successors.stop()
-    this.#own?.dialChecks?.stop()
+    this.#process.stop?.()
     this.#reads.clear()
-    this.#backupPace.groups.delete(this.#commitTotals)
+    this.#process.backupPace.groups.delete(this.#commitTotals)
     this.#stalls.stop()
     await this.#leadership.end()
     await this.#access.end()
@@ -539,11 +421,11 @@ export class ReplicaHost implements LivingServer {
 
   #load(rebuilt?: Rebuilt): Promise<HostedCore> {
     this.#generation++
-    const { machine, logger, sharedHost } = this.#options
+    const { machine, logger } = this.#options
     if (machine.thread !== undefined)
       this.#thread ??= new CoreThread({
         machine: machine.thread,
-        pulsed: sharedHost !== undefined,
+        pulsed: this.#process.isPulsed,
         logger,
         input: (input) => this.#driver?.input(input),
         health: () => this.#health(0, 0),
@@ -589,21 +471,20 @@ export class ReplicaHost implements LivingServer {
     const { id, zone, configServers, snapshotEveryBytes, minLogBytesKept, clockErrorMs, wanted } = this.#options
     // An additional group may be created or started after the config servers that it knows have been replaced.
     const known = new Set([...configServers, ...(this.store.meta.configServers ?? [])].map((each) => each.id))
-    const newer = this.#configServers.filter((each) => !known.has(each.id))
+    const newer = this.#process.configServers.filter((each) => !known.has(each.id))
     return {
       id,
-      address: this.#reached!,
+      address: this.#process.reached!,
       ...(zone === undefined ? {} : { zone }),
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
       ...(wanted === undefined ? {} : { wanted }),
-      // The heartbeats of a process's first group prove liveness for all its groups.
-      ...(this.#options.sharedHost === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
+      ...this.#process.quiescence,
       holdVersion: this.#options.holdVersion,
       nonVoting: this.#options.nonVoting,
       counts: this.#counts,
       maxFeeds: Math.floor(watchMemory.limitBytes / FEED_BYTES),
       configServers: [...configServers, ...newer],
-      listHistory: this.#listHistory,
+      listHistory: this.#process.listHistory,
       pid: process.pid,
       startedAt: this.#startedAt,
       version: VERSION,
@@ -636,8 +517,7 @@ export class ReplicaHost implements LivingServer {
   #health(sleptMs: number, lateMs: number): ReplicaInput {
     this.#lookout.beat()
     this.#access.onLeaseCount(this.#core?.etcdLeases ?? 0)
-    // All groups of a process stall together, so only the first one logs it.
-    if (sleptMs > 0 && this.#own !== undefined) this.#event('loopStalled', { sleptMs: Math.round(sleptMs) })
+    if (sleptMs > 0) this.#process.onStall?.(sleptMs)
     const wallAfter = systemClock.now()
     const { doubtMs } = systemClock
     const cpu = cpuLoad()
@@ -675,7 +555,7 @@ export class ReplicaHost implements LivingServer {
         const wrong = this.#cluster.onRefused(fields)
         // Check first whether a rebuilt cluster has replaced this one. That would be the more precise reason to stop,
         // and the check also marks the data directory so that it cannot be used again.
-        void Promise.all([this.#own?.successors.onRefused(fields), this.#started]).then(() => {
+        void Promise.all([this.#process.onLinkRefused?.(fields), this.#started]).then(() => {
           if (wrong !== undefined) this.life.halt(`data directory ${dataDir} ${wrong}`)
         })
       },
@@ -684,7 +564,7 @@ export class ReplicaHost implements LivingServer {
 
   #event(name: EventName, fields: LogFields): void {
     this.#leadership.onEvent(name)
-    if (name === 'historyForked') (this.#options.sharedHost ?? this.sharedHost).fenceForked?.(fields)
+    if (name === 'historyForked') this.#process.shared.fenceForked?.(fields)
     if (name === 'groupEnded') this.#options.onGroupEnded?.()
     const more = name === 'recovered' ? { ...fields, ...this.#loadCost } : fields
     this.logger.event(name, this.#stalls.onEvent(name, more))

@@ -1,0 +1,205 @@
+// What the groups of a replica's process share: its port and links, its monitors, and its list of config servers. The
+// first group creates these resources, and they end with it. Every group receives a `GroupProcess`.
+import { isRelocation, replicaFactsOf, usableConfigServers } from '@coppice/protocol'
+import type { Configuration, EventName, ListHistory, Millis, ServerAddress } from '@coppice/protocol'
+import type { Lookout } from '@coppice/lookout'
+import { reachableAddress, ServerWire, SuccessorCheck, wsTransport } from '@coppice/runtime/server'
+import type { GroupOnWire, HostWire, LogFields, ServerLife } from '@coppice/runtime/server'
+import type { ReplicaOptions } from '../../core/io.js'
+import { BackupPace } from '../backup/backup-pace.js'
+import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
+import type { HostReplicaOptions, SharedHost } from '../options.js'
+import type { ClusterCheck } from './cluster-check.js'
+import { DialChecks } from './dial-checks.js'
+
+/** The first group of a process quiesces after this long without work, ms. */
+const IDLE_AFTER_MS = 3_000
+/** An additional group quiesces after this long without work, ms. */
+const REST_AFTER_MS = 10_000
+
+/** What a group gives its process. */
+export interface GroupParts {
+  readonly options: HostReplicaOptions
+  readonly onWire: GroupOnWire<'replica'>
+  readonly lookout: Lookout
+  readonly cluster: ClusterCheck
+  readonly halt: ServerLife['halt']
+  event(name: EventName, fields: LogFields): void
+}
+
+/** The process as one of its groups sees it. The optional members are the duties of the first group. */
+export interface GroupProcess {
+  readonly wire: HostWire<'replica'>
+  readonly machine: MachineView
+  readonly backupPace: BackupPace
+  /** The resources for a further group. Valid after `start`. */
+  readonly shared: SharedHost
+  /** The address at which others reach the process. It is known once the process listens. */
+  readonly reached: string | undefined
+  readonly listHistory: ListHistory
+  readonly configServers: readonly ServerAddress[]
+  readonly quiescence: Pick<ReplicaOptions, 'idleAfterMs' | 'restAfterMs'>
+  /** Whether the group's health checks follow those of the first group. */
+  readonly isPulsed: boolean
+  readonly stranded?: SuccessorCheck['stranded']
+  readonly guard?: ServerWire<'replica'>['guard']
+  /** Resolves to the bound address. */
+  start(): Promise<string>
+  stop?(): void
+  onConfiguration?(configuration: Configuration): void
+  /** M4: `stored` must be durable, or a clone that crashes now would take its new list for an outdated one. */
+  onListStored?(stored: readonly ServerAddress[]): void
+  /** Resolves when it is known whether a rebuilt cluster has replaced this one. */
+  onLinkRefused?(fields: LogFields): Promise<unknown>
+  onStall?(sleptMs: Millis): void
+}
+
+export function processFor(group: GroupParts): GroupProcess {
+  const { sharedHost } = group.options
+  return sharedHost === undefined ? new OwnedProcess(group) : joinProcess(sharedHost, group)
+}
+
+function joinProcess(shared: SharedHost, group: GroupParts): GroupProcess {
+  const wire = shared.join(group.onWire)
+  return {
+    wire,
+    shared,
+    machine: shared.machine,
+    backupPace: shared.backupPace ?? new BackupPace(),
+    reached: shared.reached,
+    get listHistory() {
+      return shared.listHistory?.() ?? { confirmed: undefined, main: group.options.store.meta.configServers }
+    },
+    get configServers() {
+      return shared.configServers?.() ?? configServersOf(group, this.listHistory)
+    },
+    // The heartbeats of the first group prove liveness for all.
+    quiescence: { restAfterMs: REST_AFTER_MS },
+    isPulsed: true,
+    start: () => wire.listen(),
+  }
+}
+
+class OwnedProcess implements GroupProcess {
+  readonly wire: ServerWire<'replica'>
+  readonly machine: HostMonitor
+  readonly backupPace = new BackupPace()
+  readonly quiescence = { idleAfterMs: IDLE_AFTER_MS }
+  readonly isPulsed = false
+  reached: string | undefined
+  readonly #first: GroupParts
+  readonly #successors: SuccessorCheck
+  readonly #dialChecks: DialChecks | undefined
+
+  constructor(first: GroupParts) {
+    const { id, listen, transport, maxProtocolVersion, dataDir, configServers: given, store, logger } = first.options
+    const { halt } = first
+    const clusterId = () => store.meta.clusterId
+    this.#first = first
+    this.#successors = new SuccessorCheck({
+      dataDir,
+      transport: transport ?? wsTransport,
+      clusterId,
+      peers: () => [...new Set([...given, ...this.configServers, ...this.wire.links].flatMap(({ address }) => address || []))],
+      announces: false,
+      onDismiss: () => this.guard?.dismissCopies(),
+      logger,
+      halt,
+    })
+    const facts = () => replicaFactsOf(store.meta, given, this.listHistory)
+    this.wire = new ServerWire({
+      ...first.onWire,
+      succession: this.#successors,
+      guard: dataDir === undefined ? undefined : { dataDir, facts, halt },
+      role: 'replica',
+      id,
+      listen,
+      address: () => this.reached,
+      clusterId,
+      transport,
+      speaks: maxProtocolVersion,
+    })
+    this.machine = new HostMonitor(dataDir, (free) => store.heldBytes?.(free) ?? Promise.resolve(0))
+    const { knock } = transport ?? wsTransport
+    this.#dialChecks = knock && new DialChecks(id, knock, this.wire)
+  }
+
+  get shared(): SharedHost {
+    return {
+      reached: this.reached!,
+      machine: this.machine.forOthers,
+      lookout: this.#first.lookout,
+      backupPace: this.backupPace,
+      listHistory: () => this.listHistory,
+      configServers: () => this.configServers,
+      connectLocally: (asServer) => this.wire.connectLocally(asServer),
+      join: (group) => this.wire.join(group),
+      fenceForked: (fields) => this.#successors.fenceForked(fields),
+    }
+  }
+
+  get listHistory(): ListHistory {
+    return { confirmed: this.guard?.confirmed, main: this.#first.options.store.meta.configServers }
+  }
+
+  get configServers(): readonly ServerAddress[] {
+    return configServersOf(this.#first, this.listHistory)
+  }
+
+  get stranded(): SuccessorCheck['stranded'] {
+    return this.#successors.stranded
+  }
+
+  get guard(): ServerWire<'replica'>['guard'] {
+    return this.wire.guard
+  }
+
+  async start(): Promise<string> {
+    const { advertise, configServers: given, store, logger } = this.#first.options
+    this.guard?.load()
+    const address = await this.wire.listen()
+    const towards = new Set([...given, ...this.configServers].map((server) => server.address))
+    this.reached = advertise ?? (await reachableAddress(address, [...towards]))
+    const { configServers: stored = [] } = store.meta
+    if (isRelocation(stored, given, this.listHistory)) this.#successors.onRelocated(stored)
+    this.guard?.start()
+    this.onListStored(stored)
+    this.#successors.start()
+    await this.machine.start((message) => logger.warn(message))
+    return address
+  }
+
+  stop(): void {
+    this.machine.stop()
+    this.#successors.stop()
+    this.#dialChecks?.stop()
+  }
+
+  onConfiguration(configuration: Configuration): void {
+    this.#dialChecks?.onConfiguration(configuration)
+  }
+
+  onListStored(stored: readonly ServerAddress[]): void {
+    this.guard?.confirm(stored, this.#first.options.configServers)
+  }
+
+  async onLinkRefused(fields: LogFields): Promise<unknown> {
+    return this.#successors.onRefused(fields)
+  }
+
+  /** All groups of a process stall together, so only the first one logs it. */
+  onStall(sleptMs: Millis): void {
+    this.#first.event('loopStalled', { sleptMs: Math.round(sleptMs) })
+  }
+}
+
+/**
+ * Returns the config servers that a group has stored, followed by the configured ones. Once the cluster has answered,
+ * configured servers that it has replaced are left out.
+ */
+function configServersOf({ options, cluster }: GroupParts, history: ListHistory): readonly ServerAddress[] {
+  const stored = options.store.meta.configServers
+  const usable = usableConfigServers(stored, options.configServers, history)
+  const current = usable.filter(({ id }) => stored?.some((each) => each.id === id))
+  return cluster.isConfirmed && current.length > 0 ? current : usable
+}
