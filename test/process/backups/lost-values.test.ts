@@ -94,13 +94,19 @@ test('a backup is whole at the first attempt if each value and block is intact o
   for (const key of ['in r1', 'in r2']) expect(chunks.some((each) => each.includes(`<${key}>`))).toBe(true)
 })
 
-test('a backup says so if no member has a block of the history', async () => {
+test('a backup and verify say so if no member has a block of the history, until it is purged', async () => {
   expect(await coppice('verify')).toMatchObject({ code: 0 })
   for (const each of [r1, r2]) damage(each, 'in both', 'journal')
   expect(await coppice('backup', file)).toMatchObject({
     code: 0,
     err: expect.stringContaining('the key history is dropped'),
   })
+  const { code, err } = await coppice('verify')
+  expect(code).toBe(4)
+  expect([r1, r2].map((each) => countOf(each, 'historyLost'))).toEqual([0, 0])
+  const [, version] = /damaged history before version (\d+)/.exec(err)!
+  expect(await coppice('kv', 'purge-history', '--yes', '--before', version!)).toMatchObject({ code: 0, err: '' })
+  expect(await coppice('verify')).toMatchObject({ code: 0 })
 })
 
 test('a value that is lost everywhere costs a backup and its restore only that key, which they name', async () => {

@@ -1,6 +1,6 @@
 // `coppice recover` for servers that were started one by one: its refusals, and its claims about a stale survivor.
 import { once } from 'node:events'
-import { readdirSync, rmSync } from 'node:fs'
+import { lstatSync, readdirSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { parseHostPort, successorId } from '@coppice/protocol'
@@ -52,7 +52,16 @@ test('recover claims no more than a spare or a former member has', async () => {
   expect(await recover(spare, '--yes')).toMatchObject({ code: 4, err: expect.stringContaining('holds no data') })
   const refused = await recover(former, '--yes')
   expect(refused).toMatchObject({ code: 4, err: expect.stringMatching(/INCOMPLETE.*--allow-data-loss/s) })
+  // Any write changes one of these times.
+  const times = () =>
+    [config, former].flatMap(({ dataDir }) =>
+      ['.', ...readdirSync(dataDir, { recursive: true, encoding: 'utf8' })].map(
+        (name) => `${name} ${lstatSync(join(dataDir, name), { bigint: true }).ctimeNs}`,
+      ),
+    )
+  const before = times()
   const plan = JSON.parse((await recover(former, '--dry-run', '-o', 'json')).out)
+  expect(times()).toEqual(before)
   expect(plan).toMatchObject({ lossless: false, groups: [{ group: 'main', standing: 'former' }] })
   expect(await recover(member)).toMatchObject({ code: 2, err: expect.stringContaining('add --yes') })
 })

@@ -37,8 +37,8 @@ const fetchSnapshot = z.strictObject({
   /**
    * Asks for a chunk of this block of the journal instead of a snapshot. Since protocol 10. With `key` (Latin-1), it asks
    * for the value that this key has had since `firstIndex`. Since protocol 12. With `reply`, that value also begins
-   * `tail` bytes before the end of the reply to the entry `index`. With `unverified`, a damaged copy of the block is
-   * accepted. Both since protocol 13.
+   * `tail` bytes before the end of the reply to the entry `index`. Since protocol 13. Only release 0.8.0 sends
+   * `unverified`, to ask for a damaged copy too, and later releases ignore it.
    */
   block: z.optional(
     z.strictObject({

@@ -17,6 +17,7 @@ export type ConditionCode =
   | 'values-lost' // a replica has damaged values that no other server could supply
   | 'entry-waits' // a replica cannot apply a log entry, because it needs such a value
   | 'store-damaged' // a replica's log or snapshot is damaged, and has not been replaced yet
+  | 'history-damaged' // a replica has a damaged block of history, below `index`, that no other server could supply
   | 'rebuilding' // a replica is loading its state
   | 'copying' // a replica is copying the state or the history from another; the message has the progress
   | 'standby-stuck' // a standby cannot follow the log; the message has the reason

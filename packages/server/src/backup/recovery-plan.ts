@@ -1,4 +1,6 @@
 // Reads the directories of a surviving host, and works out what a recovery would keep and lose. It changes nothing.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { hasEnded } from '@coppice/configsvc'
 import { readStoppedRegister } from '@coppice/configsvc/server'
 import { DEFAULT_GROUP, supersedes } from '@coppice/protocol'
@@ -88,7 +90,12 @@ export interface RecoveryPlan extends Survivor {
   readonly quorum: readonly string[] | undefined
 }
 
-export async function planRecovery(survivor: Survivor, mergeables?: readonly Mergeable[]): Promise<RecoveryPlan> {
+/** Only a plan for a store that has lost values needs temporary files. It creates them below `scratchDir`. */
+export async function planRecovery(
+  survivor: Survivor,
+  mergeables?: readonly Mergeable[],
+  scratchDir = survivor.replicaDir,
+): Promise<RecoveryPlan> {
   const { configDir, replicaDir } = survivor
   const register = await readStoppedRegister(configDir)
   const first = await readStoppedStore(replicaDir)
@@ -123,7 +130,7 @@ export async function planRecovery(survivor: Survivor, mergeables?: readonly Mer
     else missing.push({ group, reason: found })
   }
 
-  const { lost, withoutHistory } = await findLost(groups, replicaDir, mergeables)
+  const { lost, withoutHistory } = await findLost(groups, scratchDir, mergeables)
 
   const voters = main?.configServers ?? first.meta.configServers ?? survivor.configServers ?? []
   const others = voters.filter((each) => each.id !== configServer.id)
@@ -177,8 +184,10 @@ async function findLost(
     const lacking = await store.findLoss()
     if (lacking === 'history') withoutHistory.push(group)
     if (lacking !== 'values') continue
-    const { loss, close } = await loadChanges(store, new KvMachine(nodeBytes, mergeables), store.end, scratchDir)
-    await close()
+    const dir = mkdtempSync(join(scratchDir, 'coppice-recovery-plan-'))
+    const { loss } = await loadChanges(store, new KvMachine(nodeBytes, mergeables), store.end, dir)
+      .then((loaded) => loaded.close().then(() => loaded))
+      .finally(() => rmSync(dir, { recursive: true, force: true }))
     lost.push(missingInState(group, loss))
     if (loss.dropsHistory) withoutHistory.push(group)
   }

@@ -1,5 +1,6 @@
 // coppice recover: rebuilds a cluster that has lost its quorum, in place, on one surviving host.
 import { existsSync, renameSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
 import { lostField } from '@coppice/server/internal/backup'
@@ -113,7 +114,7 @@ async function recoverHost(
       EXIT.notFound,
       `${dataDir} is not the data directory of a host. Give the host's directory with --data, or give the directories of a config server and a replica`,
     )
-  await withDirectory(dataDir, 'coppice recover', async () => {
+  const work = async (): Promise<void> => {
     const { configServer, replica } = before
     const survivor = { ...before, configDir: join(dataDir, configServer.id), replicaDir: join(dataDir, replica.id) }
     let host: Machine = { ...before, configServers: [configServer], settled: true, standby: undefined }
@@ -146,7 +147,10 @@ async function recoverHost(
         if (!keepsCa) print(`COPPICE_URL='${url}'`)
       },
     })
-  })
+  }
+  if (flags.dryRun !== true) return withDirectory(dataDir, 'coppice recover', work)
+  const lock = await (await import('@coppice/runtime/internal/files')).lockForReading(dataDir)
+  await work().finally(() => lock.release())
 }
 
 /** Returns the result for `-o json`, or undefined if nothing was changed. */
@@ -170,7 +174,7 @@ async function recover(
   } else {
     const { loadMergeables } = await import('@coppice/server/internal/machines')
     const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
-    const plan = await rebuild.planRecovery(survivor, mergeables)
+    const plan = await rebuild.planRecovery(survivor, mergeables, flags.dryRun === true ? tmpdir() : undefined)
     const keepsCa = await hasCa?.()
     summary = planAsJson(plan)
     if (plan.quorum !== undefined && flags.force !== true)

@@ -56,7 +56,7 @@ function damagedStore(conditions: ServerSummary['conditions']): Finding[] {
 }
 
 function damagedHistory(conditions: ServerSummary['conditions']): Finding[] {
-  const damage = conditions?.find(({ code }) => code === 'history-damaged')
+  const damage = findCondition({ conditions }, 'history-damaged')
   if (damage === undefined) return []
   const effect = 'Current values are not affected. A read or a watch that needs that part ends the history there'
   const next = `Check the disk, start any server that may have a copy, and run "coppice verify". Otherwise give that history up with "coppice kv purge-history --before ${damage.index}"`

@@ -100,7 +100,9 @@ class OwnedProcess implements GroupProcess {
       dataDir,
       transport: transport ?? wsTransport,
       clusterId,
-      peers: () => [...new Set([...given, ...this.configServers, ...this.wire.links].flatMap(({ address }) => address || []))],
+      peers: () => [
+        ...new Set([...given, ...this.configServers, ...this.wire.links].flatMap(({ address }) => address || [])),
+      ],
       announces: false,
       onDismiss: () => this.guard?.dismissCopies(),
       logger,

@@ -131,7 +131,8 @@ export class ReplicaHost implements LivingServer {
       configServers: this.configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
       backup: async (who: CallerCredentials, wanted?: Parameters<typeof backupOf>[2]) =>
-        (await refusalOfAll(who, this.#wire)) ?? this.#process.backupPace.paced(await backupOf(this.store, running, wanted)),
+        (await refusalOfAll(who, this.#wire)) ??
+        this.#process.backupPace.paced(await backupOf(this.store, running, wanted)),
     }
     const dials = internalDials(options, this.configServers, () => this.#process.shared)
     const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
@@ -230,7 +231,14 @@ export class ReplicaHost implements LivingServer {
       requests: lookout.requests,
     }
     const halt: ServerLife['halt'] = (reason) => this.life.halt(reason)
-    this.#process = processFor({ options: this.#options, onWire, lookout, cluster: this.#cluster, halt, event: (name, fields) => this.#event(name, fields) })
+    this.#process = processFor({
+      options: this.#options,
+      onWire,
+      lookout,
+      cluster: this.#cluster,
+      halt,
+      event: (name, fields) => this.#event(name, fields),
+    })
     this.#wire = this.#process.wire
     this.#machine = this.#process.machine
     store.onWritten = (token) => this.#onWritten(token)
