@@ -5,6 +5,8 @@ import { expect, test } from 'vitest'
 
 test('the primary reports a failed timer once', async () => {
   const reported: Record<string, unknown>[] = []
+  /** The index of each command's first run. A failed timer is retried, and each retry has its own report. */
+  const firstRuns = new Map<unknown, unknown>()
   let onReported = (): void => undefined
   const all = new Promise<void>((resolve) => (onReported = resolve))
   const alarms = defineMachine({
@@ -25,7 +27,10 @@ test('the primary reports a failed timer once', async () => {
   const cluster = await startEmbedded({
     machine: alarms,
     onLog: ({ text, fields, server }) => {
-      if (text === 'timerFailed') reported.push({ server, command: fields['command'], reason: fields['reason'] })
+      if (text !== 'timerFailed') return
+      const { command: name, index, reason } = fields
+      if (!firstRuns.has(name)) firstRuns.set(name, index)
+      if (index === firstRuns.get(name)) reported.push({ server, command: name, reason })
       if (reported.length === 2) onReported()
     },
   })
