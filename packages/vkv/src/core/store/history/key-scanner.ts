@@ -1,6 +1,6 @@
 // Scans the journal on behalf of one query at a time (PROTOCOL 9). A scan stops when the query has used up its share
 // of work, or when it reaches a block that is on the disk. The query is then repeated, and its search continues.
-import { CHANGE_HEADER_BYTES, changeTopicEnd, type Index } from '@coppice/protocol'
+import { CHANGE_HEADER_BYTES, changeTopicEnd, EMPTY_BYTES, type Index } from '@coppice/protocol'
 import { mayHold, mayMatch, probeOf, probeOfNames, type Block, type Journal, type Position } from '@coppice/replica'
 import { compareBytes } from '../../table/compare-bytes.js'
 import { countWork, VISIT_WORK } from '../../table/work.js'
@@ -36,7 +36,8 @@ export class KeyScanner {
   scan(from: Position, to: Position, span: Span, visit: VisitUndo, skipped?: Block[]): Position {
     const journal = this.#journal
     const probe = probeOf(STREAM_KEYS, commonPrefix(span), span.single)
-    const namesProbe = skipped && probeOfNames(STREAM_KEYS, commonPrefix(span))
+    // A block that changes names in the span matches both probes, and a filter is seldom wrong about both.
+    const namesProbes = skipped && [EMPTY_BYTES, commonPrefix(span)].map((prefix) => probeOfNames(STREAM_KEYS, prefix))
     let position = Math.max(from, journal.start)
     while (position < to && this.left > 0) {
       this.left -= RECORDS_PER_SUMMARY
@@ -44,8 +45,9 @@ export class KeyScanner {
       const block = journal.blockAt(position)
       const end = Math.min(to, block.at + block.length)
       const isNeeded = mayMatch(block, probe) && mayHoldKeys(block, span)
-      const isOnDisk = block.bytes === undefined && block.outline === undefined
-      if (isNeeded && isOnDisk && position === block.at && !mayMatch(block, namesProbe)) skipped!.push(block)
+      const needsRead = isNeeded && block.bytes === undefined && block.outline === undefined
+      if (needsRead && position === block.at && namesProbes?.some((each) => !mayMatch(block, each)))
+        skipped!.push(block)
       else if (isNeeded) {
         const stop = journal.search(block, position, end, (b, start, _end, index, undoAt) => {
           this.left--
