@@ -41,7 +41,8 @@ test('a nearly full disk gets no ballast, and keeps the file of an earlier relea
 test('a ballast that an operator has deleted frees nothing, and comes back', async () => {
   const ballast = await refilled(ballastWith())
   rmSync(ballast.path)
-  expect([await ballast.release(), ballast.bytes]).toEqual([false, 0])
+  expect((await refilled(ballast, 0)).bytes).toBe(0)
+  expect(await ballast.release()).toBe(false)
   expect((await refilled(ballast)).bytes).toBe(BALLAST_BYTES)
 })
 
@@ -56,8 +57,8 @@ test('an additional group gives up the file that an earlier release has kept for
 })
 
 /** A store with a ballast of 12 MiB and one idle file of 1 MiB, on a full disk. */
-function onFullDisk() {
-  const ballast = ballastWith(12)
+async function onFullDisk() {
+  const ballast = await refilled(ballastWith(12), 0)
   const disk = { freeMib: 0, idleFiles: 1, warnings: [] as string[] }
   const space = new StoreSpace()
   space.dropIdleFile = async () => disk.idleFiles-- > 0 && ++disk.freeMib > 0
@@ -72,7 +73,7 @@ function onFullDisk() {
 }
 
 test('a write that frees space takes the idle files, and then only as much of the ballast as it needs', async () => {
-  const { ballast, disk, write } = onFullDisk()
+  const { ballast, disk, write } = await onFullDisk()
   await write(1, true)
   expect(ballast.bytes).toBe(12 * MiB)
   await write(5, true)
@@ -80,7 +81,7 @@ test('a write that frees space takes the idle files, and then only as much of th
 })
 
 test('any other write leaves the ballast alone, and waits with a message that names the path and the space', async () => {
-  const { ballast, disk, write } = onFullDisk()
+  const { ballast, disk, write } = await onFullDisk()
   const written = write(5, false)
   await expect.poll(() => disk.warnings).toEqual([expect.stringMatching(/log.reserve \(ENOSPC, \d+ MiB free\)/)])
   disk.freeMib = 5
@@ -89,7 +90,7 @@ test('any other write leaves the ballast alone, and waits with a message that na
 })
 
 test('a write that waits fails when the store closes', async () => {
-  const { disk, space, write } = onFullDisk()
+  const { disk, space, write } = await onFullDisk()
   const written = write(100, true)
   await expect.poll(() => disk.warnings).toHaveLength(1)
   space.close()

@@ -51,7 +51,8 @@ export class Fixture {
       for (const server of cluster.processes)
         cpSync(server.dataDir, fixture.savedDirOf(server), {
           recursive: true,
-          filter: (path) => !statSync(path).isSocket(),
+          // Every trial would copy the ballast, which holds no data.
+          filter: (path) => !statSync(path).isSocket() && !path.endsWith('reserve'),
         })
       return fixture
     } catch (error) {

@@ -8,6 +8,7 @@
 // Once this process owns the environment, it removes the magic number from the lock file, so that lmdb-js kills any
 // other process that opens the environment. lmdb restores the magic number for the next process that is the only user.
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs'
+import { disableCopyOnWrite } from './copy-on-write.js'
 
 // The layout of lmdb's lock file in lmdb-js 3.5: u32 magic · u32 format · u64 last transaction · u32 reader slots
 // ever used …
@@ -33,6 +34,7 @@ export class LmdbLockFile {
    */
   constructor(path: string) {
     this.#fd = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600)
+    disableCopyOnWrite(path)
     // Allocate the whole lock file now. lmdb maps the file into memory, and would kill the process with a signal if the
     // disk had no space for the file.
     const { size } = fstatSync(this.#fd)

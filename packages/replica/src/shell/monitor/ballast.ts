@@ -1,8 +1,7 @@
 // A file that holds disk space for the writes that free space on a full disk (PROTOCOL 7 V4). The stores of a process
 // share it. Its bytes are random, because a file system may compress or deduplicate anything else.
 import { randomBytes } from 'node:crypto'
-import { statSync } from 'node:fs'
-import { open, truncate } from 'node:fs/promises'
+import { open, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { noSpaceCodeOf } from '@coppice/runtime/server'
@@ -19,18 +18,17 @@ export const ballastPathIn = (dataDir: string): string => join(dataDir, 'log', '
 export class Ballast {
   readonly path: string
   /** The size of the file, as last seen. */
-  bytes: number
+  bytes = 0
   /** Settles when all changes of the file so far have ended. */
   #queue: Promise<unknown> = Promise.resolve()
-  /** Whether the file is known to be complete and random. */
-  #isWhole = false
+  /** Whether the file is known not to be one of zeros. */
+  #isRandom = false
   #isRefilling = false
   /** Set while the file may grow. It receives the failure that ends this. */
   #warn: ((message: string) => void) | undefined
 
   constructor(dataDir: string) {
     this.path = ballastPathIn(dataDir)
-    this.bytes = this.#size()
   }
 
   start(warn: (message: string) => void): void {
@@ -41,13 +39,16 @@ export class Ballast {
     this.#warn = undefined
   }
 
-  /** Brings the file towards its size, if that leaves as much space again. Call it regularly. It never rejects. */
+  /** Measures the file, and brings it towards its size if that leaves as much space again. Call it regularly. It never rejects. */
   async refill(freeBytes: number): Promise<void> {
-    if (this.#isRefilling || freeBytes < 2 * BALLAST_BYTES) return
+    if (this.#isRefilling) return
     this.#isRefilling = true
     try {
-      for (let step = 0; step < STEPS_AT_ONCE && !this.#isWhole && this.#warn !== undefined; step++)
+      await this.#measure()
+      for (let step = 0; step < STEPS_AT_ONCE && freeBytes >= 2 * BALLAST_BYTES; step++) {
+        if (this.#warn === undefined || (this.#isRandom && this.bytes === BALLAST_BYTES)) break
         await this.#queued(() => this.#grow())
+      }
     } catch (error) {
       // The disk may have filled since it was measured. The store itself reports a missing directory.
       if (noSpaceCodeOf(error) !== undefined || (error as NodeJS.ErrnoException).code === 'ENOENT') return
@@ -61,8 +62,7 @@ export class Ballast {
   /** Frees one step. Resolves to false if nothing is left. */
   release(): Promise<boolean> {
     return this.#queued(async () => {
-      const bytes = this.#size()
-      this.#isWhole = false
+      const bytes = await this.#measure()
       if (bytes > 0) await truncate(this.path, Math.max(0, bytes - STEP_BYTES))
       return bytes > 0
     })
@@ -73,27 +73,30 @@ export class Ballast {
     try {
       const { buffer, bytesRead } = await file.read(Buffer.alloc(16), 0, 16, 0)
       if (bytesRead > 0 && buffer.every((byte) => byte === 0)) await truncate(this.path, 0)
-      const missing = BALLAST_BYTES - this.#size()
+      const missing = BALLAST_BYTES - (await this.#measure())
       // After a downgrade, zeros may follow the random bytes.
       if (missing < 0) await truncate(this.path, BALLAST_BYTES)
       if (missing > 0) {
         await file.appendFile(await promisify(randomBytes)(Math.min(missing, STEP_BYTES)))
         await file.datasync()
       }
-      this.#isWhole = missing <= STEP_BYTES
+      this.#isRandom = true
     } finally {
       await file.close()
     }
   }
 
   #queued<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(change).finally(() => (this.bytes = this.#size()))
+    const result = this.#queue.then(change).finally(() => this.#measure())
     // The caller receives the error.
     this.#queue = result.catch(() => undefined)
     return result
   }
 
-  #size(): number {
-    return statSync(this.path, { throwIfNoEntry: false })?.size ?? 0
+  async #measure(): Promise<number> {
+    const found = await stat(this.path).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error
+    })
+    return (this.bytes = found?.size ?? 0)
   }
 }

@@ -34,7 +34,7 @@ export class HostMonitor implements MachineView {
   constructor(dir: string | undefined, heldBytes: (freeBytes: number) => Promise<number>) {
     this.ballast = dir === undefined ? undefined : new Ballast(dir)
     this.#freeSpace = new FreeSpace(dir, (freeBytes) => {
-      if (this.diskRefusal === undefined) void this.ballast!.refill(freeBytes)
+      void this.ballast!.refill(this.diskRefusal === undefined ? freeBytes : 0)
       return heldBytes(freeBytes)
     })
     this.#memory = dir === undefined ? undefined : new FreeMemory()

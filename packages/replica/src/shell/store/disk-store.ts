@@ -1,6 +1,7 @@
 // The replica's store (PROTOCOL 7). Log records go to the segment files of the write-ahead log, the journal and the large
 // values to their own files, and metadata and snapshots to lmdb. Log writes become durable in order. Snapshot chunks have
-// their own queue, called the bulk lane, so that the log never waits for a snapshot. The first failure stops the store.
+// their own queue, called the bulk lane, so that the log never waits for a snapshot. A write waits for space on a full
+// disk (store-space.ts). Any other failure stops the store.
 import { rmSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -19,8 +20,15 @@ import { recoverStore } from './recovery.js'
 import { SET_ASIDE_DIR, setAside } from './set-aside.js'
 import type { ShrinkableLmdb } from './shrinkable-lmdb.js'
 import { sliceLog } from './slice-log.js'
-import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
-import type { SpaceHost } from './storage.js'
+import type {
+  HeldStore,
+  LogSlice,
+  RecoveryProgress,
+  RecoverySink,
+  ReplicaStorage,
+  SnapshotPiece,
+  SpaceHost,
+} from './storage.js'
 import { headerOf, storedBytesOf, StoreImage, viewWith, type StoreView } from './store-image.js'
 import { needChunk, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import { StoreScrub } from './store-scrub.js'
