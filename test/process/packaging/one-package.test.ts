@@ -11,7 +11,7 @@ import { runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { ForeignProject, REPOSITORY } from '../support/foreign-project.js'
-import { examplesOf, wrongExamples } from '../support/readme.js'
+import { todaysExamples, wrongExamples } from '../support/readme.js'
 import { commandsOf, follow, INSTALL_MS } from '../support/tarball.js'
 
 const project = new ForeignProject()
@@ -180,19 +180,9 @@ test('the installed command hosts a user-defined machine and serves the dashboar
   }
 })
 
-const readmes = readdirSync(join(REPOSITORY, 'packages')).map(
-  (name) => [`packages/${name}/README.md`, `${name}/README.md`] as const,
-)
-/** The other pages; the API reference shows declarations, not programs. */
-const pages = readdirSync(join(REPOSITORY, 'docs'), { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.md') && !/^(api|jobs)\b/.test(file))
-  .map((file) => [`docs/${file}`, file])
-const examples = [['README.md', 'README.md'], ...readmes, ...pages].flatMap(([file, name]) =>
-  examplesOf(join(REPOSITORY, file!), name!),
-)
-
 test('the programs of the manual compile and print what their comments say', { timeout: INSTALL_MS }, async () => {
-  const names = ['README.md', ...readmes.map(([, name]) => name)]
+  const examples = todaysExamples()
+  const names = ['README.md', ...readdirSync(join(REPOSITORY, 'packages')).map((name) => `packages/${name}/README.md`)]
   expect(names.filter((name) => !examples.some(({ where }) => where.startsWith(`${name}:`)))).toEqual([])
   for (const [i, { language, code }] of examples.entries())
     if (language === 'ts') project.write(`examples/${i}.mts`, code)

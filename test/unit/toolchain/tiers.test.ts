@@ -6,9 +6,7 @@ import { testFiles, TIERS } from '../../runner/tiers.mjs'
 import { SUBJECTS, touchedStages } from '../../runner/touched.mjs'
 
 const read = (file: string) => readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8')
-/** A stage for another version of Node only repeats files. */
-const filesOf = (tier: keyof typeof TIERS) =>
-  TIERS[tier].stages.filter(({ node }) => node === undefined).flatMap(({ folders }) => testFiles(folders))
+const filesOf = (tier: keyof typeof TIERS) => TIERS[tier].stages.flatMap(({ folders }) => testFiles(folders))
 const matching = (files: string[], pattern: RegExp) =>
   files.filter((file) => !import.meta.url.endsWith(file) && pattern.test(read(file)))
 
@@ -33,8 +31,7 @@ test('the shares of consecutive days have equal sizes, and cover every name once
   expect(shares.flat().sort()).toEqual(names.toSorted())
 })
 
-const distinct = TIERS.changed.stages.filter(({ node }) => node === undefined)
-const touchedBy = (...files: string[]) => touchedStages(distinct, files).map(({ name }) => name)
+const touchedBy = (...files: string[]) => touchedStages(TIERS.changed.stages, files).map(({ name }) => name)
 const CHECKS = ['ci/checks', 'ci/unit', 'ci/slow-checks']
 const ALL_OF_CI = TIERS.ci.stages.map(({ name }) => `ci/${name}`)
 
@@ -55,7 +52,7 @@ test('an empty diff touches no stage', () => {
 test('every package is the subject of a shard, and every shard has a subject', () => {
   const packages = readdirSync(new URL('../../../packages', import.meta.url), { withFileTypes: true })
   expect(packages.filter((entry) => entry.isDirectory() && !(`packages/${entry.name}/` in SUBJECTS))).toEqual([])
-  const shards = TIERS.nightly.stages.filter(({ node }) => node === undefined).map(({ name }) => name)
+  const shards = TIERS.nightly.stages.map(({ name }) => name)
   expect(new Set(Object.values(SUBJECTS).flat())).toEqual(new Set(shards))
 })
 
