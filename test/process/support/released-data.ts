@@ -447,7 +447,7 @@ export function testDataOf(release: string): void {
 
   test('the stored timeline dates the key history across the outage', async () => {
     const at = await db.kv.indexAgo(Date.now() - facts.paidAt - 1_500)
-    expect(await db.kv.getMany(['order/7', 'order/9'], { at })).toEqual(['paid', undefined])
+    expect([await db.kv.get('order/7', { at }), await db.kv.get('order/9', { at })]).toEqual(['paid', undefined])
   })
 
   test('a purged value stays purged, and the later history stays', async () => {
