@@ -1,9 +1,6 @@
 // Puts the scoreboard's tables between the markers of the manual. `boards` has what was measured, by the name of its part.
-import { loses, ratioOf, tableOf } from '../base/results.mjs'
+import { loses, tableOf } from '../base/results.mjs'
 import { PARTS } from './parts.mjs'
-
-const README_ROWS = 5
-const README_LOSSES = 2
 
 export function sectionOf(name, { command, setting, results }) {
   return `\`${command}\`, with ${setting}:\n\n${tableOf(PARTS[name].title, results)}`
@@ -14,22 +11,21 @@ export function withTables(page, boards) {
   return Object.entries(boards).reduce((text, [name, board]) => withSection(text, name, sectionOf(name, board)), page)
 }
 
-/** Shows the headline of each part, of which the last ones yield to the rows that etcd wins most clearly. */
+/** The README always shows the same rows, whoever wins them. */
 export function withSummary(page, boards) {
-  const rows = Object.entries(boards).flatMap(([name, { results }]) =>
-    Object.entries(results).map(([row, { coppice, etcd }]) => ({
-      text: PARTS[name].describe(row),
-      isHeadline: PARTS[name].headline.test(row),
-      figures: { coppice, etcd },
-    })),
+  const shown = Object.entries(boards).flatMap(([name, { command, results }]) =>
+    Object.entries(PARTS[name].summary ?? {}).map(([row, title]) => {
+      if (results[row] === undefined) throw new Error(`the part ${name} has no row "${row}"`)
+      const { coppice, etcd } = results[row]
+      return [title.replace('SIZE', /--mib (\d+)/.exec(command)?.[1]), { coppice, etcd }]
+    }),
   )
-  const lost = rows.filter(({ figures }) => loses(figures, 'etcd'))
-  const worst = lost.toSorted((a, b) => ratioOf(b.figures, 'etcd') - ratioOf(a.figures, 'etcd')).slice(0, README_LOSSES)
-  const others = rows.filter((row) => !worst.includes(row)).toSorted((a, b) => b.isHeadline - a.isHeadline)
-  const shown = [...others.slice(0, README_ROWS - worst.length), ...worst]
-  const table = tableOf('less is better', Object.fromEntries(shown.map(({ text, figures }) => [text, figures])))
-  const total = `etcd wins ${lost.length} of the ${rows.length} rows of the [scoreboard](docs/performance.md).`
-  return withSection(page, 'summary', `${table}\n\n${total}`)
+  const all = Object.values(boards).flatMap(({ results }) => Object.values(results))
+  const lost = all.filter((figures) => loses(figures, 'etcd'))
+  const versions = new Set(Object.values(boards).map(({ setting }) => /etcd [\d.]+/.exec(setting)[0]))
+  const intro = `Three members of Coppice beside three of ${[...versions].join(' and ')}, on one host with the clients:`
+  const total = `etcd wins ${lost.length} of the ${all.length} rows of the [scoreboard](docs/performance.md).`
+  return withSection(page, 'summary', `${intro}\n\n${tableOf('less is better', Object.fromEntries(shown))}\n\n${total}`)
 }
 
 function withSection(page, name, text) {

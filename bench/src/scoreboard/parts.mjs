@@ -1,4 +1,5 @@
 // The benchmarks of the scoreboard: their arguments for each size, and how their JSON becomes rows (base/results.mjs).
+// `summary` names the rows that the README shows, with their titles there.
 import { byCell } from '../../dist/base/rounds.js'
 import { addFigure } from '../base/results.mjs'
 
@@ -10,16 +11,17 @@ export const PARTS = {
     full: '--runs 3 --ms 2000',
     quick: '--runs 3 --ms 500',
     tiny: '--runs 1 --ms 100 --round-trips 2',
-    headline: /^2 ms: 300 puts\/s, at the leader/,
-    describe: (row) => `${row.replace(/^\d+ ms/, 'hosts $& apart')}, ms`,
+    summary: {
+      '2 ms: a lone put, at the leader': 'one put, hosts 2 ms apart, ms',
+      '2 ms: a get at a follower, under writes': 'a read at a backup during writes, ms',
+      '2 ms: lock and unlock, 3 contenders': 'lock and unlock with 3 contenders, ms',
+    },
   },
   reads: {
     title: 'time, ms',
     full: '--keys 100000 --runs 3',
     quick: '--keys 20000 --runs 3 --settle 5',
     tiny: '--keys 1000 --runs 1 --settle 1',
-    headline: /^list all, pages of 500/,
-    describe: (row) => `a large store: ${row}, ms`,
   },
   large: {
     title: '',
@@ -27,8 +29,10 @@ export const PARTS = {
     full: '--mib 2048',
     quick: '--mib 256',
     tiny: '--mib 2',
-    headline: /^private memory/,
-    describe: (row) => `a large store: ${row}`,
+    summary: {
+      'private memory of a member, MiB': 'memory of a member with SIZE MiB of data, MiB',
+      'kill all, until the first read, s': 'restart of all members with SIZE MiB of data, s',
+    },
   },
   fleet: {
     title: '',
@@ -36,8 +40,6 @@ export const PARTS = {
     full: '--clients 1000 --runs 3',
     quick: '--clients 1000 --warm-up 15',
     tiny: '--clients 10 --warm-up 1 --seconds 1 --loads puts',
-    headline: /^puts, % of a core/,
-    describe: (row) => `many quiet clients: ${row}`,
     resultsOf: (rows) =>
       Object.fromEntries(
         Object.entries(rows).map(([row, { etcd, grpc, 'old-grpc': release }]) => [
@@ -52,8 +54,7 @@ export const PARTS = {
     full: '--runs 3',
     quick: '--runs 1 --seconds 1 --keys 10000',
     tiny: '--runs 1 --seconds 1 --keys 100 --mix put --callers 64',
-    headline: /^put, 64 callers/,
-    describe: (row) => `Node client: ${row}, ms for 1,000`,
+    summary: { 'put, 64 callers': '1,000 puts from a Node client with 64 callers, ms' },
     resultsOf({ runs }) {
       const results = {}
       for (const { mix, callers, system, opsPerSecond } of byCell(runs).flat())

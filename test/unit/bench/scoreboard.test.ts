@@ -31,10 +31,22 @@ test('the manual gets every row of every part, and a later run replaces only its
   expect(() => withTables('# No markers', boards)).toThrow('lacks <!-- scoreboard: zones -->')
 })
 
-test('the README gets five rows, with wins and the clearest losses', () => {
-  const page = withSummary(pageOf('README.md'), { reads: board })
-  expect(rowsIn(page).map((row) => /row-(\w+)/.exec(row)![1])).toEqual(['won', 'close', 'worse', 'failed', 'lost'])
-  expect(page).toContain('etcd wins 2 of the 6 rows')
+test("the README gets its fixed rows, whoever wins them, with etcd's version and the number of losses", () => {
+  const large = {
+    command: 'large --mib 64',
+    setting: 'etcd 3.5.16 and Node',
+    results: {
+      ...results,
+      'private memory of a member, MiB': results['row-won'],
+      'kill all, until the first read, s': results['row-lost'],
+    },
+  }
+  const page = withSummary(pageOf('README.md'), { large })
+  expect(rowsIn(page)).toEqual([])
+  expect(page).toMatch(/memory of a member with 64 MiB.* 0\.50 \| +\|\n\| restart of all.* 1\.50 \| \*\*etcd wins/)
+  expect(page).toContain('three of etcd 3.5.16,')
+  expect(page).toContain('etcd wins 3 of the 8 rows')
+  expect(() => withSummary(page, { large: { ...large, results } })).toThrow('has no row "private memory')
 })
 
 test('the values are distinct JSON documents of the requested size', () => {
