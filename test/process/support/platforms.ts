@@ -1,6 +1,6 @@
 // The platforms in the manual's table, how each is installed, and the test of one of them.
 import { execFile, spawn, spawnSync } from 'node:child_process'
-import { chmodSync, copyFileSync, mkdirSync, readFileSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
@@ -90,14 +90,6 @@ expect(
 
 export const platformNamed = (name: string): Platform => PLATFORMS.find((each) => each.name === name)!
 
-const MACHINE = `import { command, defineMachine } from 'coppice/machine'
-export const seats = defineMachine({
-  name: 'seats',
-  version: 1,
-  initial: () => ({ taken: 0 }),
-  commands: { take: command((state) => ++state.taken) },
-  queries: {},
-})`
 const STEPS = [
   'a secured cluster',
   "a user's machine",
@@ -111,7 +103,7 @@ const STEPS = [
 ]
 
 /**
- * Runs platform-scenario.mjs in `project`, and rejects with its log unless every step succeeds. `node` is what the
+ * Runs platform/scenario.mjs in `project`, and rejects with its log unless every step succeeds. `node` is what the
  * platform's `install` has returned, and `command` is the file of `coppice` in the project's node_modules.
  */
 export async function runScenario(
@@ -122,8 +114,7 @@ export async function runScenario(
 ): Promise<void> {
   const { arch = 'x64', user = process.getuid!() } = platform
   const scenario = join(project.dir, 'scenario.mjs')
-  copyFileSync(new URL('platform-scenario.mjs', import.meta.url), scenario)
-  project.write('machines/seats.mjs', MACHINE)
+  cpSync(join(REPOSITORY, 'test/process/support/platform'), project.dir, { recursive: true })
   const cwd = join(project.dir, platform.name)
   mkdirSync(cwd)
   chmodSync(project.dir, 0o755)

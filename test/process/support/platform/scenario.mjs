@@ -1,7 +1,7 @@
 // What users do with Coppice, as a program that runs on the platform under test and prints a line after each step. It
 // lies in a project that has the package, and writes only to its working directory.
 //
-//   node platform-scenario.mjs COMMAND ADDRESS…     COMMAND is the file of `coppice`; each address becomes a host
+//   node scenario.mjs COMMAND ADDRESS…     COMMAND is the file of `coppice`; each address becomes a host
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
