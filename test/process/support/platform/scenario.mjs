@@ -10,6 +10,7 @@ import { connect as connectHttp2 } from 'node:http2'
 import { createInterface } from 'node:readline'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { connect as connectTls } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { connect } from 'coppice'
@@ -71,9 +72,10 @@ async function whenComplete() {
 
 /** Reads a key of fewer than 128 bytes with etcd's gRPC method Range, and returns the response's bytes. */
 async function etcdRange(ca, key) {
+  const [host, port] = addresses[0].split(':')
   // The replica's port is 10 higher than the host's.
-  const replica = addresses[0].replace(/\d+$/, (port) => Number(port) + 10)
-  const session = connectHttp2(`https://${replica}`, { ca, servername: '' })
+  const createConnection = () => connectTls({ host, port: Number(port) + 10, ca, ALPNProtocols: ['h2'] })
+  const session = connectHttp2(`https://${host}`, { createConnection })
   const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc' }
   const request = session.request({ ...headers, te: 'trailers', authorization: token })
   request.end(Buffer.from([0, 0, 0, 0, key.length + 2, 0x0a, key.length, ...Buffer.from(key)]))
