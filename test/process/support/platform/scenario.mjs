@@ -22,7 +22,7 @@ const MACHINES = fileURLToPath(new URL('machines', import.meta.url))
 /** Long enough for an emulated CPU. */
 const timeout = '5m'
 /** A store begins to use value files when its large values exceed the cache. */
-const SETTINGS = ['--machines', MACHINES, '--value-cache', '1MiB']
+const SETTINGS = ['--machines', MACHINES, '--value-cache', '1MiB', '--timeout', timeout]
 const VALUES = Array.from({ length: 20 }, (_, i) => [`large/${i}`, `${i}ü€😀`.repeat(10_000)])
 
 /** The hosts that should be running, by the name of their data directory. */
