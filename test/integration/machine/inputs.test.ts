@@ -335,6 +335,12 @@ test.each<[string, z.ZodRawShape, object]>([
   ['a local time', { at: z.string().transform((text) => new Date(text)) }, { at: AT }],
   ['a local time that becomes a number', { at: z.string().transform(Date.parse) }, { at: AT }],
   ['a local time that may name no zone', { at: local }, { at: AT }],
+  ['the start of a local day', { at: z.iso.date().transform((day) => new Date(`${day}T00:00`)) }, { at: '2030-03-01' }],
+  [
+    'a local time that is given in two fields',
+    { at: z.object({ day: z.string(), time: z.string() }).transform(({ day, time }) => new Date(`${day}T${time}`)) },
+    { at: { day: '2030-03-01', time: '23:30' } },
+  ],
   ['a generated default', { id: z.string().default(() => crypto.randomUUID()) }, {}],
   ['a default from the clock', { made: z.date().default(() => new Date()) }, {}],
   ['a generated value for an empty field', { id: z.string().transform((id) => id || crypto.randomUUID()) }, { id: '' }],
@@ -356,6 +362,15 @@ test.each<[string, z.ZodRawShape, object]>([
     const expected = { ...drawn!, price: amount }
     expect(replica.do(name, sent).value).toEqual(expected)
   }
+})
+
+test("a day beside an instant of that day does not move a library's date in a private field", () => {
+  useNewYork()
+  const schema = z.object({ day: z.string(), at: z.coerce.date(), slot: z.number().transform((ms) => new Slot(ms)) })
+  const run = command(schema, (_: object, { slot }) => slot.month())
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { run } }))
+  const [name, sent] = requestFor('run', run, { day: '2030-03-01', at: '2030-03-01T14:30Z', slot: 0 }, localTimeZone)
+  expect(replica.do(name, sent).value).toBe(0)
 })
 
 test("a local time keeps its instant beside a library's date", () => {
