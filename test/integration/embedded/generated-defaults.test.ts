@@ -142,6 +142,27 @@ test.each([false, true])(
   },
 )
 
+test.each([false, true])(
+  'a condition on a marked value that a JSON view has returned keeps its place (older group: %s)',
+  async (isOlder) => {
+    const { db, jobs } = await setUp()
+    if (isOlder) refuseVkv11()
+    const json = db.kv.json<object>()
+    const swaps = [
+      (from: object, to: object) => json.condPut('k', from, to),
+      (from: object, to: object) => json.txn().if('k', { value: from }).put('k', to).commit(),
+      (from: object, to: object) => json.txn().if('k', { value: from }).put('k', to).commit(once()),
+    ]
+    for (const swap of swaps) {
+      await jobs.put('k', { n: 0 })
+      const read = (await db.kv.json<object>().get('k'))!
+      const calls = [swap(read, { n: 1 }), swap({ n: 1 }, { n: 2 }), swap(read, { n: 3 }), json.put('k', { n: 4 })]
+      expect(await Promise.all(calls)).toMatchObject([{ ok: true }, { ok: true }, { ok: false }, {}])
+      expect(await json.get('k')).toEqual({ n: 4 })
+    }
+  },
+)
+
 test('a value that names one generated default and omits another is equal, and not also unequal', async () => {
   const { jobs } = await setUp(undefined, { token: z.string().default(() => crypto.randomUUID()) })
   await jobs.put('k', { n: 0 })

@@ -33,7 +33,7 @@ export const CORRECTED: readonly Difference[] = [
     line: 138,
     error: 'expected false to be true',
     reason:
-      'The client remembers no reads, so a value with marks is like any other whose bytes differ: its condPut takes a second request, which an unawaited put overtakes.',
+      'The client remembers no stored texts, so the copy of a value with marks is like any other whose bytes differ: its condPut takes a second request, which an unawaited put overtakes.',
   },
 ]
 

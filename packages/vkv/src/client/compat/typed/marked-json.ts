@@ -16,6 +16,17 @@ export function markedJson(filled: unknown, given: unknown): string {
   return isArray ? `[${parts.join()}]` : `{${parts.join()}}`
 }
 
+/** The objects that JSON views have decoded from marked texts. Their own encodings lack the marks. */
+const decodedWithMarks = new WeakSet<object>()
+
+export function parseNotingMarks(json: string): unknown {
+  const value: unknown = JSON.parse(json)
+  if (json.endsWith(' ') && isObject(value)) decodedWithMarks.add(value)
+  return value
+}
+
+export const hadMarks = (value: unknown): boolean => isObject(value) && decodedWithMarks.has(value)
+
 /** Returns the paths of the generated parts of a stored text. */
 export function markedPaths(json: string): readonly ValuePath[] {
   if (!json.endsWith(' ')) return []
