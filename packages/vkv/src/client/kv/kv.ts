@@ -73,7 +73,8 @@ export type * from './kv-types.js'
 /**
  * The store with keys of type K and values of type V. Expected outcomes, such as a failed condition, are returned as
  * values. Failures are thrown as CoppiceErrors. In a typed view, writes also take values of type W, which may lack the
- * fields that have defaults. The `put` or `update` of such a value returns one of type R, which is V with `exact`.
+ * fields that have defaults. The `put` of such a value returns one of type R, which is V with `exact`. `update`
+ * takes them only with `exact`.
  */
 export class Kv<K = string, V = string, W = never, R = unknown> {
   readonly #clerk: ClerkLike
@@ -459,25 +460,15 @@ export class Kv<K = string, V = string, W = never, R = unknown> {
    * key with a ttl becomes permanent unless `ttl` is 'keep'. f can be called several times. One client's updates of one
    * key are queued, so any number of them can be started at once.
    */
-  update(
-    key: K | KeyLike,
-    f: (value: V | undefined) => V | undefined,
-    options?: PutOptions,
-  ): Promise<KvEntry<K, V> | undefined>
-  update(
-    key: K | KeyLike,
-    f: (value: V | undefined) => V | W | undefined,
-    options?: PutOptions,
-  ): Promise<KvEntry<K, R> | undefined>
   async update(
     key: K | KeyLike,
-    given: (value: V | undefined) => V | W | undefined,
+    f: (value: V | undefined) => V | (unknown extends R ? never : W) | undefined,
     options: PutOptions = {},
-  ): Promise<KvEntry<K, unknown> | undefined> {
-    const f = given as (value: V | undefined) => V | undefined
+  ): Promise<KvEntry<K, V> | undefined> {
     checkFunction(f, 'update')
     checkOptions(options, KNOWN.update, 'update')
-    return this.#call('update', key, () => update(this.#writing, this.#view, key, f, options, this.#budget(options)))
+    const next = f as (value: V | undefined) => V | undefined
+    return this.#call('update', key, () => update(this.#writing, this.#view, key, next, options, this.#budget(options)))
   }
 
   /**
