@@ -205,7 +205,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       this.#released = s.role.commitIndex
       s.due.advanceRuns()
       s.scheduler.onCommitted()
-      this.#parts.followers.onCommitted()
+      if (this.#parts.followers.waiting.size > 0) this.#parts.followers.onCommitted()
     }
     s.scheduler.settle()
     s.commits.update()

@@ -1,7 +1,7 @@
 // An idle group quiesces (PROTOCOL 2): its replicas stop renewing their leases until the next request. The replicas of
 // an additional group send a last report and then nothing at all. The replicas of a process's first group keep sending
 // a slow heartbeat, which proves liveness for all groups of the process.
-import type { Index, Millis, ToReplicaServer } from '@coppice/protocol'
+import type { Index, Millis } from '@coppice/protocol'
 import type { ReplicaInput } from '../io.js'
 import type { StatusLease } from './health/status-lease.js'
 import type { Reporter } from './health/report.js'
@@ -23,12 +23,6 @@ const IDLE_MESSAGES: ReadonlySet<string> = new Set([
   'probe',
   'timeline',
 ])
-
-/** The rounds of a standby wake nobody unless they bring entries (F1). */
-function isIdleMessage(m: ToReplicaServer, isFollowing: boolean): boolean {
-  if (m.kind === 'fetchLog') return m.follows === true
-  return IDLE_MESSAGES.has(m.kind) || (isFollowing && m.kind === 'logChunk')
-}
 
 export class Quiescence implements Task {
   readonly isActive = true
@@ -62,9 +56,13 @@ export class Quiescence implements Task {
   /** Called before an input is processed. */
   onInput(input: ReplicaInput): void {
     switch (input.kind) {
-      case 'message':
-        if (!isIdleMessage(input.message, this.#s.role.follows)) this.#wake()
+      case 'message': {
+        const m = input.message
+        // The rounds of a standby wake nobody unless they bring entries (F1).
+        const isRound = m.kind === 'fetchLog' ? m.follows === true : m.kind === 'logChunk' && this.#s.role.follows
+        if (!isRound && !IDLE_MESSAGES.has(m.kind)) this.#wake()
         return
+      }
       case 'client':
       case 'caller':
       case 'clientGone':

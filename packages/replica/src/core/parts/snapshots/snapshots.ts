@@ -70,7 +70,7 @@ export class Snapshots implements Task {
     return demands
   }
 
-  /** Whether a demand asks for a snapshot now. This runs after every step, and there is usually no demand. */
+  /** Whether a demand asks for a snapshot now. */
   get #isPressed(): boolean {
     const demands = this.#demands
     return demands.length > 0 && decide(demands, this.#isCopied).writes
@@ -179,7 +179,7 @@ export class Snapshots implements Task {
     return isWorthEarlySnapshot(this.#s.options, this.stateBytes, this.#replay)
   }
 
-  /** Whether the schedule asks for a snapshot. This runs after every step, so the usual answer comes first. */
+  /** Whether the schedule asks for a snapshot. */
   get #isDue(): boolean {
     const { quiescent } = this.#s.activity
     const grownBytes = this.#grownBytes
@@ -189,6 +189,12 @@ export class Snapshots implements Task {
 
   get wantsCapture(): boolean {
     if (this.#writer !== undefined) return this.#s.step.now >= this.#pieceDueAt(this.#writer)
+    const { activity, log, options, recovered, supervision } = this.#s
+    const { purged, values } = recovered.changes
+    // This runs after every step, so the usual case makes no further calls.
+    const hasNoDemand = this.#asked.length === 0 && purged === undefined && supervision === undefined
+    const isShort = values?.isInUse !== true && log.bytesSinceSnapshot < SOONEST * options.snapshotEveryBytes
+    if (hasNoDemand && isShort && !activity.quiescent) return false
     return !this.#isCommitting && (this.#isPressed || this.#isDue) && this.isPossible
   }
 

@@ -10,7 +10,8 @@ type Needs = Pick<Services, 'activity' | 'role' | 'step'>
 export class Followers {
   readonly #s: Needs
   readonly #reporter: Reporter
-  readonly #waiting = new Set<NodeId>()
+  /** The standbys that have asked since the last commit. */
+  readonly waiting = new Set<NodeId>()
 
   constructor(s: Needs, reporter: Reporter) {
     this.#s = s
@@ -23,7 +24,7 @@ export class Followers {
    */
   onAsked(id: NodeId): boolean {
     const { activity } = this.#s
-    this.#waiting.add(id)
+    this.waiting.add(id)
     const isInContact = this.#reporter.unanswered <= (activity.resting ? 1 : WATCHES.maxUnanswered)
     // A resting member would not notice for minutes.
     if (activity.resting) this.#reporter.soon()
@@ -31,9 +32,8 @@ export class Followers {
   }
 
   onCommitted(): void {
-    if (this.#waiting.size === 0) return
     const { role, step } = this.#s
-    for (const id of this.#waiting) step.send(id, { kind: 'logGrown', group: role.meta.group })
-    this.#waiting.clear()
+    for (const id of this.waiting) step.send(id, { kind: 'logGrown', group: role.meta.group })
+    this.waiting.clear()
   }
 }
