@@ -1,6 +1,7 @@
 // A replica's statistics under the names that etcd's standard alerts use. A value that is not known is left out.
 import { counter, gauge, histogram, type Metric } from '@coppice/lookout'
 import { usableBytesOf, type ReplicaStats } from '@coppice/protocol'
+import { dbSizeOf } from '../services/db-size.js'
 import type { Gateway } from '../services/method.js'
 
 /** A primary that has waited this long for a commit does not count as a leader, in ms. An etcd leader would resign. */
@@ -14,9 +15,10 @@ export async function serverMetrics(gateway: Gateway): Promise<Metric[]> {
     gauge('etcd_server_is_leader', 'Whether this replica is a working primary.', isLed ? stats.isPrimary : 0),
   ]
   if (stats === undefined) return leadership
-  const { primaryChanges = 0, machineBytes, calls, fsyncs } = stats
+  const { primaryChanges = 0, calls, fsyncs } = stats
+  const dbSize = stats.machineBytes === undefined ? undefined : dbSizeOf(stats.machineBytes)
   const usableBytes = usableBytesOf(stats)
-  const isLimited = machineBytes !== undefined && usableBytes !== undefined
+  const isLimited = dbSize !== undefined && usableBytes !== undefined
   return [
     ...leadership,
     counter('etcd_server_leader_changes_seen_total', 'Number of new primaries seen.', primaryChanges),
@@ -26,16 +28,12 @@ export async function serverMetrics(gateway: Gateway): Promise<Metric[]> {
       (calls.write.overloaded ?? 0) + (calls.write.moved ?? 0),
     ),
     histogram('etcd_disk_wal_fsync_duration_seconds', 'Latency of durable writes to the log.', fsyncs),
-    gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the state, without the key history.', machineBytes),
-    gauge(
-      'etcd_mvcc_db_total_size_in_use_in_bytes',
-      'Size of the state, which needs no defragmentation.',
-      machineBytes,
-    ),
+    gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the state, without the key history.', dbSize),
+    gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'Size of the state, which needs no defragmentation.', dbSize),
     gauge(
       'etcd_server_quota_backend_bytes',
       'Size of the state, plus the disk space or memory that is left until writes are refused.',
-      isLimited ? machineBytes + usableBytes : undefined,
+      isLimited ? dbSize + usableBytes : undefined,
     ),
   ]
 }

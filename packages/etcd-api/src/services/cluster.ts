@@ -12,6 +12,7 @@ import { Empty, HeaderOnly } from '../schema/kv.js'
 import type { Encodable } from '../schema/message.js'
 import { pause, type Store } from '../store/store.js'
 import { STATUS_QUERY } from '../store/tokens.js'
+import { dbSizeOf } from './db-size.js'
 import { authenticate } from './admission.js'
 import { hashKeys } from './hash-kv.js'
 import { numericId } from './members.js'
@@ -22,8 +23,6 @@ const HEALTH_POLL_MS = 1_000
 /** The size of the parts of a snapshot, well below the 4 MiB that gRPC clients accept by default. */
 const SNAPSHOT_PART_BYTES = 256 * 1024
 const SHA256_BYTES = 32
-/** The least size that Status reports. etcdctl divides by the size, and no database file of etcd is empty. */
-const MIN_DB_BYTES = 4_096
 
 type Status = Encodable<typeof pb.StatusResponse>
 
@@ -172,7 +171,7 @@ function usableBytesAt(access: GroupAccess): number | undefined {
 
 /** Where no limit is known, the quota is the largest exact integer, because tools divide by it. */
 function storageOf({ access, version }: Gateway, sizeBytes: number, usableBytes = Infinity): Status {
-  const dbSize = Math.max(MIN_DB_BYTES, sizeBytes)
+  const dbSize = dbSizeOf(sizeBytes)
   const dbSizeQuota = Math.min(dbSize + usableBytes, Number.MAX_SAFE_INTEGER)
   const storageVersion = minorVersionOf(version)
   return {
