@@ -37,14 +37,14 @@ function pretend(platform: string): string {
 }
 
 test('on macOS, the log flushes the drive before it acknowledges a small or a large write', async () => {
-  await import('@coppice/runtime')
+  await import('@coppice/runtime/server')
   const dir = pretend('darwin')
   const { DurableWriter } = await import('../../packages/replica/src/shell/log/durable-write.js')
   const fd = openSync(join(dir, 'log'), constants.O_RDWR | constants.O_CREAT)
   for (const bytes of [10, 1_000_000]) {
     calls.length = 0
     const written = new Promise((resolve) =>
-      new DurableWriter().write(fd, [new Uint8Array(bytes)], bytes, 0, () => resolve([...calls])),
+      new DurableWriter((write) => write()).write(fd, [new Uint8Array(bytes)], bytes, 0, () => resolve([...calls])),
     )
     expect(await written).toEqual(['flush'])
   }

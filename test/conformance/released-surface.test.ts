@@ -23,7 +23,14 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 )
 
 /** The names that the next release adds to public entry points, and must then keep. Helpers belong in `internal` ones. */
-const ADDED = ([] as string[]).join(' ')
+const ADDED = [
+  // The rules for standbys, which servers and the command share.
+  'MAX_STANDBY_LAG_MS STANDBY_PROTOCOL standbyRefusal',
+  // Both kinds of servers wait on a full disk, and open stopped stores for reading.
+  'SpaceWait explainNoSpace lockForReading',
+  // The pure core of the key-value store searches the journal with this.
+  'probeOfNames',
+].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const words = (text: string) => text.split(' ').filter(Boolean)

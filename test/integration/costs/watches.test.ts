@@ -166,7 +166,8 @@ test('a paged list of a busy prefix costs no more beside 49 others than alone', 
 
 test('readers of the past that find no place for their search are told to pause, and finish later', () => {
   const { m, prefixes, revision } = withLists(530)
-  times(12, () => m.txn(...prefixes.map((prefix) => put(`${prefix}/0`))))
+  // A search must read every block that adds keys.
+  times(12, (i) => m.txn(...prefixes.map((prefix) => put(`${prefix}/${i === 0 ? 0 : `new${i}`}`))))
   expect(listTogether(m, prefixes, revision)).toBeGreaterThan(0)
 })
 
@@ -259,7 +260,8 @@ test.each([
   const m = new WatchedMachine()
   times(40, (t) => m.txn(...times(1_000, (i) => put(`a/${100_000 + 1_000 * t + i}`))))
   const revision = m.log.length
-  times(100, () => m.txn(...times(50, (i) => put(`a/${100_000 + 800 * i}`))))
+  // A search must read every block that adds keys.
+  times(100, (t) => m.txn(put(`a/new${t}`), ...times(50, (i) => put(`a/${100_000 + 800 * i}`))))
   const read = (first: number): void => readCountedPage(m, revision, first, 40_000)
   for (let first = begin; first <= 20_000; first += 500) read(first)
   const once = m.reads

@@ -6,7 +6,7 @@ let full = false
 
 vi.mock('@coppice/runtime/server', async (original) => {
   const runtime = await original<typeof Runtime>()
-  const openLmdb: typeof runtime.openLmdb = (path, options) => {
+  const openLmdb = (path: string, options: Parameters<typeof runtime.openLmdb>[1]) => {
     const lmdb = runtime.openLmdb(path, options)
     // As lmdb does it: whoever waits is told nothing.
     if (full) lmdb.commit = () => void setImmediate(() => options.onFailure('no space left on device'))

@@ -104,7 +104,7 @@ test('a backup is of the named group, and an unknown group is refused', async ()
   const plan = await planBackup(settings, { oneGroup: true, withCaKey: false })
   const fetchFrom = (from: string): Promise<unknown> => {
     const sources = new Map([['orders', { ...plan.sources.get('orders')!, addresses: [from] }]])
-    return fetchBackup(settings, { ...plan, sources }, () => targetAt(path), new AbortController().signal)
+    return fetchBackup(settings, { ...plan, sources }, () => targetAt(path), false, new AbortController().signal)
   }
   expect(plan.sources.get('orders')?.addresses).toEqual([address])
   expect(await fetchFrom(address)).toMatchObject({ heads: [{ group: 'orders' }] })

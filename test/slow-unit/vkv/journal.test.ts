@@ -348,7 +348,12 @@ test('a damaged block ends the history, and never yields a wrong value', () => {
   const [extents] = m.disk.extentsById.values()
   extents![2]!.bytes[100]! ^= 1
   const { at, lastIndex } = m.journal.blocks[2]!
-  expect(ask(m, encodePastRange(QUERY_RANGE_AT, { at: 5, limit: 100 }))).toEqual({ kind: 'gone', index: lastIndex })
+  // This list finds its keys in an earlier block.
+  expect(pages(m, QUERY_RANGE_AT, 5, 100, false)).toEqual(
+    [1, 2, 3, 4, 5].map((i) => `k${i} ${i} ${String(i).padEnd(1_000)}`),
+  )
+  const needsBlock = encodePastRange(QUERY_RANGE_AT, { at: lastIndex - 1, limit: 100 })
+  expect(ask(m, needsBlock)).toEqual({ kind: 'gone', index: lastIndex })
   expect(m.problems).toEqual([`the journal is damaged at byte ${at}`])
   expect(valueAt(m, `k${lastIndex % 10}`, lastIndex)).toBe(lastIndex)
 })
