@@ -172,15 +172,19 @@ async function inspect(settings: Settings, { head, manifest, groups }: OpenedBac
 
 /** Returns undefined if the file is damaged or cut off. */
 async function countLostValues(groups: OpenedBackup['groups']): Promise<number | undefined> {
-  const { BackupError } = await import('@coppice/replica/server')
-  const sections = []
+  const { BackupError, readBackup } = await import('@coppice/replica/server')
+  let count = 0
   try {
-    for await (const section of groups) sections.push(section)
+    for await (const section of groups) {
+      // A section lists its lost values only after it has been read.
+      await readBackup(section.bytes)
+      count += section.lost.length
+    }
   } catch (error) {
     if (!(error instanceof BackupError)) throw error
     return undefined
   }
-  return sections.reduce((sum, { lost }) => sum + lost.length, 0)
+  return count
 }
 
 function noHistoryOption(): Option {
