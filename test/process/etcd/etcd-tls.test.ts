@@ -130,7 +130,7 @@ test('every method refuses a wrong token, and only connections that have called 
   expect(await certified.call('/etcdserverpb.Cluster/MemberList', '')).toBe(0)
 })
 
-test("lists that one caller of a proxy does not read delay only that caller's lists", async () => {
+test('lists that one caller of a proxy does not read delay neither its other lists nor those of other callers', async () => {
   const [slow, other] = [(await createToken('--scope', 'read')).token, (await createToken('--scope', 'read')).token]
   await clientWith(cluster.certificate).call('put', { key: b64('list/a'), value: Buffer.alloc(200_000) })
   const { session, call } = dial()
@@ -140,7 +140,7 @@ test("lists that one caller of a proxy does not read delay only that caller's li
   await Promise.all(Array.from({ length: 16 }, () => once(session.request(head).end(list), 'response')))
   const body = JSON.stringify({ key: b64('list/'), range_end: b64('list0') })
   const json = (headers: Record<string, string>) => onSession(session, { path: '/v3/kv/range', headers, body })
-  expect((await json({ authorization: slow, 'grpc-timeout': '300m' })).status).toBe(504)
+  expect((await json({ authorization: slow })).status).toBe(200)
   expect((await json({ authorization: other })).status).toBe(200)
   expect(await call(path, other, Buffer.from(list))).toBe(0)
 })

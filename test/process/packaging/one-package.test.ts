@@ -135,7 +135,7 @@ test('the minified bundle for browsers stores and reads a key', async () => {
   const stdin = { contents: CLIENT, resolveDir: project.dir }
   const { outputFiles, metafile } = await build({ stdin, bundle: true, minify: true, write: false, metafile: true })
   expect(Object.keys(metafile.inputs).join()).toContain('vkv/dist/browser.js')
-  project.write('page.cjs', `globalThis.WebSocket = require('ws')\n${outputFiles[0]!.text}`)
+  project.write('page.cjs', `globalThis.WebSocket = require('ws');\n${outputFiles[0]!.text}`)
   expect(await project.run(['page.cjs'], { env: { COPPICE_URL: dev.url } })).toEqual(SAYS_HELLO)
 })
 
