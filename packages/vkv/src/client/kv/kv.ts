@@ -74,9 +74,9 @@ export type * from './kv-types.js'
  * The store with keys of type K and values of type V. Expected outcomes, such as a failed condition, are returned as
  * values. Failures are thrown as CoppiceErrors. In a typed view, writes also take values of type W, which may lack the
  * fields that have defaults. The `put` of such a value returns one of type R, which is V with `exact`. `update`
- * takes them only with `exact`.
+ * also takes values of type U, which is W with `exact`.
  */
-export class Kv<K = string, V = string, W = never, R = unknown> {
+export class Kv<K = string, V = string, W = never, R = unknown, U = never> {
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   readonly #view: View<K, V>
@@ -124,7 +124,7 @@ export class Kv<K = string, V = string, W = never, R = unknown> {
    * `kv.prefix('user/').get('ada')` reads `user/ada`. Ranges and watches of the view show only those keys. Views can be
    * combined in any order: `kv.prefix('user/').json<User>()`.
    */
-  prefix(prefix: string): Kv<K, V, W, R> {
+  prefix(prefix: string): Kv<K, V, W, R, U> {
     return this.#viewed(this.#view.keys, this.#view.values, prefix)
   }
   /**
@@ -135,7 +135,13 @@ export class Kv<K = string, V = string, W = never, R = unknown> {
   typed<T, Input = unknown>(
     schema: Schema<T> | StandardSchema<T, Input>,
     options: TypedOptions & { readonly exact: true },
-  ): Kv<K, T, unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>, T>
+  ): Kv<
+    K,
+    T,
+    unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>,
+    T,
+    unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>
+  >
   typed<T, Input = unknown>(
     schema: Schema<T> | StandardSchema<T, Input>,
     options?: TypedOptions,
@@ -149,7 +155,7 @@ export class Kv<K = string, V = string, W = never, R = unknown> {
     return this.#viewed(this.#view.keys, values, prefix)
   }
   /** The same store, whose writes fail with FENCED once any of these locks has been lost. */
-  guarded(guards: readonly Guard[]): Kv<K, V, W, R> {
+  guarded(guards: readonly Guard[]): Kv<K, V, W, R, U> {
     return new Kv(this.#clerk, this.#ports, this.#view, [...this.#guards, ...guards])
   }
 
@@ -462,7 +468,7 @@ export class Kv<K = string, V = string, W = never, R = unknown> {
    */
   async update(
     key: K | KeyLike,
-    f: (value: V | undefined) => V | (unknown extends R ? never : W) | undefined,
+    f: (value: V | undefined) => V | U | undefined,
     options: PutOptions = {},
   ): Promise<KvEntry<K, V> | undefined> {
     checkFunction(f, 'update')
