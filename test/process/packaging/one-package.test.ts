@@ -132,7 +132,8 @@ test('a bundled client runs without installed packages', async () => {
 })
 
 test('the minified bundle for browsers stores and reads a key', async () => {
-  const stdin = { contents: CLIENT, resolveDir: project.dir }
+  // The bundle's MessageChannel would keep Node running.
+  const stdin = { contents: `${CLIENT}.then(() => process.exit())`, resolveDir: project.dir }
   const { outputFiles, metafile } = await build({ stdin, bundle: true, minify: true, write: false, metafile: true })
   expect(Object.keys(metafile.inputs).join()).toContain('vkv/dist/browser.js')
   project.write('page.cjs', `globalThis.WebSocket = require('ws');\n${outputFiles[0]!.text}`)
