@@ -1,5 +1,5 @@
-// Keeps lmdb usable on a full btrfs, where even overwriting a page needs space. lmdb maps its lock file into memory, so a
-// refused page kills the process with SIGBUS, and it accepts no further transaction after a refused header.
+// Keeps lmdb's lock file usable on a full btrfs, where even overwriting a page needs space. lmdb maps that file into memory,
+// so a refused page kills the process with SIGBUS. Files of data keep copy-on-write, because btrfs has no checksums without it.
 import { spawnSync } from 'node:child_process'
 import { statfsSync, statSync } from 'node:fs'
 

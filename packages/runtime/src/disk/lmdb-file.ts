@@ -20,7 +20,6 @@ import { open, type FileHandle } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
-import { disableCopyOnWrite } from './copy-on-write.js'
 import { checkTree, LmdbDamaged, type LmdbPages } from './lmdb-tree.js'
 
 // The layout of a meta page as lmdb-js 3.5 writes it, little-endian.
@@ -91,7 +90,6 @@ export function prepareLmdbFile(path: string, isMade: boolean): void {
   const fd = openSync(data, isMade ? 'r+' : 'w+', 0o600)
   try {
     if (isMade) return prepareMade(fd)
-    disableCopyOnWrite(data)
     // Write zeros first to check for disk space, because lmdb kills the process with a signal if its first pages do not
     // fit.
     writeSync(fd, Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0)
