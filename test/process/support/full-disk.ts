@@ -76,8 +76,10 @@ export const WRITES = {
     path: /\/(register|replica\.lmdb)$/,
     isUnforeseen: false,
     async provoke(_, cluster) {
-      const { members } = (await cluster.view()).state
-      await cluster.admin.reconfigure(members.toReversed(), randomUUID())
+      const [primary] = (await cluster.view()).state.members
+      // Naming only the current members would shrink the group for good while one of them is out.
+      const others = cluster.replicas.map(({ id }) => id).filter((id) => id !== primary)
+      await cluster.admin.reconfigure([...others, primary!], randomUUID())
     },
   },
 } satisfies Record<string, Kind>
