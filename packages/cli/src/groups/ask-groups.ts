@@ -100,7 +100,7 @@ export async function drop(settings: Settings, place: Place, group: GroupName): 
 
 /**
  * Sends an HTTP request to a server and returns the parsed response. On failure, rejects with an error that names the
- * server.
+ * server. A longer --timeout replaces `withinMs`.
  */
 async function asked(
   settings: Settings,
@@ -110,7 +110,7 @@ async function asked(
   withinMs = TIMEOUT_MS,
 ): Promise<unknown> {
   const body = question instanceof Uint8Array ? { bytes: question } : question && { question }
-  const what = { ...body, withinMs }
+  const what = { ...body, withinMs: Math.max(withinMs, settings.timeoutMs ?? 0) }
   // Only the group that a process was started for knows which groups the process hosts.
   const way = { ...(await httpWayTo(settings)), group: undefined }
   const answer = await askHttp(address, path, way, what).catch((error: unknown) => {

@@ -1,6 +1,7 @@
 // One HTTP request to a server's port, over a connection of the caller's choice.
 import { request } from 'node:http'
 import { connect as connectPlain } from 'node:net'
+import { constants } from 'node:os'
 import { readBody } from './body.js'
 import { parseHostPort, whenAborted } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../process/node-types.js'
@@ -61,8 +62,16 @@ export async function askHttp(
   connect: Connect,
   { withinMs, ...asked }: HttpQuestion & { readonly withinMs: number },
 ): Promise<HttpAnswer> {
-  const response = await openHttp(address, path, connect, AbortSignal.timeout(withinMs), asked)
-  return { status: response.statusCode ?? 0, body: await textOf(response) }
+  const timeout = AbortSignal.timeout(withinMs)
+  try {
+    const response = await openHttp(address, path, connect, timeout, asked)
+    return { status: response.statusCode ?? 0, body: await textOf(response) }
+  } catch (cause) {
+    if (!timeout.aborted) throw cause
+    // Node reports an aborted request, which callers would take for an interruption by the user.
+    const error = new Error(`the request timed out after ${withinMs / 1000} s`, { cause })
+    throw Object.assign(error, { code: 'ETIMEDOUT', errno: -constants.errno.ETIMEDOUT })
+  }
 }
 
 /** @internal Like `askHttp`, but returns the response as a stream of any length. `signal` aborts it. */

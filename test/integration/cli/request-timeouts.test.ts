@@ -1,0 +1,33 @@
+// The command's HTTP requests to a server that responds late or never.
+import { once } from 'node:events'
+import { createServer, type RequestListener } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { messageOf } from '@coppice/server/internal/base'
+import { expect, onTestFinished, test } from 'vitest'
+import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
+import { settingsOf } from '../../../packages/cli/src/base/settings.js'
+import { groupsAt } from '../../../packages/cli/src/groups/ask-groups.js'
+
+async function serve(listener: RequestListener): Promise<string> {
+  const server = createServer(listener).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  onTestFinished(async () => {
+    server.close().closeAllConnections()
+    await once(server, 'close')
+  })
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+test.each<[string, RequestListener]>([
+  ['no response', () => undefined],
+  ['half a response', (_, response) => void response.write('[')],
+])('a request that gets %s is reported as timed out, and not as interrupted', async (_, listener) => {
+  const message = await askHttp(await serve(listener), '/groups', {}, { withinMs: 200 }).catch(messageOf)
+  expect(message).toBe('the request timed out after 0.2 s')
+})
+
+test('a request about groups waits longer than its 5 s if --timeout says so', async () => {
+  const address = await serve((_, response) => void setTimeout(() => response.end('[]'), 5_500))
+  const settings = settingsOf({ config: address, timeout: '1m' }, {})
+  expect(await groupsAt(settings, { id: 'r1', address })).toEqual([])
+})
