@@ -1,6 +1,6 @@
 // `npm test` on a reader's machine: on the newest Node without root in an unusual clone, and on one that is too old.
 import { spawn } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { endOf } from '../../kit/command.mjs'
@@ -33,7 +33,10 @@ test('npm test passes on Node 26 without root, with core.autocrlf, in a path wit
 }) => {
   const platform = platformNamed('Node 26')
   const [node] = (await platform.install(platform)) ?? skip('needs micromamba')
-  expect(readFileSync(join(clone, 'README.md'), 'utf8')).not.toContain('\r')
+  const readme = readFileSync(join(clone, 'README.md'), 'utf8')
+  expect(readme).not.toContain('\r')
+  // The README asks the reader to save its first program in the clone.
+  writeFileSync(join(clone, 'first.mjs'), /^```ts\n(.*?)^```/ms.exec(readme)![1]!)
   // The other user can read neither root's settings of npm nor, often, root's installation of Node.
   await runScript(
     home,
