@@ -55,7 +55,8 @@ try {
   const data = join(scratch, 'data')
   cpSync(target, join(built, 'writer'), { recursive: true })
   execFileSync(process.execPath, ['writer/write-data.mjs', data], { cwd: built, stdio: 'inherit' })
-  pack(data, /^(?!.*lock$)/, join(target, 'data.json.gz'))
+  // A server recreates its ballast, whose random bytes do not compress.
+  pack(data, /^(?!.*(lock|log\/reserve)$)/, join(target, 'data.json.gz'))
 } finally {
   rmSync(scratch, { recursive: true, force: true })
 }
