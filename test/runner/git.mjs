@@ -1,4 +1,4 @@
-// What the test runner asks of git.
+// The test runner's queries of git.
 import { execFileSync } from 'node:child_process'
 
 /** Returns the lines or, with -z, the paths that git prints in the repository `cwd`. */

@@ -9,7 +9,7 @@ import { testFiles } from './tiers.mjs'
 /** The tests of the other folders measure their process, or test its limits. */
 const FOLDERS = ['authority', 'clerk', 'cli', 'embedded', 'etcd-api', 'machine', 'mergeable', 'replica-shell', 'vkv']
 
-/** What outlasts a file although its modules are reset. */
+/** Code with effects that outlast a file although its modules are reset. */
 const CHANGES_PROCESS = [
   /\bvi\.(mock|doMock|useFakeTimers|setSystemTime|stub)/,
   /\bprocess\.(env\S* \S*= |chdir|umask|on\(|emit|exitCode|kill\(process)/,

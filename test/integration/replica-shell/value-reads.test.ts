@@ -69,7 +69,7 @@ test.each([
   expect(into.equals(stored)).toBe(true)
   expect(seen.misses).toBeLessThanOrEqual(misses * REGIONS)
   expect(seen.pooled.filter((length) => length === REGION_BYTES)).toHaveLength(REGIONS)
-  // What has been read ahead needs no trip to the pool.
+  // A value that has been read ahead needs no trip to the pool.
   expect(seen.pooled.length).toBeLessThan(VALUES / 20)
 })
 

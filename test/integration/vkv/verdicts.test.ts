@@ -33,7 +33,7 @@ const STYLES = {
       .replace(/"x":\d/, '$&.0'),
 }
 
-/** What the comparing client has read before. */
+/** The earlier reads of the comparing client. */
 const READS = {
   nothing: async () => undefined,
   theKey: (kv: Kv) => kv.json().get('job'),

@@ -1,4 +1,4 @@
-// What a request for a standby needs: servers that support it, and the groups that get the same layout.
+// Prepares a request for a standby: checks that the servers support it, and finds the groups that get the same layout.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import { STANDBY_PROTOCOL, standbyRefusal, type ConfigState, type GroupName, type NodeId } from '@coppice/protocol'
 import { askNamedServer } from '@coppice/server/internal/base'

@@ -14,7 +14,7 @@ import type { Store } from '../store/store.js'
 /** TCP probes the peer of a call that waits after this long without traffic, in ms. */
 const KEEP_ALIVE_MS = 15_000
 
-/** What carries a call. */
+/** The transport of a call: an HTTP request or a WebSocket. */
 export interface Carrier {
   readonly request: IncomingMessage
   /** The caller's token, in the form of an authorization header. */

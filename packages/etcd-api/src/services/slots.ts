@@ -37,7 +37,7 @@ export function poolFor(txn: TxnRequest): Pool | undefined {
   return mayWrite(txn) ? WRITES_WITH_VALUES : GETS
 }
 
-/** What one call holds or waits for. */
+/** The slot and the reply space that one call holds or waits for. */
 export class CallSlots {
   readonly #call: Pick<Call, 'gateway' | 'token'>
   readonly #ofConnection: ConnectionSlots
@@ -155,7 +155,7 @@ class Share {
     this.amount = amount
   }
 
-  /** It may be called more than once. */
+  /** A repeated release has no effect. */
   release(): void {
     this.#of.release(this)
   }

@@ -1,4 +1,4 @@
-// What users do with Coppice, as a program that runs on the platform under test and prints a line after each step. It
+// The ordinary uses of Coppice, as a program that runs on the platform under test and prints a line after each step. It
 // lies in a project that has the package, and writes only to its working directory.
 //
 //   node scenario.mjs COMMAND ADDRESS…     COMMAND is the file of `coppice`; each address becomes a host

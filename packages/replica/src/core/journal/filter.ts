@@ -1,6 +1,6 @@
 // The Bloom filter of a block of the journal (PROTOCOL 7). It holds the name of each change, and each prefix of a name that
 // ends with a separator. Unlike a summary, it can exclude a quiet key or directory among any number of busy neighbours.
-// It also holds the stream and the directories in which a change adds or removes a name, instead of overwriting one.
+// A filter also holds the stream and the directories in which a change adds or removes a name, instead of overwriting one.
 import { CHANGE_HEADER_BYTES, changeEnd, changeKind, changeStream, changeTopicEnd } from '@coppice/protocol'
 import type { Block } from './mark.js'
 import { changeOf, RECORD_PREFIX_BYTES, UNDO } from './record.js'

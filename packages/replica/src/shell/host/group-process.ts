@@ -1,5 +1,5 @@
-// What the groups of a replica's process share: its port and links, its monitors, and its list of config servers. The
-// first group creates these resources, and they end with it. Every group receives a `GroupProcess`.
+// The resources that the groups of a replica's process share: its port and links, its monitors, and its list of config
+// servers. The first group creates them, and they end with it. Every group receives a `GroupProcess`.
 import { isRelocation, replicaFactsOf, usableConfigServers } from '@coppice/protocol'
 import type { Configuration, EventName, ListHistory, Millis, ServerAddress } from '@coppice/protocol'
 import type { Lookout } from '@coppice/lookout'
@@ -17,7 +17,7 @@ const IDLE_AFTER_MS = 3_000
 /** An additional group quiesces after this long without work, ms. */
 const REST_AFTER_MS = 10_000
 
-/** What a group gives its process. */
+/** The parts of a group that its process uses. */
 export interface GroupParts {
   readonly options: HostReplicaOptions
   readonly onWire: GroupOnWire<'replica'>

@@ -25,7 +25,7 @@ export interface LogRecord {
   readonly record: Uint8Array
 }
 
-/** What the readers of a log need of it. */
+/** The part of a log that its readers use. */
 export type ReadableLog = Pick<SegmentLog, 'path' | 'records'>
 
 export class SegmentLog {

@@ -1,5 +1,5 @@
 // Reads the store of a replica that is not running, and writes nothing, so it also works on a read-only or a full disk.
-// What a start would remove, such as an incomplete last write, is left out instead.
+// Data that a start would remove, such as an incomplete last write, is left out instead.
 import { join } from 'node:path'
 import { lockForReading } from '@coppice/runtime/internal/files'
 import { openLmdb } from '@coppice/runtime/server'

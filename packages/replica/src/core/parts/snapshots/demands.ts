@@ -44,7 +44,7 @@ export function ruleOf(reason: Reason): Rule {
   return RULES[reason]
 }
 
-/** What a list of demands asks for, whatever the schedule says. */
+/** The result of a list of demands, which takes precedence over the schedule. */
 export interface Decision {
   /** Whether a snapshot is written now, and without pauses. */
   readonly writes: boolean
