@@ -22,6 +22,14 @@ export const STANDBY_MUTANTS: readonly MutantDefinition[] = [
     'false',
   ),
   mutant(
+    'a standby fills its disk with the log',
+    'F1',
+    'standby-waits-for-disk-space',
+    `${PARTS}/epochs/standby.js`,
+    '!space.fitsSnapshot(false)',
+    'false',
+  ),
+  mutant(
     'a named standby does not follow the log',
     'F2',
     'standby-steps-in-and-back',

@@ -66,6 +66,22 @@ export const STANDBY_SCENARIOS: readonly Scenario[] = [
     { ...SHORT_LOG, spares: 1, healMs: 12_000 },
   ),
   scripted(
+    'standby-waits-for-disk-space',
+    async (s) => {
+      const standby = await nonVotingStandby(s)
+      const { freeDiskBytes } = standby
+      standby.freeDiskBytes = 0
+      await s.sleep(5_000)
+      const index = standby.view!.commitIndex
+      await s.client('writer').puts('k', 10)
+      await s.sleep(2_000)
+      check(standby.view!.commitIndex === index, 'F1', () => 'the standby copied the log to a full disk')
+      standby.freeDiskBytes = freeDiskBytes
+      await s.until(() => hasCaughtUp(s, standby))
+    },
+    { nonVoting: 1, healMs: 12_000 },
+  ),
+  scripted(
     'members-fail-beside-a-standby-without-a-vote',
     async (s) => {
       await nonVotingStandby(s)

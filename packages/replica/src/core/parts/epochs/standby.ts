@@ -106,7 +106,7 @@ export class Standby implements Task {
     if (leastSnapshot(this.#s) !== undefined) return this.#bringSnapshot()
     // The log is followed well below the watermark, because it may bring the deletes that free the space.
     const hasMemory = roomOf({ freeDiskBytes: Infinity, memory: space.memory }) >= STANDBY.minMemoryPart
-    if (!space.fitsSnapshot || !hasMemory) return this.#fail(`it ${space.shortage}`)
+    if (!space.fitsSnapshot(false) || !hasMemory) return this.#fail(`it ${space.shortage}`)
     this.#bringLog()
   }
 
