@@ -548,8 +548,11 @@ export const SPACE = {
   minBesideSnapshot: FREE_DISK_WATERMARK_BYTES / 8,
   /** Beside its chunks, a snapshot needs about this much for its header and the journal. */
   snapshotHeaderBytes: 4 * MiB,
-  /** The log is shortened to this fraction of its usual length when no space is left. */
-  shortestLog: 1 / 8,
+  /**
+   * The log is shortened to this fraction of its usual length when no space is left. The ballast holds only two segment
+   * files, so a snapshot must free the older one before the newer one is full.
+   */
+  shortestLog: 1 / 16,
   /** The forecast looks days ahead, so rare samples suffice. */
   sampleEveryMs: 5 * 60_000,
   /**
