@@ -47,9 +47,9 @@ export class ValueModel {
     expect(found).toEqual([...this.current.keys()].sort())
   }
 
-  /** Compares a sample of the earlier values. */
-  async checkHistory(db: Db): Promise<void> {
-    for (const { key, write, version } of this.history.filter((_, i) => i % 53 === 0))
+  /** Compares a sample of the earlier values, or of those of the `newest` writes. */
+  async checkHistory(db: Db, newest = Infinity): Promise<void> {
+    for (const { key, write, version } of this.history.slice(-newest).filter((_, i) => i % 53 === 0))
       expect((await db.kv.get(key, { at: version, from: 'primary' })) === this.valueOf(write), key).toBe(true)
   }
 }
