@@ -44,7 +44,8 @@ test('npm test passes on Node 26 without root, with core.autocrlf, in a path wit
     ${isRoot ? `chown -Rh ${NOBODY}:${NOBODY} .` : ''}`,
   )
   const user = isRoot ? { uid: NOBODY, gid: NOBODY } : {}
-  const env = { HOME: home.dir, PATH: `${home.dir}/node/bin:/usr/bin:/bin` }
+  const OPENSSL_CONF = `${home.dir}/node/ssl/openssl.cnf`
+  const env = { HOME: home.dir, PATH: `${home.dir}/node/bin:/usr/bin:/bin`, OPENSSL_CONF }
   const { code, out, err } = await endOf(spawn('npm', ['test'], { cwd: clone, env, ...user }))
   expect(code, `${out.slice(-8000)}${err.slice(-4000)}`).toBe(0)
   expect(out).toMatch(/^\d{4,} passed, 0 failed\n$/m)
