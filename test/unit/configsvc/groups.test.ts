@@ -217,6 +217,11 @@ describe('a leader of many groups', () => {
     net.effects.length = 0
     net.crash(before)
     net.runUntil(() => net.leader !== undefined && net.leader.id !== before, 10_000, 'next leader')
+    const stats = () => net.leader!.core!.stats
+    net.runUntil(() => 'main' in stats().groups)
+    expect(stats().hasAllGroups).toBe(false)
+    net.runUntil(() => stats().hasAllGroups === true)
+    expect(Object.keys(stats().groups)).toHaveLength(101)
     net.runFor(2_000)
     const announced = net.effects.flatMap(({ effect }) => {
       if (effect.kind !== 'send') return []

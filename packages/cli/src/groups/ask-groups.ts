@@ -31,7 +31,7 @@ export interface Groups {
   readonly ended: readonly GroupName[]
   /** The reason why servers cannot host several groups now, or undefined if they can. */
   readonly noSecondGroup: string | undefined
-  /** Which servers are up. Undefined if the server that was asked no longer leads, or is too old to say. */
+  /** Which servers are up. Undefined if the config leader is too old to say. */
   readonly liveness: ConfigStats['liveness']
 }
 
@@ -47,11 +47,21 @@ export function groupsNow(settings: Settings, withinMs: number): Promise<Groups[
 
 /** Like `allGroups`, but also returns the removed groups, whose names stay reserved. */
 export async function groupsEver(settings: Settings, view: GroupView): Promise<Groups> {
-  const place = leaderIn(view) ?? (await withAdmin(settings, TIMEOUT_MS, nextLeader))
-  const { config } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigStats> }
-  const groups = Object.entries(config?.groups ?? {})
-  const here = new Map(groups.sort(([x], [y]) => (x < y ? -1 : 1)))
-  return { here, ended: config?.endedGroups ?? [], noSecondGroup: config?.noSecondGroup, liveness: config?.liveness }
+  const { groups = {}, endedGroups = [], noSecondGroup, liveness } = await statsOfLeader(settings, view)
+  const here = new Map(Object.entries(groups).sort(([x], [y]) => (x < y ? -1 : 1)))
+  return { here, ended: endedGroups, noSecondGroup, liveness }
+}
+
+/** A former leader lists no groups, and a new one may list only some, so this waits for a complete list. */
+async function statsOfLeader(settings: Settings, view: GroupView): Promise<Partial<ConfigStats>> {
+  const until = performance.now() + Math.max(TIMEOUT_MS, settings.timeoutMs ?? 0)
+  for (let place = leaderIn(view); performance.now() < until; place = undefined) {
+    place ??= await withAdmin(settings, TIMEOUT_MS, nextLeader)
+    const { config = {} } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigStats> }
+    if (config.isLeader !== 0 && config.hasAllGroups !== false) return config
+    await sleep(POLL_MS)
+  }
+  throw new ExitError(EXIT.noQuorum, 'cannot list the groups, because the config leader keeps changing')
 }
 
 function leaderIn({ leader, state }: GroupView): Place | undefined {

@@ -68,6 +68,8 @@ export class Leadership {
   readonly #rounds: ConfirmRounds
   /** The proposers that have not yet started to recommit the value that this leader adopted at its election. */
   readonly #toBegin: Proposer[] = []
+  /** The groups that existed at this leader's election. */
+  readonly #adopted: readonly GroupName[]
   readonly #proposerByGroup = new Map<GroupName, Proposer>()
   /** The proposers that are waiting for a quorum, and since when, oldest first. */
   readonly #proposing = new Map<Proposer, Millis>()
@@ -101,6 +103,7 @@ export class Leadership {
     this.#callAt = host.now + CALL_SILENT_MS
     const { options } = host
     this.#pace = new IdlePace(options.election, host.now)
+    this.#adopted = won.kind === 'adopt' ? [...won.values.keys()] : []
     if (won.kind === 'adopt') {
       this.#electorate = new Electorate(won.values.get(DEFAULT_GROUP)!.configServers)
     } else {
@@ -165,12 +168,13 @@ export class Leadership {
   }
 
   /** The statistics of all groups, and the names of removed groups. */
-  get stats(): Pick<ConfigStats, 'groups' | 'endedGroups' | 'noSecondGroup' | 'liveness'> {
+  get stats(): Pick<ConfigStats, 'groups' | 'endedGroups' | 'hasAllGroups' | 'noSecondGroup' | 'liveness'> {
     const controllers = [...this.#controllerByGroup]
     const noSecondGroup = refusalOfSecondGroup(this.#electorate, this.#rounds, this.#proposerByGroup)
     return {
       groups: Object.fromEntries(controllers.flatMap(([name, c]) => (c.hasEnded ? [] : [[name, c.stats]]))),
       endedGroups: controllers.flatMap(([name, c]) => (c.hasEnded ? [name] : [])),
+      hasAllGroups: this.#adopted.every((group) => this.#controllerByGroup.has(group)),
       ...(noSecondGroup === undefined ? {} : { noSecondGroup }),
       liveness: this.#liveness,
     }

@@ -195,6 +195,8 @@ export interface ConfigStats {
   readonly groups: Readonly<Record<GroupName, GroupStats>>
   /** The names of removed groups, which are never used again. Only the config leader knows this list. */
   readonly endedGroups: readonly GroupName[]
+  /** False while a new config leader has yet to recommit some groups, which both lists then lack. Since 0.9.0. */
+  readonly hasAllGroups?: boolean
   /** If set, the reason why no server may currently join a second group. Only the config leader sets this field. */
   readonly noSecondGroup?: string
   /** The config leader's view of which servers are up. Absent on other config servers. */
