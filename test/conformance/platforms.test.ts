@@ -2,7 +2,7 @@
 // are made, not what those systems do with them.
 import type * as ChildProcess from 'node:child_process'
 import type * as Fs from 'node:fs'
-import { constants, mkdtempSync, openSync, closeSync, rmSync } from 'node:fs'
+import { constants, existsSync, mkdtempSync, openSync, closeSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -15,6 +15,12 @@ vi.mock('node:fs', async (original) => {
     fdatasyncSync: (fd: number) => (calls.push('flush'), fs.fdatasyncSync(fd)),
     fdatasync: (fd: number, done: Fs.NoParamCallback) =>
       fs.fdatasync(fd, (error) => (calls.push('flush'), done(error))),
+    renameSync(from: string, to: string) {
+      const isOpen = (fd: string) =>
+        fs.statSync(`/dev/fd/${fd}`, { throwIfNoEntry: false })?.ino === fs.statSync(to).ino
+      if (process.platform === 'win32' && fs.readdirSync('/dev/fd').some(isOpen)) throw new Error(`EPERM: ${to}`)
+      fs.renameSync(from, to)
+    },
   }
 })
 vi.mock('node:child_process', async (original) => ({
@@ -74,4 +80,20 @@ test('on Windows, processes are identified without ps', async () => {
     { pid: 4, parent: 0 },
     { pid: 812, parent: 4 },
   ])
+})
+
+test('on Windows, which cannot replace an open file, the store closes its file before it shrinks it', async () => {
+  const { ShrinkableLmdb } = await import('../../packages/replica/src/shell/store/shrinkable-lmdb.js')
+  const { TABLES } = await import('../../packages/replica/src/shell/store/store-tables.js')
+  const onFailure = vi.fn()
+  const store = new ShrinkableLmdb(join(pretend('win32'), 'store.lmdb'), { tables: TABLES, onFailure })
+  store.commit(
+    () => store.table(TABLES[0]).put(1, Uint8Array.of(7)),
+    () => undefined,
+  )
+  await vi.waitUntil(() => existsSync(`${store.file.path}-written`), 10_000)
+  await store.shrink(() => true)
+  expect(onFailure).not.toHaveBeenCalled()
+  expect([...store.table(TABLES[0]).get(1)!]).toEqual([7])
+  await store.close()
 })

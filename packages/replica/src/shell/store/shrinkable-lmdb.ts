@@ -62,8 +62,8 @@ export class ShrinkableLmdb implements Lmdb {
       if (!(await this.#copyTo(path, isUnchanged))) return
       // The copy has fewer transactions than the record of the last durable one. An empty record demands none.
       const written = await open(`${this.#path}-written`, 'r+')
-      // Freeing a large file takes long, and happens when its last handle is closed.
-      const old = await open(this.#path, 'r')
+      // Freeing a large file takes long, and happens when its last handle is closed. Windows cannot replace an open file.
+      const old = process.platform === 'win32' ? undefined : await open(this.#path, 'r')
       const replace = async (): Promise<void> => {
         await this.#lmdb.close()
         await written.truncate(0)
@@ -76,7 +76,7 @@ export class ShrinkableLmdb implements Lmdb {
         () => this.#release(),
         (error: Error) => this.#options.onFailure(`its file could not be replaced: ${error.message}`),
       ))
-      await Promise.all([written.close(), old.close()])
+      await Promise.all([written.close(), old?.close()])
     } finally {
       if (this.replacing === undefined) this.#release()
       this.replacing = undefined
