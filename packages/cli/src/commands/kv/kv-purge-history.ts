@@ -44,7 +44,7 @@ Example:
       const late = await withAdmin(settings, timeoutMs, (admin) => membersWithOldLog(admin, oldest, timeoutMs))
       if (late.length > 0)
         warn(
-          `${late.join(', ')} may still send purged values to a new member, until release 0.9.0 or later has written a snapshot there`,
+          `${late.join(', ')} may still send purged values to a new member, until a snapshot has been written there, which needs free disk space and release 0.9.0 or later`,
         )
       if (settings.output === 'json') printJson({ before: oldest })
       else print(`dropped the history before version ${oldest}`)
