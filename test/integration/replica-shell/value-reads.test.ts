@@ -56,16 +56,18 @@ test.each([0, 5])('values in a random order are read with their neighbors, if a 
 
 test.each([0, 5])('a bad sector costs only the value in it, if a miss takes %i ms', async (missMs) => {
   const { reads, into } = diskWith(missMs, 5_000_500)
-  await reads.fill(into, shuffled(), true)
+  await reads.fill(into, shuffled(), 'range')
   expect(into.equals(Buffer.from(stored).fill(0, 5_000_000, 5_001_000))).toBe(true)
 })
 
 test.each([
-  [0.2, 8],
-  [2, 3],
-])('with misses of %f ms, a cold list in pages waits at most %i times for each region', async (missMs, misses) => {
+  ['range', 0.2, 8],
+  ['range', 2, 3],
+  ['all', 0.1, 3],
+  ['all', 2, 3],
+] as const)('a cold scan (%s) with misses of %f ms waits at most %i times a region', async (scan, missMs, misses) => {
   const { seen, reads, into } = diskWith(missMs)
-  for (const gaps = shuffled(); gaps.length > 0;) await reads.fill(into, gaps.splice(0, 50), true)
+  for (const gaps = shuffled(); gaps.length > 0;) await reads.fill(into, gaps.splice(0, 50), scan)
   expect(into.equals(stored)).toBe(true)
   expect(seen.misses).toBeLessThanOrEqual(misses * REGIONS)
   expect(seen.pooled.filter((length) => length === REGION_BYTES)).toHaveLength(REGIONS)
@@ -73,10 +75,10 @@ test.each([
   expect(seen.pooled.length).toBeLessThan(VALUES / 20)
 })
 
-test('a list from the page cache reads only its values, and does not use the thread pool', async () => {
+test.each(['range', 'all'] as const)('a scan (%s) from the page cache reads only its values, inline', async (scan) => {
   const { seen, reads, into } = diskWith(0)
   const gaps = everyNth(100)
-  for (let list = 0; list < 50; list++) await reads.fill(into, gaps, true)
+  for (let list = 0; list < 50; list++) await reads.fill(into, gaps, scan)
   expect(seen).toMatchObject({ bytes: 50 * gaps.length * VALUE_BYTES, pooled: [] })
 })
 
@@ -84,7 +86,7 @@ test.each([2, 3, 8, 100])('a write over 1 in %i cold values reads at most twice 
   for (const missMs of [0.2, 5]) {
     const { seen, reads, into } = diskWith(missMs)
     // The misses of an earlier list do not make the write read ahead.
-    await reads.fill(into, everyNth(263), true)
+    await reads.fill(into, everyNth(263), 'range')
     seen.bytes = 0
     const gaps = everyNth(step)
     await reads.fill(into, gaps)
@@ -94,7 +96,7 @@ test.each([2, 3, 8, 100])('a write over 1 in %i cold values reads at most twice 
 
 test('a get on a slow disk does not wait for a whole scan', async () => {
   const { seen, reads, into } = diskWith(100)
-  const scan = reads.fill(into, everyNth(100), true)
+  const scan = reads.fill(into, everyNth(100), 'range')
   await Promise.all([reads.fill(into, [{ ...gapOf(1), length: 777 }]), scan])
   expect(seen.pooled.indexOf(777)).toBe(2)
 })
@@ -108,7 +110,7 @@ test.each([
   const left = [...delays]
   const readSync = () => (clock.now += left.shift()!)
   const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync } as never)
-  while (left.length > 0) reads.readNow(gapOf(0), new Uint8Array(VALUE_BYTES), 0, true)
+  while (left.length > 0) reads.readNow(gapOf(0), new Uint8Array(VALUE_BYTES), 0, 'range')
   expect(reads.isSlow).toBe(isSlow)
   clock.now += 60_000
   expect(reads.isSlow).toBe(false)

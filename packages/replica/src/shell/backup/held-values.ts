@@ -27,7 +27,7 @@ export function withValues(held: HeldStore, files: ValueFiles, host: ValueHost |
     snapshot,
     async readSnapshot(chunk) {
       const { bytes, gaps } = unpackChunk(await held.readSnapshot(chunk))
-      await files.execute({ op: 'readValues', into: bytes, gaps, isScan: true })
+      await files.execute({ op: 'readValues', into: bytes, gaps, scan: 'all' })
       const found = await findLost(bytes, gaps)
       if (found.length > 0) lost.set(chunk, found)
       return bytes

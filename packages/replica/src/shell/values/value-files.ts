@@ -119,7 +119,7 @@ export class ValueFiles implements ValueDisk {
   execute(request: ValueRequest): Promise<void> {
     switch (request.op) {
       case 'readValues':
-        return this.#reads.fill(request.into, request.gaps, request.isScan)
+        return this.#reads.fill(request.into, request.gaps, request.scan)
       case 'appendValues':
         return this.#queued(() => this.#append(request.address, request.parts))
       case 'syncValues':

@@ -5,6 +5,7 @@
 // A read that fails leaves its target as it is. The caller verifies every value, and so treats it as damaged.
 import { monotonicMs, nextTurn, setImmediate } from '@coppice/runtime'
 import type { Gap, ValueRef } from '../../core/journal/values/packing.js'
+import type { Scan } from '../../core/journal/values/ports.js'
 import type { FileSystem, ValueFile } from './value-file.js'
 
 /** The time that requests may take of one turn of the event loop. The core's own reads may take as much again. */
@@ -18,6 +19,7 @@ const SLOW = { readMs: 1, withinReads: 16, stallMs: 50 }
 const POOL = { delayFactor: 100, maxMs: 60_000, maxReads: 2 }
 /** The size of the largest merged read and of a read-ahead. Network disks count it as one operation. */
 const REGION_BYTES = 256 * 1024
+const REGION_MS = REGION_BYTES / COPIED_BYTES_PER_MS
 /** The page cache is assumed to keep a region for this long. */
 const REGION_KEPT_MS = 60_000
 /** Copying this many unwanted bytes from the page cache costs as much as a further read. */
@@ -35,7 +37,7 @@ interface Request {
   readonly into: Uint8Array
   /** The gaps that are not being read yet, by descending address. */
   readonly left: Gap[]
-  readonly isScan: boolean
+  readonly scan: Scan | undefined
 }
 
 export class ValueReads {
@@ -80,13 +82,13 @@ export class ValueReads {
   }
 
   /** See the request `readValues`. */
-  async fill(into: Uint8Array, gaps: readonly Gap[], isScan = false): Promise<void> {
+  async fill(into: Uint8Array, gaps: readonly Gap[], scan?: Scan): Promise<void> {
     if (monotonicMs() >= this.#forgetRegionsAt) {
       this.#waitedMs.clear()
       this.#cached.clear()
       this.#forgetRegionsAt = monotonicMs() + REGION_KEPT_MS
     }
-    const request = { into, left: gaps.toSorted((a, b) => b.address - a.address), isScan }
+    const request = { into, left: gaps.toSorted((a, b) => b.address - a.address), scan }
     const readInPool = (): Promise<void> => this.#inPool(() => this.#readNextInPool(request))
     while (request.left.length > 0) {
       const region = this.#nextRegion(request)
@@ -109,7 +111,7 @@ export class ValueReads {
     }
     for (const gap of unread) this.#readSync(file, request.into, gap.at, gap.length, file.offsetOf(gap))
     const delayMs = this.#measure('requests', begunAt, to - from)
-    if (request.isScan && delayMs > MISS_MS) this.#addWait(span, delayMs)
+    if (delayMs > MISS_MS) this.#addWait(request, span, delayMs)
     if (delayMs > SLOW.readMs && this.isSlow) this.#cached.delete(file.from + regionOf(from))
   }
 
@@ -118,7 +120,7 @@ export class ValueReads {
     const span = this.#takeSpan(request, isWholeRegion)
     if (span === undefined) return
     const { file, from, to, gaps } = span
-    if (isWholeRegion) this.#addWait(span, -Infinity)
+    if (isWholeRegion) this.#waitedMs.set(file.from + from, -Infinity)
     const begunAt = monotonicMs()
     let unread = gaps
     if (gaps.length > 1 || isWholeRegion) {
@@ -133,11 +135,11 @@ export class ValueReads {
       if (offset >= 0) await current!.handle.read(request.into, gap.at, gap.length, offset).catch(expectSystemError)
     }
     if (isWholeRegion) this.#cached.add(file.from + from)
-    else if (request.isScan) this.#addWait(span, monotonicMs() - begunAt)
+    else this.#addWait(request, span, monotonicMs() - begunAt)
   }
 
   /** Removes the gaps of the next read from the request. Returns undefined if the files lack the first of them. */
-  #takeSpan({ left, isScan }: Request, isWholeRegion: boolean): Span | undefined {
+  #takeSpan({ left, scan }: Request, isWholeRegion: boolean): Span | undefined {
     const first = left.pop()
     const file = first && this.#fileOf(first)
     const offset = file?.offsetOf(first!) ?? -1
@@ -148,7 +150,7 @@ export class ValueReads {
       const at = file.offsetOf(gap)
       const to = Math.max(span.to, at + gap.length)
       // Except in a scan, at most half of a read is unwanted.
-      const maxSkipped = isScan ? MAX_SKIPPED_BYTES : Math.min(MAX_SKIPPED_BYTES, gap.length)
+      const maxSkipped = scan !== undefined ? MAX_SKIPPED_BYTES : Math.min(MAX_SKIPPED_BYTES, gap.length)
       if (at < 0 || at > span.to + maxSkipped || to > from + REGION_BYTES) break
       span.to = to
       span.gaps.push(left.pop()!)
@@ -167,15 +169,18 @@ export class ValueReads {
     })
   }
 
-  #addWait({ file, from }: Span, ms: number): void {
+  /** A scan of all values will need the whole region, so its first wait is enough. */
+  #addWait({ scan }: Request, { file, from }: Span, ms: number): void {
+    if (scan === undefined) return
     const region = file.from + regionOf(from)
-    this.#waitedMs.set(region, (this.#waitedMs.get(region) ?? 0) + ms)
+    this.#waitedMs.set(region, (this.#waitedMs.get(region) ?? 0) + (scan === 'all' ? REGION_MS : ms))
   }
 
   /** Returns the address of the region of a scan's next value, unless that value is too large to gain from reading ahead. */
-  #nextRegion({ left, isScan }: Request): number | undefined {
+  #nextRegion({ left, scan }: Request): number | undefined {
     const gap = left.at(-1)
-    if (!isScan || this.#waitedMs.size === 0 || gap === undefined || gap.length >= REGION_BYTES / 2) return undefined
+    if (scan === undefined || this.#waitedMs.size === 0 || gap === undefined || gap.length >= REGION_BYTES / 2)
+      return undefined
     const file = this.#fileOf(gap)
     return file && file.from + regionOf(file.offsetOf(gap))
   }
@@ -185,7 +190,7 @@ export class ValueReads {
    * random in the files, so the kernel's read-ahead does not help a scan of a large store.
    */
   #isDue(region: number | undefined): boolean {
-    return region !== undefined && (this.#waitedMs.get(region) ?? 0) >= REGION_BYTES / COPIED_BYTES_PER_MS
+    return region !== undefined && (this.#waitedMs.get(region) ?? 0) >= REGION_MS
   }
 
   /** Returns the number of bytes that were read. */

@@ -2,6 +2,13 @@
 import type { Index } from '@coppice/protocol'
 import type { Gap, ValueRef } from './packing.js'
 
+/**
+ * Says that later requests will want the neighbors of a request's values, so that reading ahead pays: probably in a list
+ * of a range, and certainly in a copy, a backup or a check of all values.
+ * @internal
+ */
+export type Scan = 'range' | 'all'
+
 /** @internal One operation on the value files. The host executes all except reads in order. */
 export type ValueRequest =
   /** Appends whole values. It may fail for lack of space, and is then repeated. Any other failure stops the replica. */
@@ -13,8 +20,7 @@ export type ValueRequest =
       readonly op: 'readValues'
       readonly into: Uint8Array
       readonly gaps: readonly Gap[]
-      /** Whether later requests will probably want the neighbors of these values, so that reading ahead pays. */
-      readonly isScan?: boolean
+      readonly scan?: Scan | undefined
     }
   /** Allows the values with addresses in [from, to) to be removed. */
   | { readonly op: 'dropValues'; readonly from: number; readonly to: number }

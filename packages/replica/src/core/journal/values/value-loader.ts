@@ -113,7 +113,7 @@ export class ValueLoader {
       const unasked = damaged.filter((gap) => !mayAsk(gap))
       this.#fetch(into, damaged.filter(mayAsk), unasked, then)
     }
-    this.#files.fill(into, cold, onRead, isScan)
+    this.#files.fill(into, cold, onRead, isScan ? 'range' : undefined)
   }
 
   /** Adds values to `ahead`, and returns false at the first that is not available at once. */

@@ -4,7 +4,7 @@ import { assert, type BytesPort, type Millis, type NodeId } from '@coppice/proto
 import { VALUES } from '../../tuning.js'
 import { joinCrcs } from './checksum.js'
 import { MIN_PACKED_VALUE_BYTES, type Gap, type ValueRef } from './packing.js'
-import type { NamedValue, SendRequest, ValueDisk, ValueMark, ValueOptions } from './ports.js'
+import type { NamedValue, Scan, SendRequest, ValueDisk, ValueMark, ValueOptions } from './ports.js'
 import { JobValues } from './job-values.js'
 import { DamagedValueError } from './value-errors.js'
 import { ValueLoader } from './value-loader.js'
@@ -163,16 +163,11 @@ export class ValueStore {
    * Fills gaps from the local files, in the background. `then` receives those whose values are damaged, and may be called
    * at once. Only a scan reads ahead.
    */
-  fill<G extends Gap>(
-    into: Uint8Array,
-    all: readonly G[],
-    then: (damaged: readonly G[]) => void,
-    isScan = false,
-  ): void {
+  fill<G extends Gap>(into: Uint8Array, all: readonly G[], then: (damaged: readonly G[]) => void, scan?: Scan): void {
     // Copies in memory are bypassed, because they would hide damage from a check of the files.
     const gaps = all.filter((gap) => this.writer.isWritten(gap) || !this.writer.copy(gap, into, gap.at))
     if (gaps.length === 0) return then(gaps)
-    this.send({ op: 'readValues', into, gaps, isScan }, () =>
+    this.send({ op: 'readValues', into, gaps, scan }, () =>
       then(gaps.filter((gap) => !this.matches(gap, into, gap.at))),
     )
   }

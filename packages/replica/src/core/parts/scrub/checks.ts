@@ -7,7 +7,7 @@ import type { JournalDone } from '../../journal/requests.js'
 import type { ScrubCursor, ScrubRequest } from '../../journal/scrub-ports.js'
 import { crcWithGaps } from '../../journal/values/checksum.js'
 import { bytesIn, gapAt, gapsOf, type Gap, type ValueRef } from '../../journal/values/packing.js'
-import type { NamedValue } from '../../journal/values/ports.js'
+import type { NamedValue, Scan } from '../../journal/values/ports.js'
 import type { ValueStore } from '../../journal/values/value-store.js'
 import type { Services } from '../../services/services.js'
 import { SCRUB } from '../../tuning.js'
@@ -22,16 +22,14 @@ export type CheckNeeds = Pick<
 export const FIRST_PIECE: ScrubCursor = { part: 'log', from: 0 }
 
 /** Reads values from the local files, and returns the damaged ones. */
-export function* damagedAmong<V extends ValueRef>(values: ValueStore, all: readonly V[], isScan = false): Steps<V[]> {
+export function* damagedAmong<V extends ValueRef>(values: ValueStore, all: readonly V[], scan?: Scan): Steps<V[]> {
   const gaps: Gap[] = []
   let end = 0
   for (const value of all) {
     gaps.push(gapAt(end, value))
     end += value.length
   }
-  const damaged = new Set(
-    yield* waitFor<readonly Gap[]>((then) => values.fill(new Uint8Array(end), gaps, then, isScan)),
-  )
+  const damaged = new Set(yield* waitFor<readonly Gap[]>((then) => values.fill(new Uint8Array(end), gaps, then, scan)))
   return all.filter((_, i) => damaged.has(gaps[i]!))
 }
 
@@ -152,7 +150,7 @@ export class Checks {
     if (all.length === 0) return
     const values = this.#s.recovered.changes.values!
     // A slow pass would not find what it has read ahead in the page cache any more.
-    const damaged = yield* damagedAmong(values, all, this.isUrgent)
+    const damaged = yield* damagedAmong(values, all, this.isUrgent ? 'all' : undefined)
     this.bytes += bytesIn(all)
     this.damaged += this.#uncured(damaged).length
     // No reader waits for these, and without their keys they are not urgent.

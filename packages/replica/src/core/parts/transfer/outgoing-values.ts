@@ -44,5 +44,5 @@ export function withValues(
       )
     })
   }
-  values.fill(bytes, gaps, onRead, true)
+  values.fill(bytes, gaps, onRead, 'all')
 }
