@@ -107,6 +107,39 @@ describe('a clerk of a zone', () => {
   })
 })
 
+describe('a standby that is added without a new epoch', () => {
+  async function staleReadAt(cluster: FakeCluster, clerk: Clerk): Promise<string> {
+    await cluster.time.until(clerk.read(bytesOf('q'), { stale: true }), 3_000)
+    return cluster.received.findLast(({ message }) => message.kind === 'reads')!.at
+  }
+
+  test.each([{ zone: 'north' }, { standby: 'r4:1' }])('is found by a connected clerk with %o', async (options) => {
+    const cluster = zoned(8)
+    const clerk = cluster.newClerk(options)
+    expect(await staleReadAt(cluster, clerk)).not.toBe('r4')
+    await cluster.time.run(100)
+    cluster.configuration = { ...cluster.configuration, version: 2, standbys: ['r4'] }
+    await cluster.time.run(5_000)
+    await staleReadAt(cluster, clerk)
+    await cluster.time.run(100)
+    expect(await staleReadAt(cluster, clerk)).toBe('r4')
+    await clerk.close()
+  })
+
+  test.each([
+    [{}, 0],
+    [{ zone: 'north' }, 1],
+  ])('a clerk with %o asks %i times for it during many stale reads', async (options, times) => {
+    const cluster = zoned(9)
+    const clerk = cluster.newClerk(options)
+    await cluster.time.until(clerk.ready())
+    const before = cluster.receivedOf('getConfig').length
+    for (let i = 0; i < 20; i++) await staleReadAt(cluster, clerk)
+    expect(cluster.receivedOf('getConfig').length - before).toBe(times)
+    await clerk.close()
+  })
+})
+
 describe('what replicas are told', () => {
   const sentZones = (cluster: FakeCluster): string[] =>
     cluster.received.flatMap(({ at, message }) => (message.kind === 'zone' ? [`${at} ${message.zone}`] : [])).sort()

@@ -61,7 +61,11 @@ export class ReplicaChoice {
   staleReplica(): Member | undefined {
     const { clock, routing, silenceMs } = this.#ports
     const standby = routing.needStandby()
-    if (standby?.link === undefined) return this.replica()
+    if (standby?.link === undefined) {
+      const member = this.replica()
+      if (standby === undefined && member !== undefined) routing.lookForStandby(member)
+      return member
+    }
     const { id, link, failures, lastContactAt } = standby
     if (link.open && !this.#avoided.has(id)) return standby
     const isConnecting = !link.open && failures === 0 && clock.now() < lastContactAt + silenceMs

@@ -70,6 +70,8 @@ export class Routing {
   #hasConnected = false
   /** Whether a stale call has been made, so that a standby is worth a connection. */
   #wantsStandby = false
+  /** The earliest time of the next question for a standby. */
+  #standbyPollAt: Millis = -Infinity
   #refusals = 0
   #memberIds: readonly NodeId[] = []
   #newestEpoch: Epoch = 0
@@ -170,6 +172,16 @@ export class Routing {
     this.#wantsStandby = true
     if (this.members.get(id) === undefined) this.#follow()
     return this.members.get(id)
+  }
+
+  /** Called when a stale call goes to a member. Adding a standby begins no epoch, so no reply would announce it. */
+  lookForStandby(member: Member): void {
+    const { clock, group, servers, standby, zone } = this.#ports
+    if (zone === '' && (standby ?? servers?.localReplica?.(group)) === undefined) return
+    const now = clock.now()
+    if (now < this.#standbyPollAt) return
+    this.#standbyPollAt = now + TIMINGS.standbyPollMs
+    this.askMember(member)
   }
 
   get #standbyId(): NodeId | undefined {

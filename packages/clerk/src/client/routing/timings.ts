@@ -31,6 +31,8 @@ export const TIMINGS = {
   configServerMs: { next: 300, again: 1_000 },
   /** For how long a replica's report of who the primary is overrides the configuration. */
   hintMs: 1_000,
+  /** The least time between two questions for a standby, while stale calls go to the members. */
+  standbyPollMs: 5_000,
   /** Announced members are dialled within a random delay, and kept for this long unless they become members. */
   announcedMs: { dial: 500, keep: 30_000 },
 } as const
