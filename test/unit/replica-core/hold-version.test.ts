@@ -103,6 +103,13 @@ test('bounds for the timeouts prevent a downgrade below 0.4.0', () => {
   expect(describeDowngrade(downgrade)).toBe('downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0')
 })
 
+test('a standby without a vote prevents a downgrade below 0.9.0', () => {
+  const answers = [{ id: 'r1', groups: [{ group: 'main', format: 'vkv/3' }] }]
+  expect(describeDowngrade(downgradeOf(answers, ['main'], false, [], ['main']))).toBe(
+    'downgrade: not possible, because 0.8.0 cannot read the files of a standby without a vote (group main)',
+  )
+})
+
 test('the upgrade page lists the newest formats', () => {
   const page = readFileSync(new URL('../../../docs/operating/upgrade.md', import.meta.url), 'utf8')
   for (const format of [new KvMachine(nodeBytes).versions.at(-1), `log/${OUTCOMES_LOG_FORMAT}`])

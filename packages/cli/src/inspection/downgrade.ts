@@ -17,7 +17,13 @@ const FIRST_WITH_GROUPS: Release = '0.2.0'
 /** Releases before 0.4.0 cannot read this part of a group's register, but an operator can remove it. */
 const TIMEOUT_BOUNDS = 'the bounds of "coppice timeouts"'
 
+/** Releases up to 0.8.0 do not start on a host that has joined as a standby. An operator can remove the host. */
+const STANDBY_FILES = 'the files of a standby without a vote'
+const LAST_WITHOUT_STANDBYS: Release = '0.8.0'
+
 function reads(release: Release, format: string): boolean {
+  if (format === STANDBY_FILES)
+    return EARLIER_RELEASES.indexOf(release) > EARLIER_RELEASES.indexOf(LAST_WITHOUT_STANDBYS)
   return format === TIMEOUT_BOUNDS ? readsTimeoutBounds(release) : releasesReading(format).includes(release)
 }
 
@@ -48,10 +54,11 @@ export async function askDowngrade(
       return answer?.status === 200 ? [{ id, ...(JSON.parse(answer.body) as Formats) }] : []
     }),
   )
-  const bounded = Object.entries(liveness?.groups ?? {}).flatMap(([name, group]) =>
-    group.hasTimeoutBounds ? [name] : [],
-  )
-  return answers.flat().length === 0 ? null : downgradeOf(answers.flat(), groups, way.trust !== undefined, bounded)
+  if (answers.flat().length === 0) return null
+  const groupsWith = (field: 'hasTimeoutBounds' | 'nonVoting'): GroupName[] =>
+    Object.entries(liveness?.groups ?? {}).flatMap(([name, group]) => (group[field] ? [name] : []))
+  const usesTls = way.trust !== undefined
+  return downgradeOf(answers.flat(), groups, usesTls, groupsWith('hasTimeoutBounds'), groupsWith('nonVoting'))
 }
 
 export function downgradeOf(
@@ -60,11 +67,14 @@ export function downgradeOf(
   usesTls: boolean,
   /** The groups whose registers hold bounds for the timeouts. */
   bounded: readonly GroupName[] = [],
+  /** The groups that a standby without a vote follows. */
+  followed: readonly GroupName[] = [],
 ): Downgrade {
   const reported = answers.flatMap((answer) => answer.groups)
   const formats: Record<string, GroupName[]> = {}
   for (const { group, format } of reported) formats[format] = [...new Set([...(formats[format] ?? []), group])]
   if (bounded.length > 0) formats[TIMEOUT_BOUNDS] = [...bounded]
+  if (followed.length > 0) formats[STANDBY_FILES] = [...followed]
   const hasSeveral = new Set([...groups, ...reported.map(({ group }) => group)]).size > 1
   const oldest = usesTls || hasSeveral ? EARLIER_RELEASES.indexOf(FIRST_WITH_GROUPS) : 0
   return {
