@@ -76,10 +76,22 @@ describe.skipIf(network === undefined)('a far voter', { timeout: 3 * STEP_MS }, 
     }
   })
 
-  test('setting the size makes the far host a member again', async () => {
-    await succeeds(first, 'size', '3')
-    expect(await layoutOf(first)).toMatchObject({ main: 'r1 r2 r3' })
+  test('a restart is not announced as a stop of the group', async () => {
+    const { code, out, err } = await first.coppice(['restart', 'r1', 'r2', 'r3', '--dry-run'])
+    expect(code, err).toBe(0)
+    expect(out + err).not.toContain('calls wait')
   })
+
+  test.each(['reconfigure --to r1,r2,r3', 'size 3'])(
+    '%s makes the far host a member of all groups',
+    async (command) => {
+      if (!('orders' in (await layoutOf(first)))) await succeeds(first, 'group', 'create', 'orders')
+      await followRecipe()
+      expect(await layoutOf(first)).toMatchObject({ orders: 'r1 r2' })
+      await succeeds(first, ...command.split(' '))
+      expect(await layoutOf(first)).toMatchObject({ main: 'r1 r2 r3', orders: 'r1 r2 r3' })
+    },
+  )
 
   test('the manual has the commands of these tests', () => {
     for (const command of [RECIPE, 'size 3']) expect(MANUAL).toContain(`coppice ${command}`)

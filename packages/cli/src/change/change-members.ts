@@ -36,8 +36,8 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
     if (refusal !== undefined) throw new ExitError(EXIT.conditionNotMet, refusal)
     const answers = await askReplicas(admin, state, [...new Set([...state.members, ...after])])
     const preview = previewOf(state, after, answers, standbys)
-    const isForAll = asksForStandby && !settings.groupGiven
-    const others = isForAll ? await groupsAlike(settings, view, [...after, ...standbys]) : []
+    const isForAll = change.kind === 'to' && (asksForStandby || state.standbys !== undefined) && !settings.groupGiven
+    const others = isForAll ? await groupsAlike(settings, view, after, standbys) : []
     if (others.length > 0) note(`these groups get the same members and standbys: ${others.join(', ')}`)
     if (dryRun) {
       if (settings.output === 'json') printJson({ dryRun: true, ...preview })

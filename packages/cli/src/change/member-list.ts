@@ -47,6 +47,12 @@ export function standbysAfter(
   return change.kind === 'to' ? (change.standbys ?? []) : standbys.filter((id) => !members.includes(id))
 }
 
+/** The options of `reconfigure` that name these members, and those of the standbys that have not stepped in. */
+export function layoutOptionsOf(members: readonly NodeId[], standbys: readonly NodeId[]): string {
+  const outside = standbys.filter((id) => !members.includes(id))
+  return `--to ${members.join()}${outside.length === 0 ? '' : ` --standby ${outside.join()}`}`
+}
+
 /** The number of failures that a group of `wanted` members survives. One member must remain for the standbys to step in. */
 export function toleratedFailures(state: Known, wanted: number, standbys = 0): number {
   return Math.max(0, Math.min(wanted - 1, wanted + standbys - minReplicasOf(state, wanted)))

@@ -5,7 +5,7 @@ import { minReplicasOf } from '@coppice/lookout/diagnostics'
 import { groupOptionOf, type ConfigState, type NodeId, type ProcessStatus } from '@coppice/protocol'
 import { askNamedServer, type Answer } from '@coppice/server/internal/base'
 import { bytesText } from '../base/output.js'
-import { toleratedFailures } from './member-list.js'
+import { layoutOptionsOf, toleratedFailures } from './member-list.js'
 
 export interface Joining {
   readonly id: NodeId
@@ -84,9 +84,7 @@ export function previewOf(
 }
 
 function undoOf({ members, standbys = [], group }: ConfigState): string {
-  const outside = standbys.filter((id) => !members.includes(id))
-  const named = outside.length === 0 ? '' : ` --standby ${outside.join(',')}`
-  return `coppice reconfigure --to ${members.join(',')}${named}${groupOptionOf(group)}`
+  return `coppice reconfigure ${layoutOptionsOf(members, standbys)}${groupOptionOf(group)}`
 }
 
 export function previewText(p: Preview): string {

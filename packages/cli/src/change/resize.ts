@@ -13,6 +13,8 @@ import { askServers } from '../base/ask-servers.js'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { groupsEver } from '../groups/ask-groups.js'
+import { layoutOptionsOf } from './member-list.js'
+import { sharesStandbys } from './standbys.js'
 import { surplusVoter } from './surplus-voter.js'
 import { advising } from './unknown-outcome.js'
 
@@ -68,7 +70,7 @@ export function resize(
     const before = await readSize(settings)
     await refuseOlderVoters(admin, before.main)
     const areHosts = await retrying(deadline, () => areVotersHosts(ofMain, before.main))
-    const asked = groupsToAsk(before, settings.group)
+    const asked = groupsToAsk(before, settings)
     for (const notice of moveNotices(before, asked, size, areHosts, clusterOptions)) onStep(notice)
     for (const group of asked)
       await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (ofGroup) =>
@@ -116,10 +118,11 @@ function isPassing(error: unknown): boolean {
 /**
  * The groups that are to follow the size. A cluster without a size has not recorded which groups an operator has placed.
  * Groups with as many members as `main`, or as there are voters, count as not placed. `main` is asked last, so that a
- * command that was interrupted comes to the same result again.
+ * command that was interrupted comes to the same result again. Groups that got their standbys with `main` lose them with it.
  */
-function groupsToAsk({ main, groups }: Registers, named: string): string[] {
-  if (main.size !== undefined) return [named]
+function groupsToAsk({ main, groups }: Registers, { group: named, groupGiven }: Settings): string[] {
+  const isAlike = (state: ConfigState): boolean => state.group !== named && !groupGiven && sharesStandbys(main, state)
+  if (main.size !== undefined) return [...groups.filter(isAlike).map(({ group }) => group), named]
   if (named !== DEFAULT_GROUP)
     throw new ExitError(EXIT.conditionNotMet, 'the cluster has no size yet: set it first, without --group')
   const usual = [main.wanted, main.configServers.length]
@@ -135,7 +138,7 @@ export function moveNotices(
   areHosts: boolean,
   clusterOptions: string,
 ): string[] {
-  return groups.flatMap(({ group, members, servers, followsSize }) => {
+  return groups.flatMap(({ group, members, servers, followsSize, standbys = [] }) => {
     if (!asked.includes(group) || followsSize === true || members.length === 0) return []
     const elsewhere = servers.filter((replica) => !main.configServers.some((voter) => sharesHost(voter, replica)))
     const moves = areHosts && elsewhere.some(({ id }) => members.includes(id))
@@ -143,7 +146,8 @@ export function moveNotices(
     const effect = moves
       ? `moves from ${members.join(', ')} to the hosts that vote`
       : `goes from ${members.length} to ${size} members`
-    const undo = `coppice reconfigure --group ${group} --to ${members.join()} ${clusterOptions}`.trimEnd()
+    const undo =
+      `coppice reconfigure --group ${group} ${layoutOptionsOf(members, standbys)} ${clusterOptions}`.trimEnd()
     return `group ${group} will follow the size, and ${effect}; to place it again: ${undo}`
   })
 }

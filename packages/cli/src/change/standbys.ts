@@ -1,9 +1,21 @@
 // Prepares a request for a standby: checks that the servers support it, and finds the groups that get the same layout.
 import type { AdminClient, GroupView } from '@coppice/clerk'
-import { STANDBY_PROTOCOL, standbyRefusal, type ConfigState, type GroupName, type NodeId } from '@coppice/protocol'
+import {
+  STANDBY_PROTOCOL,
+  standbyRefusal,
+  type ConfigState,
+  type GroupLiveness,
+  type GroupName,
+  type NodeId,
+} from '@coppice/protocol'
 import { askNamedServer } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'
 import { groupsEver } from '../groups/ask-groups.js'
+
+interface Layout {
+  readonly preferred?: readonly NodeId[] | undefined
+  readonly standbys?: readonly NodeId[] | undefined
+}
 
 /** The config leader checks this too, but one of an earlier release could not give the reason. */
 export async function whyNoStandby(admin: AdminClient, state: ConfigState): Promise<string | undefined> {
@@ -17,12 +29,32 @@ export async function whyNoStandby(admin: AdminClient, state: ConfigState): Prom
   return older.length === 0 ? undefined : standbyRefusal(older)
 }
 
-/** The other groups that have the members of the viewed one, and run on all of `ids`. */
-export async function groupsAlike(settings: Settings, view: GroupView, ids: readonly NodeId[]): Promise<GroupName[]> {
-  const { group, members } = view.state
+/**
+ * The other groups that a change of the viewed one's standbys applies to: those with its named standbys and preferred
+ * members, and if the change names standbys, those with its present members. They must run on all of the named replicas.
+ */
+export async function groupsAlike(
+  settings: Settings,
+  view: GroupView,
+  members: readonly NodeId[],
+  standbys: readonly NodeId[],
+): Promise<GroupName[]> {
+  const { state } = view
   const { liveness } = await groupsEver(settings, view)
-  const isAlike = (others: readonly NodeId[]): boolean => others.toSorted().join() === members.toSorted().join()
+  const isAlike = (other: GroupLiveness): boolean =>
+    sharesStandbys(state, { preferred: other.preferred, standbys: other.namedStandbys }) ||
+    (standbys.length > 0 && areSame(state.members, other.members))
+  const runsOnAll = ({ up }: GroupLiveness): boolean => [...members, ...standbys].every((id) => up.includes(id))
   return Object.entries(liveness?.groups ?? {})
-    .filter(([name, each]) => name !== group && isAlike(each.members) && ids.every((id) => each.up.includes(id)))
+    .filter(([name, other]) => name !== state.group && isAlike(other) && runsOnAll(other))
     .map(([name]) => name)
+}
+
+/** Whether two groups have named standbys, and got their layout from the same command. */
+export function sharesStandbys(a: Layout, b: Layout): boolean {
+  return a.standbys !== undefined && areSame(a.standbys, b.standbys) && areSame(a.preferred, b.preferred)
+}
+
+function areSame(a: readonly NodeId[] = [], b: readonly NodeId[] = []): boolean {
+  return a.toSorted().join() === b.toSorted().join()
 }

@@ -117,7 +117,8 @@ function remarks({ state, servers }: Health, chosen: readonly Target[]): string[
     .map(({ id }) => `${id} does not answer and is not a member, so it is skipped`)
   const least = state.params.minReplicas ?? Math.floor(state.wanted / 2) + 1
   const touched = chosen.some(({ id }) => state.members.includes(id))
-  if (touched && state.members.length <= least)
+  const canStepIn = (id: string): boolean => !state.members.includes(id) && state.nonVoting?.includes(id) !== true
+  if (touched && state.members.length <= least && state.standbys?.some(canStepIn) !== true)
     lines.push(
       `group ${state.group} needs all of its ${state.members.length} members, so calls wait while one of them restarts`,
     )

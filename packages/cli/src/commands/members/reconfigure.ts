@@ -17,8 +17,8 @@ export function addReconfigure(program: Command): void {
       'after',
       `${CHANGE_HELP}
 
-After a failure, the group returns to these members. With --standby and without --group, the other groups that have the
-same members are changed too.
+After a failure, the group returns to these members. Without --group, a command that names or ends a standby also
+changes the other groups that have the same layout.
 
 Examples:
   coppice reconfigure --to r4,r2,r3

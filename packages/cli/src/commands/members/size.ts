@@ -19,7 +19,8 @@ that are down lose their votes first, then those in the zone with the most votes
 other than the first host. They remain spares. If the command is interrupted or times out (default 2m), run it again.
 
 A group keeps the members that "coppice group create --members", "coppice reconfigure" or "coppice replica" gave it.
-Name it with --group to make it follow the size again. The first group always follows a size that you set.
+Name it with --group to make it follow the size again. The first group always follows a size that you set, and so do
+the groups that share its standbys.
 
 Examples:
   coppice size
