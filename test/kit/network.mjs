@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 const DELAY_LINE = fileURLToPath(new URL('delay-line.c', import.meta.url))
 
 const ip = (...args) => execFileSync('ip', args, { stdio: 'pipe' })
+const lineOf = (a, b) => `line${Math.min(a, b)}-${Math.max(a, b)}`
 const nameOf = (what) => `coppice-${process.pid}-${what}`
 
 export class Network {
@@ -44,7 +45,7 @@ export class Network {
 
   /** Routes the packets between two machines over a link with this round trip. Connections stay open. It needs `cc`. */
   async setRoundTrip(a, b, ms) {
-    const device = `line${Math.min(a, b)}-${Math.max(a, b)}`
+    const device = lineOf(a, b)
     const previous = this.#lines.get(device)
     if (previous?.kill()) await once(previous, 'exit')
     const namespaces = [a, b].map((machine) => `/run/netns/${nameOf(machine)}`)
@@ -58,6 +59,13 @@ export class Network {
       ip('-n', nameOf(from), 'route', 'add', this.addressOf(to), 'dev', device, 'src', this.addressOf(from))
     route(a, b)
     route(b, a)
+  }
+
+  /** Limits each direction of the link that `setRoundTrip` has last made between two machines. It needs `tc`. */
+  setBandwidth(a, b, mbitPerSecond) {
+    const limit = ['root', 'tbf', 'rate', `${mbitPerSecond}mbit`, 'burst', '64k', 'latency', '50ms']
+    for (const machine of [a, b])
+      execFileSync('tc', ['-n', nameOf(machine), 'qdisc', 'add', 'dev', lineOf(a, b), ...limit], { stdio: 'pipe' })
   }
 
   remove() {

@@ -8,10 +8,13 @@ const WINDOW_BYTES = 16 * 2 ** 20
 
 export class GrpcClient {
   #address
+  #credentials
   #session
 
-  constructor(address) {
+  /** With `credentials.ca`, the client uses TLS. It sends `credentials.token` with each call. */
+  constructor(address, credentials = {}) {
     this.#address = address
+    this.#credentials = credentials
   }
 
   /** Calls a method such as `KV/Put`, and resolves with the fields of its response. */
@@ -46,6 +49,7 @@ export class GrpcClient {
   #open(method, onMessage, onError) {
     const path = `/${method.startsWith('Lock/') ? 'v3lockpb' : 'etcdserverpb'}.${method}`
     const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc', te: 'trailers' }
+    if (this.#credentials.token !== undefined) headers.token = this.#credentials.token
     let status = {}
     const onHeaders = (received) => void (status = received)
     const onClose = () => {
@@ -57,8 +61,9 @@ export class GrpcClient {
 
   #connected() {
     if (this.#session === undefined || this.#session.destroyed || this.#session.closed) {
-      const options = { maxSessionMemory: 1_024, settings: { initialWindowSize: WINDOW_BYTES } }
-      this.#session = connect(`http://${this.#address}`, options, (session) => {
+      const { ca } = this.#credentials
+      const options = { ca, maxSessionMemory: 1_024, settings: { initialWindowSize: WINDOW_BYTES } }
+      this.#session = connect(`${ca === undefined ? 'http' : 'https'}://${this.#address}`, options, (session) => {
         if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES)
       })
       // An error of the session also fails its streams.

@@ -1,71 +1,186 @@
-// npm run bench -- standby: two near hosts and a far one, which is a standby of Coppice and a voter of etcd. Each
-// client is next to its endpoint. It needs Linux, root, ip and cc.
+// npm run bench -- standby: two near hosts and a far one, which is a standby of Coppice and a voter of etcd. Both systems
+// use TLS, and each client is next to its endpoint. It needs Linux, root, ip, tc, cc and openssl.
 //
 //   --near 2  --far 60   the round trips, in ms
+//   --mbit 100           the bandwidth between the far host and each near one
 //   --mib 1024           the amount of data
-//   --runs 3  --ms 2000  the number and the length of the runs of each load
+//   --runs 5  --ms 1000  the number and the length of the runs of each load
 //   -o json
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { until } from '../../../test/kit/index.mjs'
 import { Network } from '../../../test/kit/network.mjs'
-import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
-import { commandsOf, measureRow, printResults } from '../base/results.mjs'
-import { startClient } from '../zones/client.mjs'
+import { PATIENCE_MS } from '../../../test/kit/servers.mjs'
+import { markdownTable, short } from '../../dist/base/markdown.js'
+import { median } from '../../dist/base/stats.js'
+import { note, numberOf, optionsOf, runTool, UsageError } from '../../dist/base/tool.js'
+import { addFigure, measureRow, tableOf } from '../base/results.mjs'
 import { LONE_PUT } from '../zones/loads.mjs'
-import { CLIENT, startSystems } from '../zones/systems.mjs'
+import { CLIENT, HOSTS } from '../zones/systems.mjs'
+import { startSystems } from './systems.mjs'
 
-const [LEADER, FAR] = [1, 3]
-/** The time in which the servers adapt to a change. */
+const [LEADER, FOLLOWER, FAR] = HOSTS
+/** The time in which the servers adapt to a change, or notice a failure. */
 const SETTLE_MS = 2_000
-/** The writer runs this long around a failure. */
-const FAILURE_MS = 8_000
+/** The writer runs at least this long around a death, which comes after the second time. */
+const [AROUND_DEATH_MS, BEFORE_DEATH_MS] = [3_500, 500]
+/** A member that buffered for the standby would show it after this many MiB of writes. */
+const BULK_MIB = 64
+const MEMORY_EVERY_MS = 100
+/** A host that has failed repeatedly waits for a minute or more before it gets its place back. */
+const PROBATION_MS = 300_000
+const WITHOUT_STANDBY = 'without a standby'
+
+/** How each kind of outage begins and ends. */
+const OUTAGES = {
+  killing: [(server) => server.kill(), (server) => server.start()],
+  hanging: [(server) => server.signal('SIGSTOP'), (server) => server.signal('SIGCONT')],
+  restarting: [(server) => server.stop(), (server) => server.start()],
+}
 
 await runTool(async (atEnd) => {
-  const defaults = { near: '2', far: '60', mib: '1024', runs: '3', ms: '2000' }
+  const defaults = { near: '2', far: '60', mbit: '100', mib: '1024', runs: '5', ms: '1000' }
   const options = optionsOf('See npm run bench -- standby --help.', defaults)
-  const [near, far, mib, runs, ms] = Object.keys(defaults).map((name) => numberOf(name, options[name]))
+  const setting = Object.fromEntries(Object.keys(defaults).map((name) => [name, numberOf(name, options[name])]))
+  const { mib, runs } = setting
+  const results = {}
+
+  const members = await withSystems(atEnd, setting, async (systems) => {
+    const measure = (row, load) => measureRow(results, row, systems, runs, (system) => system.load(load))
+    await warmUp(systems)
+    const costs = await measureMembers(systems.coppice, setting)
+    await arrange(systems)
+    for (const load of ['lag', 'staleGet']) await inAll(systems, (system) => system.load(load))
+    await measure(LONE_PUT, LONE_PUT)
+    await measure('put to event at the far host, 300/s', 'lag')
+    await measure('a stale get at the far host', 'staleGet')
+    await failEachHost(systems)
+    await arrange(systems)
+    await warmUp(systems)
+    await measure('a lone put, after each host was killed, hung and restarted', LONE_PUT)
+    await measurePauses(results, systems, setting)
+    return costs
+  })
+  const small = { ...setting, mib: 1 }
+  if (mib !== small.mib) await withSystems(atEnd, small, (systems) => measurePauses(results, systems, small))
+
+  if (options.output === 'json') console.log(JSON.stringify({ ...results, members }))
+  else console.log(`${tableOf('latency, ms', results)}\n\n${membersTable(members)}`)
+})
+
+/** Runs `work` on new clusters that hold `mib` of data. The links become slow only after the data is written. */
+async function withSystems(atEnd, { near, far, mbit, mib, ms }, work) {
   const network = Network.create(CLIENT)
   if (network === undefined) throw new UsageError('standby needs Linux, root and ip, to create network namespaces')
   atEnd(() => network.remove())
-  const systems = await startSystems(atEnd, network, tempDir(atEnd), commandsOf(''))
-  const runLoad = await startClient(atEnd, network, ms)
-  const results = {}
-  const measure = (row, run) => measureRow(results, row, systems, runs, run)
-
-  note(`writing ${mib} MiB`)
-  for (const system of Object.values(systems)) await runLoad(system, 'fill', mib)
-  await network.setRoundTrip(1, 2, near)
-  for (const host of [1, 2]) await network.setRoundTrip(host, FAR, far)
-  for (const system of Object.values(systems)) await arrange(system)
-  note('warming up')
-  for (const system of Object.values(systems))
-    for (const load of [LONE_PUT, 'lag', 'staleGet']) await runLoad(system, load)
-  await measure(LONE_PUT, (system) => runLoad(system, LONE_PUT))
-  await measure('put to event at the far host, 300/s', (system) => runLoad(system, 'lag'))
-  await measure('a stale get at the far host', (system) => runLoad(system, 'staleGet'))
-  await measure('a lone put while the far host is frozen', async (system) => {
-    for (const server of serversOn(system, FAR)) server.signal('SIGSTOP')
-    const latency = await runLoad(system, LONE_PUT)
-    for (const server of serversOn(system, FAR)) server.signal('SIGCONT')
-    await arrange(system)
-    return latency
-  })
-  await measure('the longest pause when the leader dies', async (system) => {
-    const writing = runLoad(system, 'longestPause', FAILURE_MS)
-    await sleep(SETTLE_MS)
-    for (const server of serversOn(system, LEADER)) server.signal('SIGKILL')
-    const pause = await writing
-    for (const server of serversOn(system, LEADER)) server.start()
-    await arrange(system)
-    return pause
-  })
-  printResults('latency, ms', results, options.output)
-})
-
-function serversOn({ servers }, host) {
-  return servers.filter((server) => server.host === host)
+  note(`starting, and writing ${mib} MiB`)
+  const systems = await startSystems(atEnd, network, ms)
+  for (const system of Object.values(systems)) await system.load('fill', mib)
+  await untilServing(systems, FAR)
+  await network.setRoundTrip(LEADER, FOLLOWER, near)
+  for (const host of [LEADER, FOLLOWER]) {
+    await network.setRoundTrip(host, FAR, far)
+    network.setBandwidth(host, FAR, mbit)
+  }
+  const result = await work(systems)
+  await inAll(systems, ({ servers }) => Promise.all(servers.map((server) => server.kill())))
+  network.remove()
+  return result
 }
 
-async function arrange(system) {
-  await system.arrange('r1,r2', '--standby', 'r3')
+/** The latencies and the peak memory of Coppice's members. Each state begins with the same bulk of writes. */
+async function measureMembers(coppice, { mib, runs }) {
+  const costs = {}
+  const measure = async (state, goesOn = (latencies) => latencies.length < runs) => {
+    note(`measuring: the members ${state}`)
+    const cost = { latencies: [], peakMib: 0 }
+    const sample = () => (cost.peakMib = Math.max(cost.peakMib, ...coppice.servers.slice(0, 2).map(privateMibOf)))
+    const timer = setInterval(sample, MEMORY_EVERY_MS).unref()
+    await coppice.load('fill', Math.min(mib, BULK_MIB))
+    await sleep(SETTLE_MS)
+    do cost.latencies.push(await coppice.load(LONE_PUT))
+    while (await goesOn(cost.latencies))
+    clearInterval(timer)
+    costs[state] = cost
+  }
+  await measure(WITHOUT_STANDBY)
+  await coppice.arrange()
+  await measure('while the standby copies', async () => !(await coppice.load('isLearner')))
+  coppice.servers[FAR - 1].signal('SIGSTOP')
+  await measure('while the standby is frozen')
+  coppice.servers[FAR - 1].signal('SIGCONT')
+  // A watch at the standby ends only when the standby has caught up.
+  await coppice.load('lag')
+  return costs
+}
+
+/** Ends when Coppice has returned to its near members by itself. */
+async function failEachHost(systems) {
+  for (const host of HOSTS) {
+    for (const [name, [begin, end]] of Object.entries(OUTAGES)) {
+      note(`${name} host ${host}`)
+      await inAll(systems, ({ servers }) => begin(servers[host - 1]))
+      await sleep(SETTLE_MS)
+      await untilServing(systems, host === LEADER ? FOLLOWER : LEADER)
+      await inAll(systems, ({ servers }) => end(servers[host - 1]))
+      await untilServing(systems, host)
+    }
+  }
+  note('waiting for the near members')
+  await until('return to the near members', async () => (await systems.coppice.members()) === 'r1,r2', PROBATION_MS)
+}
+
+/** The first host dies with the leaders of both systems. */
+async function measurePauses(results, systems, { mib, runs }) {
+  const row = `the longest pause when the leader dies, with ${mib} MiB`
+  note(`measuring: ${row}`)
+  for (let run = 0; run < runs; run++) {
+    await arrange(systems)
+    const writing = inAll(systems, async (system, name) =>
+      addFigure(results, row, name, await system.load('longestPause', AROUND_DEATH_MS)),
+    )
+    await sleep(BEFORE_DEATH_MS)
+    await inAll(systems, ({ servers }) => servers[LEADER - 1].kill())
+    await writing
+    await inAll(systems, ({ servers }) => servers[LEADER - 1].start())
+  }
+}
+
+/** Ends when the first host leads, all hosts serve, and the standby has caught up. */
+async function arrange(systems) {
+  await untilServing(systems, LEADER)
+  await inAll(systems, (system) => system.arrange())
+  await until('a standby that has caught up', () => systems.coppice.load('isLearner'), PATIENCE_MS)
+  for (const host of HOSTS) await untilServing(systems, host)
   await sleep(SETTLE_MS)
+}
+
+async function warmUp(systems) {
+  for (const system of Object.values(systems))
+    for (const load of ['192 busy writers', '12 busy writers', LONE_PUT]) await system.load(load, SETTLE_MS)
+}
+
+function untilServing(systems, host) {
+  return inAll(systems, (system, name) =>
+    until(`put at ${name} ${host}`, () => system.load('probe', host), PATIENCE_MS),
+  )
+}
+
+function inAll(systems, work) {
+  return Promise.all(Object.entries(systems).map(([name, system]) => work(system, name)))
+}
+
+function privateMibOf(server) {
+  const kibOf = (pid) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1])
+  return server.pids().reduce((sum, pid) => sum + kibOf(pid), 0) / 1024
+}
+
+function membersTable(costs) {
+  const figuresOf = ({ latencies, peakMib }) => [median(latencies), peakMib]
+  const base = figuresOf(costs[WITHOUT_STANDBY])
+  const rows = Object.entries(costs).map(([state, cost]) => [
+    state,
+    ...figuresOf(cost).flatMap((figure, i) => [short(figure), (figure / base[i]).toFixed(2)]),
+  ])
+  return markdownTable(["Coppice's members", 'a lone put, ms', '÷ without', 'peak memory, MiB', '÷ without'], rows)
 }

@@ -4,14 +4,15 @@ import { LOADS, STANDBY_LOADS } from './loads.mjs'
 
 const clients = new Map()
 
-function clientOf(address) {
-  if (!clients.has(address)) clients.set(address, new GrpcClient(address))
+function clientOf(address, credentials) {
+  if (!clients.has(address)) clients.set(address, new GrpcClient(address, credentials))
   return clients.get(address)
 }
 
-process.on('message', ({ addresses, load, ms }) => {
+process.on('message', ({ addresses, credentials, load, ms }) => {
   const run = LOADS[load] ?? STANDBY_LOADS[load]
-  run(addresses.map(clientOf), ms).then(
+  const hosts = addresses.map((address) => clientOf(address, credentials))
+  run(hosts, ms).then(
     (figure) => process.send({ figure }),
     (error) => process.send({ failure: error.message }),
   )

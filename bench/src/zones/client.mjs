@@ -9,8 +9,8 @@ export async function startClient(atEnd, network, ms) {
   const child = fork(new URL('client-process.mjs', import.meta.url), { execPath, execArgv })
   atEnd(() => void child.kill())
   await nextMessage(child)
-  return async ({ addresses }, load, amount = ms) => {
-    child.send({ addresses, load, ms: amount })
+  return async ({ addresses, credentials }, load, amount = ms) => {
+    child.send({ addresses, credentials, load, ms: amount })
     const { figure, failure } = await nextMessage(child)
     if (failure !== undefined) throw new Error(failure)
     return figure

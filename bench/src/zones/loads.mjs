@@ -10,6 +10,8 @@ const KEYS = 10_000
 const VALUE_BYTES = 200
 const LEASE_SECONDS = 600
 const PROBE_EVERY_MS = 20
+const PROBE_TIMEOUT_MS = 1_000
+const LONGEST_PAUSE_MS = 60_000
 const NOISE = randomBytes(8_000_000)
 
 const someKey = () => `key/${randomInt(KEYS)}`
@@ -32,12 +34,14 @@ export const LOADS = {
   'a put of 1 MB, at a follower': ([, follower], ms) => openLoop(ms, 3, () => put(follower, 'large', valueOf(1e6))),
 }
 
-/** The third host is far away. `fill` gets a number of MiB instead of a time. */
+/** The third host is far away. Instead of a time, `fill` gets a number of MiB, and `probe` the number of a host. */
 export const STANDBY_LOADS = {
   fill: ([leader], mib) => fill(leader, mib),
   lag: ([leader, , far], ms) => putToEvent([leader, far], ms),
   staleGet: ([, , far], ms) => closedLoop(ms, 1, () => far.call('KV/Range', { 1: someKey(), 7: 1 })),
   longestPause: ([, follower], ms) => longestPause(follower, ms),
+  probe: (clients, host) => millisOf(() => clients[host - 1].call('KV/Put', { 1: someKey() }, PROBE_TIMEOUT_MS)),
+  isLearner: async ([, , far]) => Boolean((await far.call('Maintenance/Status', {}))[10]?.[0]),
 }
 
 async function fill(client, mib) {
@@ -47,15 +51,21 @@ async function fill(client, mib) {
   })
 }
 
-/** The longest time without an acknowledged put. The puts overlap, because one that a failure has caught may never end. */
+/**
+ * The longest time without an acknowledged put, in `ms` and until the next acknowledgement. The puts overlap, because one
+ * that a failure has caught may never end.
+ */
 async function longestPause(client, ms) {
   const times = [performance.now()]
-  await together(ms / PROBE_EVERY_MS, async (n) => {
-    await sleep(n * PROBE_EVERY_MS)
-    const [{ status }] = await Promise.allSettled([client.call('KV/Put', { 1: someKey() }, ms)])
-    if (status === 'fulfilled') times.push(performance.now())
-  })
-  times.push(times[0] + ms)
+  let failure
+  while (times.at(-1) < times[0] + ms) {
+    if (performance.now() > times.at(-1) + LONGEST_PAUSE_MS) throw new Error(`writes have stopped: ${failure?.message}`)
+    client.call('KV/Put', { 1: someKey() }).then(
+      () => times.push(performance.now()),
+      (error) => (failure = error),
+    )
+    await sleep(PROBE_EVERY_MS)
+  }
   return Math.max(...times.slice(1).map((time, i) => time - times[i]))
 }
 
