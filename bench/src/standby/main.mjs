@@ -142,6 +142,7 @@ async function measurePauses(results, systems, { mib, runs }) {
     await sleep(BEFORE_DEATH_MS)
     await inAll(systems, ({ servers }) => servers[LEADER - 1].kill())
     await writing
+    note(`Coppice paused for ${short(results[row].coppice[run])} ms`)
     await inAll(systems, ({ servers }) => servers[LEADER - 1].start())
   }
 }
