@@ -45,13 +45,24 @@ export class TimelineFile {
   /** Resolves when all writes so far have ended. */
   written = Promise.resolve()
   readonly #write: () => Promise<void>
-  /** The spans of the newest write. */
+  /** The spans of the newest write, or none if it has failed, so that the next `keep` repeats it. */
   #saved: readonly TimelineSpan[]
+  /** Only the first failure in a row is reported. */
+  #isFailing = false
 
   constructor(dataDir: string, storeId: StoreId, warn: (message: string) => void) {
     this.spans = readTimeline(dataDir, storeId, warn)
     this.#saved = this.spans
-    this.#write = () => writeTimeline(dataDir, storeId, this.spans).catch((error) => warn(problemOf(error)))
+    this.#write = async () => {
+      try {
+        await writeTimeline(dataDir, storeId, this.spans)
+        this.#isFailing = false
+      } catch (error) {
+        if (!this.#isFailing) warn(problemOf(error))
+        this.#isFailing = true
+        this.#saved = []
+      }
+    }
   }
 
   keep(spans: TimelineSpan[]): void {
