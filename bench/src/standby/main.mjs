@@ -43,12 +43,18 @@ await runTool(async (atEnd) => {
   const options = optionsOf('See npm run bench -- standby --help.', defaults)
   const setting = Object.fromEntries(Object.keys(defaults).map((name) => [name, numberOf(name, options[name])]))
   const { mib, runs } = setting
-  const results = {}
+  const [results, members] = [{}, {}]
+  // A run takes minutes, so one that fails still prints what it has measured.
+  atEnd(() => {
+    if (!(WITHOUT_STANDBY in members)) return
+    if (options.output === 'json') console.log(JSON.stringify({ ...results, members }))
+    else console.log(`${tableOf('latency, ms', results)}\n\n${membersTable(members)}`)
+  })
 
-  const members = await withSystems(atEnd, setting, async (systems) => {
+  await withSystems(atEnd, setting, async (systems) => {
     const measure = (row, load) => measureRow(results, row, systems, runs, (system) => system.load(load))
     await warmUp(systems)
-    const costs = await measureMembers(systems.coppice, setting)
+    await measureMembers(members, systems.coppice, setting)
     await arrange(systems)
     for (const load of ['lag', 'staleGet']) await inAll(systems, (system) => system.load(load))
     await measure(LONE_PUT, LONE_PUT)
@@ -59,13 +65,9 @@ await runTool(async (atEnd) => {
     await warmUp(systems)
     await measure('a lone put, after each host was killed, hung and restarted', LONE_PUT)
     await measurePauses(results, systems, setting)
-    return costs
   })
   const small = { ...setting, mib: 1 }
   if (mib !== small.mib) await withSystems(atEnd, small, (systems) => measurePauses(results, systems, small))
-
-  if (options.output === 'json') console.log(JSON.stringify({ ...results, members }))
-  else console.log(`${tableOf('latency, ms', results)}\n\n${membersTable(members)}`)
 })
 
 /** Runs `work` on new clusters that hold `mib` of data. The links become slow only after the data is written. */
@@ -82,15 +84,13 @@ async function withSystems(atEnd, { near, far, mbit, mib, ms }, work) {
     await network.setRoundTrip(host, FAR, far)
     network.setBandwidth(host, FAR, mbit)
   }
-  const result = await work(systems)
+  await work(systems)
   await inAll(systems, ({ servers }) => Promise.all(servers.map((server) => server.kill())))
   network.remove()
-  return result
 }
 
-/** The latencies and the peak memory of Coppice's members. Each state begins with the same bulk of writes. */
-async function measureMembers(coppice, { mib, runs }) {
-  const costs = {}
+/** Adds the latencies and the peak memory of Coppice's members to `costs`. Each state begins with the same bulk of writes. */
+async function measureMembers(costs, coppice, { mib, runs }) {
   const measure = async (state, goesOn = (latencies) => latencies.length < runs) => {
     note(`measuring: the members ${state}`)
     const cost = { latencies: [], peakMib: 0 }
@@ -111,7 +111,6 @@ async function measureMembers(coppice, { mib, runs }) {
   coppice.servers[FAR - 1].signal('SIGCONT')
   // A watch at the standby ends only when the standby has caught up.
   await coppice.load('lag')
-  return costs
 }
 
 /** Ends when Coppice has returned to its near members by itself. */
