@@ -5,7 +5,8 @@ import { platformNamed, PLATFORMS, runScenario } from '../../process/support/pla
 import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
 import { unpackPackages } from '../../released/archive.mjs'
 
-const SLOW = { timeout: INSTALL_MS }
+/** The row for arm64 alone needs about eight minutes of CPU time. */
+const SLOW = { timeout: 2 * INSTALL_MS }
 const MISSING = 'needs root, mmdebstrap, qemu-user-static and micromamba'
 const projects = { x64: new ForeignProject(), arm64: new ForeignProject() }
 
