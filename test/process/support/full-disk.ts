@@ -57,8 +57,14 @@ export const WRITES = {
     isUnforeseen: true,
     provoke: (db) => Promise.all(upTo(500).map((n) => db.kv.delete(String(n).padEnd(1_000, 'x')))),
   },
-  // The deletes that every round begins with are enough.
-  journal: { path: /\/journal$/, isUnforeseen: false, provoke: async () => undefined },
+  // A large store gives its idle log files to the first blocks, so the deletes that every round begins with may not suffice.
+  journal: {
+    path: /\/journal$/,
+    isUnforeseen: false,
+    async provoke(db) {
+      for await (const { key } of db.kv.range({ prefix: 'big/', limit: 1 })) await db.kv.delete(key)
+    },
+  },
   values: { path: /\/values$/, isUnforeseen: true, provoke: (db) => putMany(db, 8, VALUE_BYTES) },
   snapshot: {
     path: /\/replica\.lmdb$/,
