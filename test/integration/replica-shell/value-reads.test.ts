@@ -110,7 +110,7 @@ test.each([
   const left = [...delays]
   const readSync = () => (clock.now += left.shift()!)
   const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync } as never)
-  while (left.length > 0) reads.readNow(gapOf(0), new Uint8Array(VALUE_BYTES), 0, 'range')
+  while (left.length > 0) reads.readNow(gapOf(0), new Uint8Array(VALUE_BYTES), 0, true)
   expect(reads.isSlow).toBe(isSlow)
   clock.now += 60_000
   expect(reads.isSlow).toBe(false)
