@@ -118,10 +118,10 @@ test('a value that the file has lost is an error, not a signal, and its key is n
   const value = new Uint8Array(100_000).fill(7)
   await durable(store, () => store.table('log').put(1, value))
   const at = readFileSync(store.file.path).indexOf(value)
-  expect(store.table('log').isRemovable(1)).toBe(true)
+  expect(await store.table('log').removableKeys({})).toEqual([1])
   const whole = readFileSync(store.file.path)
   writeFileSync(store.file.path, Buffer.from(whole).fill(0, at - 24, at), { flag: 'r+' })
-  expect(store.table('log').isRemovable(1)).toBe(false)
+  expect(await store.table('log').removableKeys({})).toEqual([])
   // A memory map answers a read beyond the end of its file as it answers a bad sector.
   truncateSync(store.file.path, at + 4_096)
   expect(() => store.table('log').get(1)).toThrow(/cannot be read completely|is damaged/)

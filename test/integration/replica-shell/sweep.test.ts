@@ -136,3 +136,20 @@ test('a manifest change after a compaction keeps the current segment', async () 
   t = await reopen(t, dir)
   expect((await t.indexes()).at(-1)).toBe(301)
 }, 60_000)
+
+// The flushes of each transaction delay those of the log.
+test('a replaced snapshot of 1,000 chunks is removed in four transactions', async () => {
+  const t = await openStore(freshDir())
+  const lastTransaction = (): number => {
+    const file = readFileSync(t.store.tables.path)
+    const pageSize = file.readUInt32LE(48)
+    return Math.max(...[0, pageSize].map((at) => Number(file.readBigUInt64LE(at + 152))))
+  }
+  const chunks = Array.from({ length: 1_000 }, () => new Uint8Array(5_000))
+  await t.write(...chunks.map((bytes, i) => chunkOf('old', i, bytes)))
+  await t.write({ kind: 'snapshotCommit', header: headerOf('old', 0, chunks) })
+  const before = lastTransaction()
+  await t.write({ kind: 'snapshotCommit', header: headerOf('new', 0, []) })
+  await expect.poll(() => keysIn(t, 'chunks')).toBe(0)
+  expect(lastTransaction() - before).toBe(1 + 4)
+})

@@ -33,8 +33,11 @@ export interface LmdbTableReader {
   /** The values are copies. */
   range(range?: LmdbRange): { key: LmdbKey; value: Uint8Array }[]
   keys(range?: LmdbRange): LmdbKey[]
-  /** False if removing the key could kill the process, because lmdb would read a damaged page of its value. */
-  isRemovable(key: LmdbKey): boolean
+  /**
+   * The keys that the range has at the time of the call, except those whose removal could kill the process, because lmdb
+   * would read a damaged page of the value. The values must not change meanwhile.
+   */
+  removableKeys(range: LmdbRange): Promise<LmdbKey[]>
 }
 
 /** lmdb exports its encoding of keys, but does not declare it. */
@@ -52,11 +55,11 @@ export class LmdbReader {
   }
 
   table(name: string): LmdbTableReader {
-    const ofKey = <T>(key: LmdbKey, use: (pages: LmdbPages, node: LmdbNode) => T): T | undefined => {
+    const get = (key: LmdbKey): Uint8Array | undefined => {
       const wanted = keyValueToBuffer(key)
       const { pages, root } = this.#treeOf(name)
       for (const node of root === undefined ? [] : entriesFrom(pages, root, wanted))
-        return node.key.equals(wanted) ? use(pages, node) : undefined
+        return node.key.equals(wanted) ? readValue(pages, node) : undefined
       return undefined
     }
     const ofRange = <T>(range: LmdbRange, use: (pages: LmdbPages, node: LmdbNode) => T): T[] => {
@@ -70,10 +73,15 @@ export class LmdbReader {
       return found
     }
     return {
-      get: (key) => ofKey(key, readValue),
+      get,
       range: (range = {}) => ofRange(range, (pages, node) => ({ key: keyOf(node), value: readValue(pages, node) })),
       keys: (range = {}) => ofRange(range, (_, node) => keyOf(node)),
-      isRemovable: (key) => ofKey(key, hasIntactHead) ?? true,
+      async removableKeys(range) {
+        const keys: LmdbKey[] = []
+        for (const { pages, node } of ofRange(range, (pages, node) => ({ pages, node })))
+          if (await hasIntactHead(pages, node)) keys.push(keyOf(node))
+        return keys
+      },
     }
   }
 

@@ -1,6 +1,7 @@
 // Reads the B-tree pages of an lmdb environment with read(). lmdb reads through a memory map, so a bad sector, or a pointer
 // that leads outside the file, kills the process with a signal. Here each is an error. The values have their own checksums.
-import { readSync } from 'node:fs'
+import { read, readSync } from 'node:fs'
+import { promisify } from 'node:util'
 import { uninitialized } from '../process/node-bytes.js'
 
 // Layout of a page, little-endian: u64 number · u64 transaction · u16 · u16 flags · u16 end of the offsets · u16 begin of the nodes · offsets …
@@ -73,12 +74,12 @@ export function readValue({ fd, pageSize }: LmdbPages, node: LmdbNode): Uint8Arr
   return value
 }
 
-/** Whether the first page of an entry's value is intact. */
-export function hasIntactHead({ fd, pageSize }: LmdbPages, node: LmdbNode): boolean {
+/** Whether the first page of an entry's value is intact. It is read in the thread pool, because it may not be cached. */
+export async function hasIntactHead({ fd, pageSize }: LmdbPages, node: LmdbNode): Promise<boolean> {
   if (node.kind !== 'large') return true
   const page = Buffer.alloc(pageSize)
   try {
-    readSync(fd, page, 0, pageSize, Number(node.page) * pageSize)
+    await promisify(read)(fd, page, 0, pageSize, Number(node.page) * pageSize)
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error
     return false

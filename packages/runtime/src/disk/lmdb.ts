@@ -144,7 +144,12 @@ function openReadOnly(path: string, options: ReadOnlyOptions): ReadableLmdb {
   const refuse = (): never => {
     throw new Error(`store ${path} is open only for reading`)
   }
-  const empty: LmdbTableReader = { get: () => undefined, range: () => [], keys: () => [], isRemovable: () => true }
+  const empty: LmdbTableReader = {
+    get: () => undefined,
+    range: () => [],
+    keys: () => [],
+    removableKeys: async () => [],
+  }
   return {
     table: (name) => ({ ...(reader?.table(name) ?? empty), put: refuse, remove: refuse }),
     close: async () => reader?.close(),

@@ -1,6 +1,6 @@
 // Finds snapshot chunks that the manifest no longer references, so that they can be removed a few keys per transaction.
 // Dropping a large snapshot then neither blocks the event loop nor makes one commit slow.
-import type { LmdbTable } from '@coppice/runtime/server'
+import type { LmdbKey } from '@coppice/runtime/server'
 import type { Manifest } from './manifest.js'
 import type { ChunkKey, StoreTables } from './store-tables.js'
 
@@ -9,27 +9,13 @@ const LAST: ChunkKey = [Number.MAX_SAFE_INTEGER, 0]
 const FIRST: ChunkKey = [0, 0]
 
 /**
- * Removes up to `limit` snapshot chunks that the manifest no longer references. Must be called inside a commit. Returns
- * the number removed; a result below `limit` means that no such chunks remain.
+ * Finds up to `limit` chunks in each range that the manifest does not reference. The manifest must be the newest one, and
+ * durable. Those chunks then stay dead, because slots are never reused. A chunk that begins with a bad sector is left out,
+ * which also keeps that sector out of use.
  */
-export function removeDead(t: StoreTables, m: Manifest, limit: number): number {
-  let left = limit
-  for (const [start, end] of deadChunks(m)) {
-    left -= removeRange(t.chunks, start, end, left)
-    if (left === 0) return limit
-  }
-  return limit - left
-}
-
-function removeRange(table: LmdbTable, start: ChunkKey, end: ChunkKey, limit: number): number {
-  // A chunk that begins with a bad sector stays, which also keeps that sector out of use.
-  let removed = 0
-  for (const key of table.keys({ start, end, limit: 2 * limit })) {
-    if (!table.isRemovable(key)) continue
-    table.remove(key)
-    if (++removed === limit) break
-  }
-  return removed
+export async function findDead(t: StoreTables, m: Manifest, limit: number): Promise<LmdbKey[]> {
+  const found = deadChunks(m).map(([start, end]) => t.chunks.removableKeys({ start, end, limit }))
+  return (await Promise.all(found)).flat()
 }
 
 function deadChunks(m: Manifest): [ChunkKey, ChunkKey][] {

@@ -6,13 +6,13 @@ import { rmSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { assert, type Index } from '@coppice/protocol'
-import { setImmediate } from '@coppice/runtime'
+import { nextTurn } from '@coppice/runtime'
 import { StartupError, type OpenFile } from '@coppice/runtime/server'
 import { isBulk } from '../../core/storage/disk-lanes.js'
 import type { DiskWrite, ReplicaMeta, UnfinishedSnapshot } from '../../core/io.js'
 import { ballastPathIn } from '../monitor/ballast.js'
 import { DiskJournal } from './disk-journal.js'
-import { removeDead } from './dead-ranges.js'
+import { findDead } from './dead-ranges.js'
 import type { SegmentFiles } from '../log/segment-files.js'
 import { SegmentLog } from '../log/segment-log.js'
 import { lastGeneration, type Manifest } from './manifest.js'
@@ -34,8 +34,8 @@ import { needChunk, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.j
 import { StoreScrub } from './store-scrub.js'
 import type { StoreTables } from './store-tables.js'
 
-/** The maximum number of unreferenced snapshot chunks that one transaction removes. A page of each is read first. */
-const SWEEP_KEYS = 64
+/** The number of unreferenced snapshot chunks that one transaction removes. Its flushes delay those of the log. */
+const SWEEP_KEYS = 256
 /** lmdb's file is replaced if it exceeds this multiple of its snapshot by this many bytes. */
 const SHRINK = { snapshots: 6, bytes: 32 * 1024 * 1024 }
 const NO_PIECE: SnapshotPiece = { header: undefined, bytes: undefined }
@@ -513,26 +513,24 @@ export class DiskStore implements ReplicaStorage {
   #maybeSweep(): void {
     if (this.#sweeping || this.#closing || this.#holds > 0) return
     this.#sweeping = true
-    setImmediate(() => this.#sweep())
+    this.#sweep().catch((error: Error) => this.fail(`${this.path}: ${error.message}`))
   }
 
-  #sweep(): void {
-    if (this.#closing || this.#failure !== undefined) return
-    let more = true
-    const remove = (): void => {
-      // Remove nothing until the newest manifest is durable, because readers still use the previous manifest, which may
-      // reference these chunks. Also wait for readers that have pinned an earlier state, for the same reason.
-      if (this.#image.manifest !== this.#durable.manifest || this.#holds > 0) return
-      try {
-        more = removeDead(this.tables, this.#image.manifest, SWEEP_KEYS) === SWEEP_KEYS
-      } catch (error) {
-        this.fail(`${this.path}: ${(error as Error).message}`)
-      }
+  async #sweep(): Promise<void> {
+    const isOpen = (): boolean => !this.#closing && this.#failure === undefined
+    for (;;) {
+      await nextTurn()
+      await this.#lmdb.replacing
+      const { manifest } = this.#durable
+      // Readers use the previous manifest until the newest one is durable, and a hold pins an earlier one. The end of
+      // either starts a new sweep.
+      if (!isOpen() || this.#image.manifest !== manifest || this.#holds > 0) break
+      const keys = await findDead(this.tables, manifest, SWEEP_KEYS)
+      if (!isOpen() || (keys.length === 0 && this.#durable.manifest === manifest)) break
+      const remove = (): void => keys.forEach((key) => this.tables.chunks.remove(key))
+      await new Promise<void>((resolve) => this.#lmdb.commit(remove, resolve))
     }
-    this.#lmdb.commit(remove, () => {
-      this.#sweeping = false
-      if (more) this.#maybeSweep()
-    })
+    this.#sweeping = false
   }
 }
 
