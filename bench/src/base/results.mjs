@@ -9,6 +9,8 @@ import { note } from '../../dist/base/tool.js'
 const TOLERANCE = 1.05
 const TITLES = { coppice: 'Coppice', etcd: 'etcd', release: 'last release', redis: 'Redis' }
 const MARKS = { etcd: 'etcd wins', release: 'got worse' }
+/** The rows that Coppice loses by design. docs/performance.md gives the reason above each table. */
+const TRADED = ['renewals, median ms', 'one member at 60 ms: a lone put, at the leader']
 
 /** The coppice commands to compare, by the name of their system. `release` is the directory of a built clone, or ''. */
 export function commandsOf(release) {
@@ -47,7 +49,7 @@ export function tableOf(title, results) {
     row,
     ...systems.map((name) => (isComplete(figures[name]) ? short(median(figures[name])) : 'failed')),
     ...rivals.map((name) => ratioOf(figures, name)).map((ratio) => (Number.isFinite(ratio) ? ratio.toFixed(2) : '-')),
-    marksOf(figures).join(', '),
+    marksOf(row, figures).join(', '),
   ])
   return markdownTable(
     [title, ...systems.map((name) => TITLES[name]), ...rivals.map((name) => `÷ ${TITLES[name]}`), ''],
@@ -65,8 +67,9 @@ export function loses(figures, rival) {
   return ratioOf(figures, rival) > TOLERANCE
 }
 
-function marksOf(figures) {
-  return Object.entries(MARKS).flatMap(([rival, mark]) => (loses(figures, rival) ? `**${mark}**` : []))
+function marksOf(row, figures) {
+  const marks = TRADED.includes(row) ? { ...MARKS, etcd: `${MARKS.etcd}, by design` } : MARKS
+  return Object.entries(marks).flatMap(([rival, mark]) => (loses(figures, rival) ? `**${mark}**` : []))
 }
 
 function isComplete(runs) {

@@ -23,6 +23,12 @@ test('a row is marked if it is more than 5 % behind etcd or the last release, or
   expect(marks).toEqual(['', '', 'etcd wins', 'got worse', 'etcd wins,got worse', ''])
 })
 
+test('a latency that Coppice trades for something else is marked as lost by design', () => {
+  const fleet = { ...board, results: { 'renewals, median ms': results['row-lost'] } }
+  const page = withTables('<!-- scoreboard: fleet --><!-- /scoreboard -->', { fleet })
+  expect(page).toMatch(/renewals, median ms.*\*\*etcd wins, by design\*\*/)
+})
+
 test('the manual gets every row of every part, and a later run replaces only its own table', () => {
   const boards = Object.fromEntries(Object.keys(PARTS).map((name) => [name, board]))
   const page = withTables(pageOf('docs/performance.md'), boards)
