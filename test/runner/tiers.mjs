@@ -59,7 +59,7 @@ const NIGHTLY = [
   ...SIMULATED.map((name) => ({ ...shard(name), background: true })),
   ...readdirSync(join(root, 'test/nightly'), { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !SIMULATED.includes(entry.name))
-    .map(({ name }) => shard(name)),
+    .map(({ name }) => ({ ...shard(name), workers: WAITING_WORKERS })),
   { name: 'adapters', adapters: [] },
 ]
 
