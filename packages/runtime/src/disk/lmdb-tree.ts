@@ -39,28 +39,51 @@ export type LmdbNode = { readonly key: Buffer } & (
   | { readonly kind: 'small'; readonly value: Buffer }
 )
 
+/** A page of a tree. Its nodes are decoded on demand, because a search needs few of them. */
+interface TreePage {
+  readonly isBranch: boolean
+  readonly count: number
+  readonly nodeAt: (index: number) => LmdbNode
+}
+
 /** Throws an LmdbDamaged if anything in the tree with this root, or in its tables, would crash lmdb. */
 export function checkTree(pages: LmdbPages, root: bigint): void {
   const waiting = [root]
   // Visiting more pages than exist means that there is a cycle.
   for (let seen = 0; waiting.length > 0; seen++) {
     const number = waiting.pop()!
+    if (number === NO_PAGE) continue
     if (seen > pages.lastPage) throw new LmdbDamaged(`page ${number} is outside the file`)
-    for (const node of readNodes(pages, number))
+    const { count, nodeAt } = readPage(pages, number)
+    for (let i = 0; i < count; i++) {
+      const node = nodeAt(i)
       if (node.kind === 'branch' || node.kind === 'table') waiting.push(node.page)
+    }
   }
 }
 
 /** Yields the entries of a tree in the order of their keys, beginning with the first that is not below `start`. */
 export function* entriesFrom(pages: LmdbPages, root: bigint, start?: Buffer, depth = 0): Generator<LmdbNode, void> {
+  if (root === NO_PAGE) return
   if (depth > MAX_DEPTH) throw new LmdbDamaged(`page ${root} is damaged`)
-  const nodes = readNodes(pages, root)
-  const isBelowStart = (node: LmdbNode | undefined): boolean => start !== undefined && node?.key.compare(start) === -1
-  for (const [i, node] of nodes.entries()) {
-    if (node.kind !== 'branch') {
-      if (!isBelowStart(node)) yield node
-    } else if (!isBelowStart(nodes[i + 1])) yield* entriesFrom(pages, node.page, start, depth + 1)
+  const page = readPage(pages, root)
+  for (let i = start === undefined ? 0 : indexOf(page, start); i < page.count; i++) {
+    const node = page.nodeAt(i)
+    if (node.kind === 'branch') yield* entriesFrom(pages, node.page, start, depth + 1)
+    else yield node
   }
+}
+
+/** Returns the index of the first entry that is not below `key`, or of the first branch that may lead to such an entry. */
+function indexOf({ isBranch, count, nodeAt }: TreePage, key: Buffer): number {
+  // The first node of a branch page has no key.
+  let low = isBranch ? 1 : 0
+  for (let high = count; low < high;) {
+    const middle = (low + high) >> 1
+    if (nodeAt(middle).key.compare(key) < 0) low = middle + 1
+    else high = middle
+  }
+  return isBranch ? low - 1 : low
 }
 
 /** Returns a copy of the value of an entry. */
@@ -87,8 +110,7 @@ export async function hasIntactHead({ fd, pageSize }: LmdbPages, node: LmdbNode)
   return page.readBigUInt64LE(0) === node.page
 }
 
-function readNodes({ fd, pageSize, lastPage }: LmdbPages, number: bigint): LmdbNode[] {
-  if (number === NO_PAGE) return []
+function readPage({ fd, pageSize, lastPage }: LmdbPages, number: bigint): TreePage {
   if (number > BigInt(lastPage)) throw new LmdbDamaged(`page ${number} is outside the file`)
   const page = Buffer.alloc(pageSize)
   readSync(fd, page, 0, pageSize, Number(number) * pageSize)
@@ -100,7 +122,7 @@ function readNodes({ fd, pageSize, lastPage }: LmdbPages, number: bigint): LmdbN
   const upper = page.readUInt16LE(UPPER_AT)
   check(page.readBigUInt64LE(0) === number && (kind === BRANCH || kind === LEAF))
   check(lower <= upper && upper <= pageSize - PAGE_HEADER_BYTES)
-  return Array.from({ length: lower >> 1 }, (_, i): LmdbNode => {
+  const nodeAt = (i: number): LmdbNode => {
     const at = PAGE_HEADER_BYTES + page.readUInt16LE(PAGE_HEADER_BYTES + 2 * i)
     check(at + NODE_HEADER_BYTES <= pageSize)
     const valueAt = at + NODE_HEADER_BYTES + page.readUInt16LE(at + 6)
@@ -119,5 +141,6 @@ function readNodes({ fd, pageSize, lastPage }: LmdbPages, number: bigint): LmdbN
     if ((flags & IS_TABLE) === 0) return { kind: 'small', key, value: page.subarray(valueAt, valueAt + size) }
     check(size >= TABLE_BYTES)
     return { kind: 'table', key, page: page.readBigUInt64LE(valueAt + ROOT_AT) }
-  })
+  }
+  return { isBranch: kind === BRANCH, count: lower >> 1, nodeAt }
 }
