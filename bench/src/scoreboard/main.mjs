@@ -2,7 +2,7 @@
 // or that got worse by more than 5 %, and writes the tables of docs/performance.md and README.md after each part.
 // The scoreboard needs Linux, root, etcd, etcdctl, cc, ip and ss. If a part fails, it runs the others and exits with 1.
 //
-//   --size full        about 45 minutes and 30 GiB of disk; quick takes about 10, and tiny only checks that all parts work
+//   --size full        about 50 minutes and 30 GiB of disk; quick takes about 10, and tiny only checks that all parts work
 //   --parts zones,reads,large,fleet,peers   the other parts keep their results; none only writes the pages again
 //   --runs N           the runs of each row, instead of the number that the size has
 //   --release DIR      a built clone of the last release (default: builds it from this repository's history)
