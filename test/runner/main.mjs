@@ -36,6 +36,8 @@ function plan() {
   let stages = tier.stages.filter((stage) => wanted.length === 0 || wanted.includes(stage.name))
   if (name === 'changed') stages = touchedStages(stages, changedFiles(root, flags.since ?? 'main'))
   const record = name === 'release' ? new ReleaseRecord(root) : undefined
+  // The names of many stages would exceed the limit of a file name.
+  const label = wanted.length === 1 ? `${name}-${wanted[0]}` : name
   return {
     stages: record?.missing(stages) ?? stages,
     stopsAtFailure: tier.stopsAtFailure && !flags['keep-going'],
@@ -43,7 +45,7 @@ function plan() {
     seed: tier.hasNewSeeds ? (record?.seed ?? firstNewSeed()) : undefined,
     record,
     onlyLists: flags.list,
-    timesFile: join(root, 'test-results', `${positionals.join('-').replaceAll('/', '-')}.tsv`),
+    timesFile: join(root, 'test-results', `${label.replaceAll('/', '-')}.tsv`),
   }
 }
 
