@@ -126,6 +126,7 @@ export class Cluster {
     }
     this.#makeHosts()
     this.oracle.replicas = this.replicas
+    this.oracle.registers.hasOlderVoters = plan.programs !== 'newest'
     this.oracle.times.isHandedOn = plan.programs === 'newest' || plan.oldRelease === 'previous'
   }
 

@@ -5,20 +5,27 @@ import type { Accepted, Ballot, ConfigState, Epoch, NodeId, StoreId } from '@cop
 import { compareBallots } from '@coppice/configsvc'
 import { check } from '../kernel/violation.js'
 
+/** A value as JSON: all of it, and the part that a config server before 0.9.0 keeps. */
+interface Text {
+  readonly whole: string
+  readonly older: string
+}
 interface Vote {
-  readonly value: string
+  readonly value: Text
   readonly stores: Set<StoreId>
   chosen: boolean
 }
 interface Chosen {
-  readonly value: string
+  readonly value: Text
   /** The lowest ballot in which the value was chosen. */
   readonly ballot: Ballot
 }
 
 export class Registers {
+  /** Whether config servers of an older release may run. */
+  hasOlderVoters = false
   readonly #votes = new Map<string, Vote>()
-  readonly #texts = new WeakMap<ConfigState, string>()
+  readonly #texts = new WeakMap<ConfigState, Text>()
   readonly #chosenByVersion = new Map<number, Chosen>()
   readonly #begun = new Set<string>()
   readonly #heldByStore = new Map<StoreId, number>()
@@ -45,7 +52,8 @@ export class Registers {
   /** Called when a config server regards this value as chosen. Checks that the voters' disks confirm the choice. */
   learned(id: NodeId, value: ConfigState): void {
     const { version } = value
-    check(this.#chosenByVersion.get(version)?.value === this.#textOf(value), 'P1', () => {
+    const chosen = this.#chosenByVersion.get(version)
+    check(chosen !== undefined && this.#agree(chosen.value, this.#textOf(value)), 'P1', () => {
       return `${id} takes version ${version} for chosen, which no majority of its config servers holds`
     })
   }
@@ -64,7 +72,11 @@ export class Registers {
       vote = { value: text, stores: new Set(), chosen: false }
       this.#votes.set(key, vote)
     }
-    check(vote.value === text, 'P1', () => `two values in ballot ${key}: ${vote.value} and ${text}`)
+    check(
+      this.#agree(vote.value, text),
+      'P1',
+      () => `two values in ballot ${key}: ${vote.value.whole} and ${text.whole}`,
+    )
     vote.stores.add(store)
     this.#heldByStore.set(store, Math.max(version, this.#heldByStore.get(store) ?? 0))
     const { stores } = vote
@@ -78,7 +90,7 @@ export class Registers {
   }
 
   /** Checks P2: a ballot's first proposal must not lose or replace any value that was chosen in a lower ballot. */
-  #begins(ballot: Ballot, version: number, text: string): void {
+  #begins(ballot: Ballot, version: number, text: Text): void {
     const name = `${ballot.round}/${ballot.node}`
     if (this.#begun.has(name)) return
     this.#begun.add(name)
@@ -88,28 +100,33 @@ export class Registers {
       check(version >= v, 'P2', () => {
         return `ballot ${name} begins at version ${version}, and version ${v} was chosen before it: it is lost`
       })
-      check(version > v || text === before.value, 'P3', () => {
-        return `ballot ${name} begins with another version ${version} than the one that was chosen: ${text}`
+      check(version > v || this.#agree(text, before.value), 'P3', () => {
+        return `ballot ${name} begins with another version ${version} than the one that was chosen: ${text.whole}`
       })
       return
     }
   }
 
   /** Values are shared between simulated hosts, so each one is serialized only once. */
-  #textOf(value: ConfigState): string {
+  #textOf(value: ConfigState): Text {
     let text = this.#texts.get(value)
     if (text === undefined) {
-      // Decoding a value may change the order of its fields.
-      text = JSON.stringify(Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))))
+      const { preferred: _preferred, standbys: _standbys, nonVoting: _nonVoting, ...older } = value
+      text = { whole: jsonOf(value), older: jsonOf(older) }
       this.#texts.set(value, text)
     }
     return text
   }
 
-  #chosen(ballot: Ballot, version: number, value: ConfigState, text: string): ConfigState | undefined {
+  /** P9: a copy that has passed through an older config server lacks the placement. It may differ in nothing else. */
+  #agree(a: Text, b: Text): boolean {
+    return a.whole === b.whole || (this.hasOlderVoters && (a.whole === b.older || a.older === b.whole))
+  }
+
+  #chosen(ballot: Ballot, version: number, value: ConfigState, text: Text): ConfigState | undefined {
     const before = this.#chosenByVersion.get(version)
-    check(before === undefined || before.value === text, 'P3', () => {
-      return `version ${version} chosen twice: ${before!.value} and ${text}`
+    check(before === undefined || this.#agree(before.value, text), 'P3', () => {
+      return `version ${version} chosen twice: ${before!.value.whole} and ${text.whole}`
     })
     if (before !== undefined) {
       if (compareBallots(ballot, before.ballot) < 0) this.#chosenByVersion.set(version, { value: text, ballot })
@@ -149,4 +166,9 @@ export class Registers {
       check(!old.formerConfigServers.includes(id), 'P6', () => `${id} votes again under its former id`)
     }
   }
+}
+
+/** Sorts the fields, because decoding a value may change their order. */
+function jsonOf(value: object): string {
+  return JSON.stringify(Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))))
 }
