@@ -148,7 +148,7 @@ test.skipIf(BROWSER === undefined)(
     const [own, foreign] = [await served(ports[0]!), await served(ports[1]!)]
     const browser = await startBrowser()
     const connected = (timeout: string): string =>
-      `import('@coppice/vkv').then(({ connect }) => connect('coppice://${cluster}', { timeout: '${timeout}' }))`
+      `import('coppice').then(({ connect }) => connect('coppice://${cluster}', { timeout: '${timeout}' }))`
     try {
       const page = await opened(browser, own)
       const sum = `${connected('60s')}.then(async (db) => {
