@@ -207,6 +207,21 @@ export const LISTED = [
       newer.note.warnings?.some((message) => message.includes('fallback')),
   },
   {
+    name: 'suspected fallbacks',
+    kind: 'typed',
+    isIn: only('0.6.0'),
+    isRare: true,
+    reason:
+      'A typed view refused a value that may read back as a fallback. Since 0.7.0, it stores the value as given and warns, unless the fallback is certain.',
+    matches: ({ step: { library, schema }, older, newer }) =>
+      isRefused(older) &&
+      older.note.message.includes("the schema's default") &&
+      isAccepted(newer) &&
+      isDeepStrictEqual(newer.value.stored, newer.note.given) &&
+      fallsBack(library, schema, newer.note.given) &&
+      newer.note.warnings?.some((message) => message.includes('is stored, but does not read back')),
+  },
+  {
     name: 'lost fields',
     kind: 'typed',
     isIn: upTo('0.6.0'),
