@@ -49,6 +49,11 @@ export function isRefusal({ cause }: Error): boolean {
   return cause instanceof Refused && cause.status < 500
 }
 
+/** Whether an error of `askServer` means that the request was sent, and its outcome is unknown. */
+export function isUnanswered({ cause }: Error): boolean {
+  return cause instanceof Unanswered
+}
+
 /** @internal Sends a JSON request. Rejects with an error that names the server. */
 export async function askServer<T extends z.ZodType>(
   address: string,
@@ -98,7 +103,7 @@ export async function askFirst<T>(
       }
     }
     const mayPass = failures.some(
-      ({ cause }) => cause instanceof Unanswered || (cause instanceof Refused && cause.status >= 500),
+      (failure) => isUnanswered(failure) || (failure.cause instanceof Refused && failure.cause.status >= 500),
     )
     if (!mayPass || monotonicMs() >= deadline)
       throw new Error(failures.map(({ message }) => message).join('; ') || 'no config server is known')

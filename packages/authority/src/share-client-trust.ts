@@ -8,7 +8,7 @@ import { HttpError, jsonEndpoint } from '@coppice/runtime/server'
 import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { ChangingClientTrust, ClientTrust, Endpoint } from '@coppice/runtime/server'
 import { z } from 'zod'
-import { askServer } from './ask.js'
+import { askServer, isUnanswered } from './ask.js'
 import {
   changedTrust,
   currentTrust,
@@ -38,9 +38,13 @@ const REPEAT_MS = 3_600_000
 /** Returns the merged copies of the servers that have answered, and the error of each other one by its address. */
 async function exchange(addresses: readonly string[], credentials: Credentials, items: TrustItems) {
   const errors = new Map<string, string>()
+  const ask = (address: string) => askServer(address, { credentials }, PATH, { items }, messageSchema)
+  // A server that learns of a dropped CA from another one aborts the handshakes in progress, so it is asked again.
+  const askTwice = (address: string) =>
+    ask(address).catch((error: Error) => (isUnanswered(error) ? ask(address) : Promise.reject(error)))
   const copies = await Promise.all(
     addresses.map((address) =>
-      askServer(address, { credentials }, PATH, { items }, messageSchema).then(
+      askTwice(address).then(
         (answer) => answer.items,
         ({ message }: Error) => (errors.set(address, message), []),
       ),
