@@ -9,8 +9,8 @@ export class JournalDisk {
   slowness = 1
   /** Added to the latency of reads. */
   readDelayMs = 0
-  /** While it is set, no value and no block can be written. */
-  isFull = false
+  /** The writes that fail for lack of space. */
+  refused: readonly ('append' | 'appendValues')[] = []
   /** The number of reads, and of crashes that damaged the journal's tail. */
   reads = 0
   tornTails = 0
@@ -40,7 +40,7 @@ export class JournalDisk {
     const crashes = this.#crashes
     this.#kernel.at(at, () => {
       if (crashes !== this.#crashes) return
-      if (this.isFull && request.op.startsWith('append'))
+      if (this.refused.some((op) => op === request.op))
         return done({ kind: 'journalDone', token, error: 'ENOSPC', isNoSpace: true })
       const bytes = this.content.execute(request)
       done({

@@ -114,7 +114,7 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
     async (s) => {
       await fill(s, 1)
       const { members } = s
-      for (const member of members) member.journalDisk.isFull = true
+      for (const member of members) member.journalDisk.refused = ['append', 'appendValues']
       // A snapshot holds the open block itself, so a block must end first.
       const { journal } = members[0]!.view!
       for (const { end } = journal; journal.blocks.at(-1)!.at < end;) await fill(s, 1)
@@ -123,7 +123,7 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       const before = indexes()
       await fill(s, 4)
       check(indexes() === before, 'V4', () => 'a snapshot was committed without its journal')
-      for (const member of members) member.journalDisk.isFull = false
+      for (const member of members) member.journalDisk.refused = []
       await expectSoon(s, 'a snapshot is committed', () => indexes() !== before)
       await Promise.all(members.map((member) => restart(s, member)))
       for (const member of members) expectIntact(member)
@@ -296,11 +296,12 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       await fill(s, 3)
       const backup = s.members[1]!
       const reader = s.reader(backup)
-      backup.journalDisk.isFull = true
+      // The blocks still fit. Otherwise the snapshot would wait for them, and ask for the values only afterwards.
+      backup.journalDisk.refused = ['appendValues']
       await fill(s, 4)
       check((await readAll(reader)) === KEYS.length, 'I10', () => 'an unwritten value is not served')
       const before = backup.store.snapshot
-      backup.journalDisk.isFull = false
+      backup.journalDisk.refused = []
       await expectSoon(s, 'a snapshot is committed', () => backup.store.snapshot !== before)
       for (let round = 0; round < 3; round++) {
         await restart(s, backup)
