@@ -452,6 +452,34 @@ test('a fallback judges only the content that it validates', async () => {
   }
 })
 
+test('the fallback of an alternative does not judge content that an earlier alternative accepts', async () => {
+  const { world, kv } = setUp()
+  const put = (schema: unknown, a: unknown) => world.run(kv.typed<unknown>(schema as never).put('k', { a }))
+  const hide = ({ a }: Fields) => ({ isSet: Boolean(a) })
+  const schemas = ZODS.flatMap((zod) => {
+    const [number, flag] = [zod.number(), zod.boolean().catch(true)]
+    const records = zod.union([zod.object({ a: number }), zod.object({ a: flag })])
+    return [zod.object({ a: zod.union([number, flag]) }).transform(hide), records.transform(hide)]
+  })
+  const ofValibot = v.pipe(v.object({ a: v.union([v.number(), v.fallback(v.boolean(), true)]) }), v.transform(hide))
+  for (const schema of [...schemas, ofValibot]) {
+    await put(schema, 1_500)
+    expect(await world.run(kv.json().get('k'))).toEqual({ a: 1_500 })
+    await expect(put(schema, 'ten')).rejects.toThrow("the schema's default")
+  }
+})
+
+test('a fallback that would replace the entries of a record is found', async () => {
+  const { world, kv } = setUp()
+  const put = (schema: unknown, a: unknown) => world.run(kv.typed<unknown>(schema as never).put('k', { a }))
+  const schemas = ZODS.map((zod) => zod.object({ a: zod.record(zod.string(), zod.number()).catch({}) }))
+  for (const schema of [...schemas, v.object({ a: v.fallback(v.record(v.string(), v.number()), {}) })]) {
+    await put(schema, { x: 1 })
+    await put(schema, { x: null })
+    await expect(put(schema, { x: 1, y: 'ten' })).rejects.toThrow("the schema's default")
+  }
+})
+
 test('a plain put does not convert again what it passes on from the last read', async () => {
   const { world, kv } = setUp()
   const typed = kv.typed(z.object({ timeout: z.number().transform((ms) => Math.floor(ms / 1_000)), n: z.number() }))

@@ -114,6 +114,29 @@ export const LISTED = [
       isAccepted(older) && isRefused(newer) && fallsBack(library, schema, older.note.given),
   },
   {
+    name: 'entries under a fallback',
+    kind: 'typed',
+    isIn: upTo('0.8.0'),
+    isRare: true,
+    reason: 'A typed view stored a record with an invalid entry, and all of its entries then read as the fallback.',
+    matches: ({ step: { library, schema }, older, newer }) =>
+      isAccepted(older) &&
+      isRefused(newer) &&
+      /\.record\(\).*\.catch\(/.test(schemaText(schema)) &&
+      fallsBack(library, schema, older.note.given),
+  },
+  {
+    name: 'fallbacks of other alternatives',
+    kind: 'typed',
+    isIn: (version) => ['0.7.0', '0.8.0'].includes(version),
+    isRare: true,
+    reason: 'A typed view refused a valid input of a union, because a later alternative has a fallback.',
+    matches: (each) =>
+      /union\(.*\.catch\(/.test(schemaText(each.step.schema)) &&
+      each.older.note?.message?.includes("the schema's default") &&
+      acceptsWithoutLoss(each),
+  },
+  {
     name: 'inputs that read like a concealed fallback',
     kind: 'typed',
     isIn: upTo('0.4.0'),

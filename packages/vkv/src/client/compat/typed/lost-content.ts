@@ -44,7 +44,7 @@ interface Reads {
 
 export function lostContent(
   parse: Parse<unknown>,
-  { fallbacks, normalizers, isOpaque, movable, pipes }: SchemaParts,
+  { fallbacks, normalizers, isOpaque, movable, pipes, describes }: SchemaParts,
   written: unknown,
   trip: Trip,
   { lastJson, isDerived }: Reads,
@@ -74,7 +74,7 @@ export function lostContent(
     return output !== undefined && !differenceOf(output.value, partAt(read, path))
   }
   const replaces = ({ validates, rejects }: Fallback, path: ValuePath): boolean =>
-    validates(path) && rejects(partAt(stored, path))
+    validates(stored, path) && rejects(partAt(stored, path))
   const fallsBack = atOrAbove((path) =>
     fallbacks.some(
       (fallback) =>
@@ -97,7 +97,7 @@ export function lostContent(
   const replaced =
     suspects.find(
       (path) =>
-        (fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
+        (fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path) || describes(path))) ||
         (isOpaque && hasPart(read, path) && isInvalid(path)),
     ) ?? consumed.find((path) => fallbacks.some((fallback) => replaces(fallback, path)))
   if (replaced !== undefined) return { path: replaced }

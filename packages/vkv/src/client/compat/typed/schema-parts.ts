@@ -1,7 +1,7 @@
 // Reads what a schema of zod 3, zod 4 or valibot declares. Standard Schema describes no parts, so any other schema is opaque.
 import type { ValuePath } from '../../values/invalid-value.js'
 import { parserOf, type Schema } from '../../values/schema.js'
-import { isObject } from '../../values/value-paths.js'
+import { isObject, partAt } from '../../values/value-paths.js'
 import { mayBeTime } from './clock-readings.js'
 
 /** A schema that answers invalid content with a value of its own, as zod's `catch` and valibot's `fallback` do. */
@@ -10,7 +10,7 @@ export interface Fallback {
   /** The schema itself, and the transforms that get its result. */
   readonly schemas: Schema<unknown>[]
   /** Whether it gets the content at this path of the stored form. */
-  validates(path: ValuePath): boolean
+  validates(stored: unknown, path: ValuePath): boolean
   /** Whether it may also get content at other paths, as it does behind a pipe. */
   readonly hasUnknownPaths: boolean
   /** The names of the nearest fields that contain it, and '' if it lies outside all fields. */
@@ -37,6 +37,8 @@ export interface SchemaParts {
   readonly normalizers: readonly Schema<unknown>[]
   readonly fallbacks: readonly Fallback[]
   readonly pipes: readonly Pipe[]
+  /** Whether a part describes the content at this path, as a record does for any key. */
+  describes(path: ValuePath): boolean
   /** By the pattern of its path, the constant of each default, that it varies, or null if that is open (generated-defaults.ts). */
   readonly knownDefaults: Map<string, unknown>
 }
@@ -69,7 +71,7 @@ function inspect(schema: Part): SchemaParts {
       fallbacks.set(part, {
         rejects,
         schemas: [part as Schema<unknown>],
-        validates: (path) => partsAt(schema, path).includes(part),
+        validates: (stored, path) => partsAt(schema, path, { content: stored }).includes(part),
         hasUnknownPaths: unlocated.has(part),
         within: new Set(),
       })
@@ -111,6 +113,7 @@ function inspect(schema: Part): SchemaParts {
     normalizers,
     fallbacks: [...fallbacks.values()],
     pipes,
+    describes: (path) => all.length > 0 && partsAt(schema, path).length > 0,
     knownDefaults: new Map(),
   }
 }
@@ -150,21 +153,27 @@ function layersOf(part: Part): Part[] {
   return isObject(inner) ? [part, ...layersOf(inner)] : [part]
 }
 
-/** Returns the parts that may get the content at `path`. */
-export function partsAt(root: Part, path: ValuePath): Part[] {
+/** Returns the parts that may get the content at `path`. With the root's content, only the accepting option of a union counts. */
+export function partsAt(root: Part, path: ValuePath, given?: { readonly content: unknown }): Part[] {
   const parts = layersOf(root).flatMap((part) =>
     /union|variant|lazy|intersect/i.test(typeOf(part))
-      ? [part, ...childrenOf(part).flatMap((each) => partsAt(each, []))]
+      ? [part, ...alternativesOf(part, given).flatMap((each) => partsAt(each, [], given))]
       : [part],
   )
   const [step, ...rest] = path
   if (step === undefined) return parts
+  const within = given && { content: partAt(given.content, [step]) }
   return parts.flatMap((part) => {
     const { element, item, items, type, value, valueType } = definitionOf(part)
     const field = fieldsOf(part).find(([name]) => name === step)?.[1]
     const inner: unknown = field ?? items?.[step] ?? element ?? item ?? valueType ?? value ?? type
-    return isObject(inner) && isSchema(inner) ? partsAt(inner, rest) : []
+    return isObject(inner) && isSchema(inner) ? partsAt(inner, rest, within) : []
   })
+}
+
+function alternativesOf(part: Part, given?: { readonly content: unknown }): Part[] {
+  const chosen = given && definitionOf(part)['options']?.find((each: Schema<unknown>) => outputOf(each, given.content))
+  return chosen ? [chosen] : childrenOf(part)
 }
 
 /** Whether exactly one part declares a default at `path`. Each option of a union may have its own. */
