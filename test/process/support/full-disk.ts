@@ -15,6 +15,7 @@ import { countOf, upTo, ValueModel } from './large-values.js'
 
 const MiB = 2 ** 20
 const VALUE_BYTES = 2 ** 15
+const FILLER_BYTES = 16 * MiB
 
 export const canMount = process.platform === 'linux' && spawnSync('unshare', ['--mount', 'true']).status === 0
 
@@ -30,7 +31,9 @@ export function mountDisk(mib: number) {
     until('a full disk', () => {
       const { bavail, bsize } = statfsSync(parent)
       const bytes = bavail * bsize - leftMib * MiB
-      if (bytes > 0) spawnSync('fallocate', ['-l', String(bytes), join(parent, `filler-${randomUUID()}`)])
+      // A file that does not fit gives back all of its space. Servers write meanwhile, so one large file would rarely fit.
+      for (let rest = bytes; rest > 0; rest -= FILLER_BYTES)
+        spawnSync('fallocate', ['-l', String(Math.min(rest, FILLER_BYTES)), join(parent, `filler-${randomUUID()}`)])
       return bytes <= 0
     })
   const free = () => {
@@ -146,7 +149,8 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
     await cluster.whole()
     expect(await runCommand(['verify', ...flags]), name).toMatchObject({ code: 0 })
     const undo = ['kv', 'undo', '--prefix', 'big/', '--to', String(version), '--yes', ...flags]
-    expect(await runCommand(undo), name).toMatchObject({ code: 0 })
+    const undone = await runCommand(undo)
+    expect(undone.code, `${name}: ${undone.stderr}`).toBe(0)
     await model.check(db)
   }
   for (const replica of cluster.replicas)
