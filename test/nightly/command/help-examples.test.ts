@@ -66,7 +66,7 @@ const RULES: readonly Rule[] = [
   { match: /coppice kv purge-history /, where: 'dev' },
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
-  { match: /coppice restart/, where: 'dev', before: 'coppice status --check' },
+  { match: /coppice restart/, where: 'dev', before: 'coppice restart --dry-run' },
   { match: /coppice size \d/, where: 'dev', before: 'coppice status --check' },
   { match: /coppice group rm /, where: 'dev' },
   { match: /coppice (token|audit|certs|invite) |coppice doctor --data/, where: 'secured' },
