@@ -149,8 +149,12 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
     await cluster.whole()
     expect(await runCommand(['verify', ...flags]), name).toMatchObject({ code: 0 })
     const undo = ['kv', 'undo', '--prefix', 'big/', '--to', String(version), '--yes', ...flags]
-    const undone = await runCommand(undo)
-    expect(undone.code, `${name}: ${undone.stderr}`).toBe(0)
+    // Measurements of the full disk may reach the primary only after that write, and count until the next ones do.
+    const undone = await until('space for the undo', async () => {
+      const result = await runCommand(undo)
+      return !result.err.includes('are out of space') && result
+    })
+    expect(undone.code, `${name}: ${undone.err}`).toBe(0)
     await model.check(db)
   }
   for (const replica of cluster.replicas)
