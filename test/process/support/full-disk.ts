@@ -16,6 +16,7 @@ import { countOf, upTo, ValueModel } from './large-values.js'
 const MiB = 2 ** 20
 const VALUE_BYTES = 2 ** 15
 const FILLER_BYTES = 16 * MiB
+const PROVOKE_MS = 45_000
 
 export const canMount = process.platform === 'linux' && spawnSync('unshare', ['--mount', 'true']).status === 0
 
@@ -115,7 +116,8 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   const flags = ['--config', cluster.addresses.join()]
   const ample = join(cluster.dir, 'ample')
 
-  for (const name of kinds) {
+  const rounds = [...kinds]
+  for (const name of rounds) {
     const kind: Kind = WRITES[name]
     const { version } = await db.kv.put('round', name)
     if (kind.isUnforeseen) writeFileSync(ample, '')
@@ -133,9 +135,16 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
       await until('the last write', () => isRefused || kind.provoke(db, cluster).then(() => false), 120_000)
     })()
     const hasEnded = () => cluster.processes.some(({ isRunning }) => !isRunning)
+    const wasRefused = ({ path }: Kind) => refused.some((each) => path.test(each))
+    const deadline = performance.now() + PROVOKE_MS
     await until(`a refused write: ${name}`, () =>
-      fill().then(() => hasEnded() || refused.some((path) => kind.path.test(path))),
+      fill().then(() => hasEnded() || wasRefused(kind) || performance.now() > deadline),
     )
+    if (!hasEnded() && !wasRefused(kind)) {
+      // A group that waits for space for its log or for a new epoch attempts no other write, so the round is repeated.
+      expect([WRITES.log, WRITES.metadata].some(wasRefused), `${name}: refused ${[...new Set(refused)]}`).toBe(true)
+      expect(rounds.push(name), 'the number of rounds').toBeLessThan(kinds.length + 4)
+    }
     isRefused = true
     disk.free()
     rmSync(ample, { force: true })
