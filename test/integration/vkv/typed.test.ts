@@ -455,7 +455,7 @@ test('a fallback judges only the content that it validates', async () => {
 test('the fallback of an alternative does not judge content that an earlier alternative accepts', async () => {
   const { world, kv } = setUp()
   const put = (schema: unknown, a: unknown) => world.run(kv.typed<unknown>(schema as never).put('k', { a }))
-  const hide = ({ a }: Fields) => ({ isSet: Boolean(a) })
+  const hide = ({ a }: { a: number | boolean }) => ({ isSet: Boolean(a) })
   const schemas = ZODS.flatMap((zod) => {
     const [number, flag] = [zod.number(), zod.boolean().catch(true)]
     const records = zod.union([zod.object({ a: number }), zod.object({ a: flag })])
