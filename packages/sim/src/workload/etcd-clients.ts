@@ -147,14 +147,19 @@ export class EtcdClients {
     const { status, body } = await this.#call(client, { kind: etcd.QUERY_ETCD_TXN, txn })
     if (isUnavailable(status)) return
     let result = etcd.readTxnResult(body).results[0] as etcd.StepResult
-    // The search of the journal is unfinished. Like the gateway, the client then reads the range as a page.
+    // The search of the journal is unfinished. Like the gateway, the client then reads the count and the keys separately.
     if (result.deferredAt !== 0) {
-      const page = await this.#call(client, { kind: etcd.QUERY_ETCD_PAGE, range: { ...range, countOnly: true } })
-      if (isUnavailable(page.status)) return
-      result = etcd.readStepResult(page.body, etcd.RESULT_RANGE)
-      if (result.more) return
+      const counted = await this.#readPage(client, { ...range, countOnly: true })
+      const page = counted && (await this.#readPage(client, range))
+      if (counted === undefined || page === undefined || page.more) return
+      result = { ...page, count: counted.count }
     }
     this.#compare(listOf(result), model.listAt(revision), `a read at ${revision}`)
+  }
+
+  async #readPage(client: Client, range: etcd.RangeRequest): Promise<etcd.StepResult | undefined> {
+    const { status, body } = await this.#call(client, { kind: etcd.QUERY_ETCD_PAGE, range })
+    return isUnavailable(status) ? undefined : etcd.readStepResult(body, etcd.RESULT_RANGE)
   }
 
   async #readEvents(client: Client, model: EtcdModel): Promise<void> {
