@@ -15,7 +15,7 @@ import { dependentFields, outputWith } from './dependent-fields.js'
 import { groupsOf, memoized, nameOf, pathsIn, patternOf } from './path-groups.js'
 import { placeholder } from './placeholder.js'
 import { hiddenInputs, inputsOf } from './schema-inputs.js'
-import { outputOf, type Fallback, type Pipe, type SchemaParts } from './schema-parts.js'
+import { outputOf, type Pipe, type SchemaParts } from './schema-parts.js'
 
 export interface Loss {
   readonly path: ValuePath
@@ -73,8 +73,6 @@ export function lostContent(
     const output = outputOf(schema, partAt(stored, path))
     return output !== undefined && !differenceOf(output.value, partAt(read, path))
   }
-  const replaces = ({ validates, rejects }: Fallback, path: ValuePath): boolean =>
-    validates(stored, path) && rejects(partAt(stored, path))
   const fallsBack = atOrAbove((path) =>
     fallbacks.some(
       (fallback) =>
@@ -83,7 +81,7 @@ export function lostContent(
         fallback.rejects(partAt(stored, path)) &&
         (isOpaque ||
           fallback.hasUnknownPaths ||
-          pathsIn(partAt(stored, path), path).some((each) => replaces(fallback, each))),
+          pathsIn(partAt(stored, path), path).some((each) => fallback.replaces(stored, each))),
     ),
   )
   const isNormalized = atOrAbove((path) => normalizers.some((each) => gives(each, path)))
@@ -99,7 +97,7 @@ export function lostContent(
       (path) =>
         (fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path) || describes(path))) ||
         (isOpaque && hasPart(read, path) && isInvalid(path)),
-    ) ?? consumed.find((path) => fallbacks.some((fallback) => replaces(fallback, path)))
+    ) ?? consumed.find((path) => fallbacks.some((fallback) => fallback.replaces(stored, path)))
   if (replaced !== undefined) return { path: replaced }
 
   const emptied = suspects.find(

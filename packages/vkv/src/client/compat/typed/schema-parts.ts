@@ -1,7 +1,7 @@
 // Reads what a schema of zod 3, zod 4 or valibot declares. Standard Schema describes no parts, so any other schema is opaque.
 import type { ValuePath } from '../../values/invalid-value.js'
 import { parserOf, type Schema } from '../../values/schema.js'
-import { isObject, partAt } from '../../values/value-paths.js'
+import { fieldOf, isObject, partAt } from '../../values/value-paths.js'
 import { mayBeTime } from './clock-readings.js'
 
 /** A schema that answers invalid content with a value of its own, as zod's `catch` and valibot's `fallback` do. */
@@ -9,8 +9,8 @@ export interface Fallback {
   rejects(content: unknown): boolean
   /** The schema itself, and the transforms that get its result. */
   readonly schemas: Schema<unknown>[]
-  /** Whether it gets the content at this path of the stored form. */
-  validates(stored: unknown, path: ValuePath): boolean
+  /** Whether it gets and rejects the content at this path of the stored form. */
+  replaces(stored: unknown, path: ValuePath): boolean
   /** Whether it may also get content at other paths, as it does behind a pipe. */
   readonly hasUnknownPaths: boolean
   /** The names of the nearest fields that contain it, and '' if it lies outside all fields. */
@@ -71,7 +71,11 @@ function inspect(schema: Part): SchemaParts {
       fallbacks.set(part, {
         rejects,
         schemas: [part as Schema<unknown>],
-        validates: (stored, path) => partsAt(schema, path, { content: stored }).includes(part),
+        // The last test parses each union around the content, so valid content must not reach it.
+        replaces: (stored, path) =>
+          partsAt(schema, path).includes(part) &&
+          rejects(partAt(stored, path)) &&
+          partsAt(schema, path, { content: stored }).includes(part),
         hasUnknownPaths: unlocated.has(part),
         within: new Set(),
       })
@@ -162,7 +166,7 @@ export function partsAt(root: Part, path: ValuePath, given?: { readonly content:
   )
   const [step, ...rest] = path
   if (step === undefined) return parts
-  const within = given && { content: partAt(given.content, [step]) }
+  const within = given && { content: fieldOf(given.content, step) }
   return parts.flatMap((part) => {
     const { element, item, items, type, value, valueType } = definitionOf(part)
     const field = fieldsOf(part).find(([name]) => name === step)?.[1]
