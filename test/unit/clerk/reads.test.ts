@@ -1,6 +1,6 @@
 // Reads: batches, the read replica and its failovers, read-your-writes, the primary on request,
 // stale reads.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { FakeCluster, bytesOf, errorOf, textOf } from './support/fake-cluster.js'
 
 function readers(cluster: FakeCluster): Set<string> {
@@ -118,6 +118,19 @@ test('a read moves on when its replica refuses it', async () => {
     expect(textOf(await cluster.time.until(clerk.read(bytesOf('q')), 1_000))).toBe('q')
   }
   await clerk.close()
+})
+
+test('a refused read is sent again if its backoff expires between two readings of the clock', async () => {
+  for (let readingMs = 0.5; readingMs <= 10; readingMs += 0.5) {
+    const cluster = new FakeCluster()
+    const { clock } = cluster.time
+    const clerk = await reading(cluster)
+    let passedMs = 0
+    vi.spyOn(clock, 'now').mockImplementation(() => cluster.time.now + (passedMs += readingMs))
+    cluster.refuse = () => (cluster.receivedOf('reads').length <= 3 ? 'retry' : undefined)
+    expect(textOf(await cluster.time.until(clerk.read(bytesOf('q'), { from: 'primary' }), 1_000))).toBe('q')
+    await clerk.close()
+  }
 })
 
 test('a read that every replica refuses waits, and succeeds when one serves it', async () => {

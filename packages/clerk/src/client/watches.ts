@@ -177,18 +177,19 @@ export class Watches {
     for (const watch of this.#held) this.#maybeSettle(watch, watch.start!)
     if (this.#waiting.size === 0) return void (this.#resumeAt = undefined)
     const { clock, isRenewing, silenceMs } = this.#ports
+    const now = clock.now()
     const member = this.#choice.replica()
     // K2: the reply to a renewal would arrive behind the changes that busy watches have missed. Other watches share the
     // renewal's packet, because a further round trip for each client slows a fleet's reconnection.
-    const givesWay = clock.now() < this.#busyUntil && isRenewing()
-    if (member !== undefined && givesWay && clock.now() < (this.#resumeAt ??= clock.now() + silenceMs)) return
+    const givesWay = now < this.#busyUntil && isRenewing()
+    if (member !== undefined && givesWay && now < (this.#resumeAt ??= now + silenceMs)) return
     this.#resumeAt = undefined
     for (const watch of [...this.#waiting]) {
       const target = watch.filter.stale === true ? this.#choice.staleReplica() : member
       if (watch.gap !== undefined) this.#beginAcross(watch, watch.gap)
       else if (target?.link !== undefined) this.#begin(watch, target, target.link)
     }
-    if (this.#waiting.size > 0) this.#maybeRetryLater()
+    if (this.#waiting.size > 0) this.#maybeRetryLater(now)
   }
 
   /** Asks a member that may have the missing changes, or ends the watch if there is none. */
@@ -418,9 +419,9 @@ export class Watches {
   }
 
   // If watches wait because all replicas are avoided, schedules a flush for when the first backoff expires.
-  #maybeRetryLater(): void {
+  #maybeRetryLater(now: Millis): void {
     if (this.#cancelRetry !== undefined) return
-    const waitMs = this.#avoided.untilNextMs()
+    const waitMs = this.#avoided.untilNextMs(now)
     if (waitMs === Infinity) return
     this.#cancelRetry = this.#ports.clock.after(waitMs, () => {
       this.#cancelRetry = undefined

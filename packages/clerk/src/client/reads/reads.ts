@@ -140,7 +140,7 @@ export class Reads implements CallOwner {
         this.#send(lane, link, now)
       }
     }
-    this.#maybeRetryLater()
+    this.#maybeRetryLater(now)
   }
 
   onReplies(member: Member, message: ReadRepliesMessage): void {
@@ -322,9 +322,9 @@ export class Reads implements CallOwner {
   }
 
   // If reads wait because all replicas are avoided, schedules a flush for when the first backoff expires.
-  #maybeRetryLater(): void {
+  #maybeRetryLater(now: Millis): void {
     if (this.#cancelRetry !== undefined || !this.#waiting) return
-    const waitMs = this.#avoided.untilNextMs()
+    const waitMs = this.#avoided.untilNextMs(now)
     if (waitMs === Infinity) return
     this.#cancelRetry = this.#ports.clock.after(waitMs, () => {
       this.#cancelRetry = undefined

@@ -31,9 +31,11 @@ export class Avoided {
     this.#byId.delete(id)
   }
 
-  /** The time until the first backoff expires, in ms. Infinity if no replica is avoided. */
-  untilNextMs(): number {
-    const now = this.#clock.now()
+  /**
+   * The time from `now` until the first backoff expires, in ms. Infinity if no replica is avoided. `now` must precede the
+   * calls of `has` that made the caller wait, or a backoff that has expired in between would be missed.
+   */
+  untilNextMs(now: Millis): number {
     let first = Infinity
     for (const { until } of this.#byId.values()) if (until > now && until < first) first = until
     return first - now
