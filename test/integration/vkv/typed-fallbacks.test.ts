@@ -89,6 +89,25 @@ test('a fallback that would replace the entries of a record is found', async () 
   }
 })
 
+test('a record that reads as its fallback can be repaired on the condition that it has its stored form', async () => {
+  const { world, kv } = setUp()
+  const broken = { a: 'yes' }
+  const schemas = [z.record(z.string(), z.boolean()).catch({}), v.fallback(v.record(v.string(), v.boolean()), {})]
+  for (const schema of schemas) {
+    const typed = kv.typed<unknown>(schema as never)
+    const repairs = [
+      () => typed.condPut('k', broken, { a: true }),
+      () => typed.txn().if('k', { value: broken }).put('k', { a: true }).commit(),
+    ]
+    for (const repair of repairs) {
+      await world.run(kv.json().put('k', broken))
+      await world.run<unknown>(repair())
+      expect(await world.run(typed.get('k'))).toEqual({ a: true })
+    }
+    await expect(world.run(typed.condPut('k', { a: true }, broken))).rejects.toThrow("the schema's default")
+  }
+})
+
 test('a default is found behind elements that are only normalized', async () => {
   const { world, kv } = setUp()
   const put = kv.typed<unknown>(z.array(cents.catch(0))).put('k', [...Array(100).fill(1.234), 'ten'])
