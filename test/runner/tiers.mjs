@@ -59,7 +59,8 @@ const NIGHTLY = [
   ...SIMULATED.map((name) => ({ ...shard(name), background: true })),
   ...readdirSync(join(root, 'test/nightly'), { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !SIMULATED.includes(entry.name))
-    .map(({ name }) => ({ ...shard(name), workers: WAITING_WORKERS })),
+    // A file of `hosts` runs up to five hosts with TLS. Three such files starve the config servers.
+    .map(({ name }) => ({ ...shard(name), workers: name === 'hosts' ? 2 : WAITING_WORKERS })),
   { name: 'adapters', adapters: [] },
 ]
 

@@ -1,4 +1,4 @@
-// What the tests of typed views share.
+// The store and the schemas that several tests of typed views use.
 import * as z from 'zod'
 import * as z3 from 'zod/v3'
 import { textKv, type Schema, type StandardSchema } from '@coppice/vkv/core'

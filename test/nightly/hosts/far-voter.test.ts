@@ -77,6 +77,8 @@ describe.skipIf(network === undefined)('a far voter', { timeout: 3 * STEP_MS }, 
   })
 
   test('a restart is not announced as a stop of the group', async () => {
+    // The hosts have just been restarted, and `restart` refuses a cluster that is not healthy yet.
+    await until('a healthy cluster', () => succeeds(first, 'status', '--check'), STEP_MS)
     const { code, out, err } = await first.coppice(['restart', 'r1', 'r2', 'r3', '--dry-run'])
     expect(code, err).toBe(0)
     expect(out + err).not.toContain('calls wait')

@@ -3,6 +3,7 @@ import { afterAll, expect, test } from 'vitest'
 import { readMachine } from '../../../packages/server/src/host/machine-file.js'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
+import { untilWhole } from '../../process/support/sized-cluster.js'
 
 const hosts = [1, 2, 3].map(() => new Host([]))
 const [first, ...others] = hosts as [Host, Host, Host]
@@ -11,24 +12,13 @@ afterAll(() => Promise.all([...hosts, ...copies].map((host) => host.remove())))
 const port = (await freeAddress()).split(':')[1]!
 const at = (net: number, i: number): string => `127.0.${net}.${i + 1}:${port}`
 
-/** Waits until three config servers and three members answer, all at addresses with this prefix. */
-function wholeAt(prefix: string): Promise<unknown> {
-  return until(`a whole cluster at ${prefix}`, async () => {
-    const { processes } = JSON.parse((await first.coppice(['status', '-o', 'json'])).out) as {
-      processes: { role: string; address: string }[]
-    }
-    const serving = processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role))
-    return serving.length === 6 && processes.every(({ address }) => address.startsWith(prefix))
-  })
-}
-
 // Other systems have one address on loopback.
 test.runIf(process.platform === 'linux')(
   'after all hosts have moved, status names the flag that restores the cluster with all its data',
   async () => {
     const { join } = JSON.parse(await first.start(['init', '--listen', at(71, 0), '-o', 'json'])) as { join: string }
     for (const [i, host] of others.entries()) await host.start(['join', '--listen', at(71, i + 1)], `${join}\n`)
-    await wholeAt('127.0.71.')
+    await untilWhole(hosts, '127.0.71.')
     await until('each host to know all', () =>
       hosts.every(({ dataDir }) => readMachine(dataDir)!.configServers.length === 3),
     )
@@ -52,14 +42,14 @@ test.runIf(process.platform === 'linux')(
 
     const peers = hosts.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(72, i)}`).join()
     await Promise.all(hosts.map((host, i) => host.start(['run', '--listen', at(72, i), '--peers', peers])))
-    await wholeAt('127.0.72.')
+    await untilWhole(hosts, '127.0.72.')
     expect(await first.coppice(['kv', 'get', 'kept'])).toMatchObject({ code: 0, out: expect.stringContaining('yes') })
 
     // Once is enough, however soon they are stopped.
     await Promise.all(hosts.map((host) => host.stop()))
     copies.push(...hosts.map((host) => new Host([]).copyFrom(host)))
     await Promise.all(hosts.map((host) => host.start(['run'])))
-    await wholeAt('127.0.72.')
+    await untilWhole(hosts, '127.0.72.')
   },
 )
 
@@ -77,7 +67,7 @@ test.runIf(process.platform === 'linux')('a copy beside its host stops, and doct
 test.runIf(process.platform === 'linux')('a copy replaces its stopped host, which is then refused itself', async () => {
   await others[0].stop()
   await copies[1]!.start(['run'])
-  await wholeAt('127.0.7')
+  await untilWhole(hosts, '127.0.7')
   expect(await others[0].coppice(['run'])).toMatchObject({
     code: 4,
     err: expect.stringContaining('already runs at 127.0.73.2:'),

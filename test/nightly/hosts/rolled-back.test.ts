@@ -3,8 +3,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
-import { freeAddress, until } from '../../kit/index.mjs'
+import { freeAddress } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
+import { untilWhole } from '../../process/support/sized-cluster.js'
 
 const port = (await freeAddress()).split(':')[1]!
 const at = (i: number): string => `127.0.82.${i + 1}:${port}`
@@ -19,11 +20,7 @@ test.runIf(process.platform === 'linux').each(['SIGKILL', 'SIGINT'] as const)(
     const [intact] = hosts as [Host]
     const { join: line, url, token } = JSON.parse(await intact.start(['init', '--listen', at(0), '-o', 'json']))
     for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', at(i)], `${line}\n`)
-    await until('three config servers and three members', async () => {
-      const { out } = await intact.coppice(['status', '-o', 'json'])
-      const { processes } = JSON.parse(out) as { processes: { role: string }[] }
-      return processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role)).length === 6
-    })
+    await untilWhole(hosts)
     const write = async (keys: string[]): Promise<void> => {
       const db = await connect(url.replace(at(0), [0, 1, 2].map(at).join()), { token, timeout: '30s' })
       try {

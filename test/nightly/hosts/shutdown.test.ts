@@ -1,8 +1,9 @@
 // Three hosts of `init` and `join` are shut down one after another, and only two of them return.
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
-import { freeAddress, until } from '../../kit/index.mjs'
+import { freeAddress } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
+import { untilWhole } from '../../process/support/sized-cluster.js'
 
 const hosts = [0, 1, 2].map(() => new Host([]))
 const copies: Host[] = []
@@ -17,11 +18,7 @@ test.runIf(process.platform === 'linux')(
     const printed = await hosts[0]!.start(['init', '--listen', at(0), '-o', 'json'])
     const { join, url, token } = JSON.parse(printed) as { join: string; url: string; token: string }
     for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', at(i)], `${join}\n`)
-    await until('three config servers and three members', async () => {
-      const { out } = await hosts[0]!.coppice(['status', '-o', 'json'])
-      const { processes } = JSON.parse(out) as { processes: { role: string }[] }
-      return processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role)).length === 6
-    })
+    await untilWhole(hosts)
     const writeAndRead = async (written: string[], read: string[] = []): Promise<unknown[]> => {
       const db = await connect(url.replace(at(0), [0, 1, 2].map(at).join()), { token, timeout: '30s' })
       try {

@@ -72,3 +72,18 @@ export async function untilLayout(host: Host, expected: Record<string, unknown>)
     throw new Error(`doctor says: ${(await host.coppice(['doctor'])).out}`, { cause })
   })
 }
+
+/** Waits until three config servers and three members answer the first host, all at addresses with this prefix. */
+export async function untilWhole(hosts: readonly Host[], prefix = ''): Promise<void> {
+  let status = ''
+  const isWhole = async (): Promise<boolean> => {
+    await sleep(LOOK_EVERY_MS)
+    status = (await hosts[0]!.coppice(['status', '-o', 'json'])).out
+    const { processes } = JSON.parse(status) as { processes: { role: string; address: string }[] }
+    const serving = processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role))
+    return serving.length === 6 && processes.every(({ address }) => address.startsWith(prefix))
+  }
+  await until('whole cluster', isWhole).catch((cause: unknown) => {
+    throw new Error(`the status is ${status}\nthe hosts logged:\n${hosts.map(({ err }) => err).join('\n')}`, { cause })
+  })
+}
