@@ -42,7 +42,8 @@ test.runIf(process.platform === 'linux')(
 
     const peers = hosts.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(72, i)}`).join()
     await Promise.all(hosts.map((host, i) => host.start(['run', '--listen', at(72, i), '--peers', peers])))
-    await untilWhole(hosts, '127.0.72.')
+    // A pause would give the hosts more time to record their new addresses.
+    await untilWhole(hosts, '127.0.72.', 0)
     expect(await first.coppice(['kv', 'get', 'kept'])).toMatchObject({ code: 0, out: expect.stringContaining('yes') })
 
     // Once is enough, however soon they are stopped.

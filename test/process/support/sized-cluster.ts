@@ -74,10 +74,10 @@ export async function untilLayout(host: Host, expected: Record<string, unknown>)
 }
 
 /** Waits until three config servers and three members answer the first host, all at addresses with this prefix. */
-export async function untilWhole(hosts: readonly Host[], prefix = ''): Promise<void> {
+export async function untilWhole(hosts: readonly Host[], prefix = '', pauseMs = LOOK_EVERY_MS): Promise<void> {
   let status = ''
   const isWhole = async (): Promise<boolean> => {
-    await sleep(LOOK_EVERY_MS)
+    await sleep(pauseMs)
     status = (await hosts[0]!.coppice(['status', '-o', 'json'])).out
     const { processes } = JSON.parse(status) as { processes: { role: string; address: string }[] }
     const serving = processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role))
