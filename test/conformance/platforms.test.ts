@@ -83,8 +83,8 @@ test('on Windows, processes are identified without ps', async () => {
 })
 
 test('on Windows, which cannot replace an open file, the store closes its file before it shrinks it', async () => {
-  const { ShrinkableLmdb } = await import('../../packages/replica/src/shell/store/shrinkable-lmdb.js')
-  const { TABLES } = await import('../../packages/replica/src/shell/store/store-tables.js')
+  const { ShrinkableLmdb } = await import('../../packages/replica/src/shell/store/lmdb/shrinkable-lmdb.js')
+  const { TABLES } = await import('../../packages/replica/src/shell/store/lmdb/store-tables.js')
   const onFailure = vi.fn()
   const store = new ShrinkableLmdb(join(pretend('win32'), 'store.lmdb'), { tables: TABLES, onFailure })
   store.commit(

@@ -2,8 +2,8 @@
 import { MAX_SESSIONS } from '@coppice/protocol'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_GRANT } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { WRITE_FULL, WRITE_OK } from '../../packages/vkv/src/core/wire/replies.js'
-import { encodeOpenSession } from '../../packages/vkv/src/core/wire/session-operations.js'
+import { WRITE_FULL, WRITE_OK } from '../../packages/vkv/src/core/wire/replies/replies.js'
+import { encodeOpenSession } from '../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { bytes, DrivenMachine } from '../unit/vkv/machine-help.js'
 
 const grant = (m: DrivenMachine, id: number) =>

@@ -1,6 +1,6 @@
 // One member of the fleet, through the native client.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { encodeKeepAlive } from '../../../packages/vkv/dist/core/wire/session-operations.js'
+import { encodeKeepAlive } from '../../../packages/vkv/dist/core/wire/operations/session-operations.js'
 
 export async function nativeClient(
   { url, token, suspend, library = '@coppice/vkv' },

@@ -2,7 +2,7 @@
 // `error` message.
 import { configServerSchema, nodeIdSchema } from '@coppice/protocol'
 import { z } from 'zod'
-import { trustItemsSchema } from './client-trust.js'
+import { trustItemsSchema } from './settings/client-trust.js'
 
 const pem = z.string().max(20_000)
 const host = z.string().min(1).max(255)

@@ -3,8 +3,14 @@
 export { KvMachine } from './core/kv-machine.js'
 export type { Mergeable } from './core/native/merges/registry.js'
 export type { Guard } from './core/wire/operation-parts.js'
-export { encodeCondPut, encodeDelete, encodePut, type Lifetime, type WriteConditions } from './core/wire/operations.js'
-export { encodeOnce, type Once } from './core/wire/idempotency.js'
+export {
+  encodeCondPut,
+  encodeDelete,
+  encodePut,
+  type Lifetime,
+  type WriteConditions,
+} from './core/wire/operations/operations.js'
+export { encodeOnce, type Once } from './core/wire/operations/idempotency.js'
 export {
   encodeCount,
   encodeGet,
@@ -13,7 +19,7 @@ export {
   TABLE_KEYS,
   type KeySpan,
   type RangeQuery,
-} from './core/wire/queries.js'
+} from './core/wire/queries/queries.js'
 export {
   decodeCountReply,
   decodeGetReply,
@@ -25,7 +31,7 @@ export {
   type RangeEntry,
   type RangeReply,
   type WriteReply,
-} from './core/wire/replies.js'
+} from './core/wire/replies/replies.js'
 export { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from './core/wire/changes.js'
 export type { AbortHandle, KvPorts } from './client/ports.js'
 export type { Duration } from '@coppice/protocol'
@@ -57,14 +63,14 @@ export type {
   WriteOptions,
   WrittenEntry,
 } from './client/kv/kv-types.js'
-export type { DeletedRange } from './client/kv/delete-range.js'
-export type { Counted } from './client/kv/increment.js'
-export type { DeletedMany, WrittenMany } from './client/kv/write-many.js'
-export type { KeyChange, KeyVersion, PastEntry } from './client/kv/past.js'
-export type { Page, Range } from './client/kv/range.js'
+export type { DeletedRange } from './client/kv/writes/delete-range.js'
+export type { Counted } from './client/kv/writes/increment.js'
+export type { DeletedMany, WrittenMany } from './client/kv/writes/write-many.js'
+export type { KeyChange, KeyVersion, PastEntry } from './client/kv/reads/past.js'
+export type { Page, Range } from './client/kv/reads/range.js'
 export type { Watch, WatchEvent, WatchOptions } from './client/kv/watch.js'
-export type { Condition, Txn, TxnPart, TxnResult } from './client/kv/txn.js'
-export type { Appended, Branch, TxnStep, Written } from './client/kv/txn-steps.js'
+export type { Condition, Txn, TxnPart, TxnResult } from './client/kv/transactions/txn.js'
+export type { Appended, Branch, TxnStep, Written } from './client/kv/transactions/txn-steps.js'
 export type { Schema, StandardSchema, WithOptionalDefaults } from './client/values/schema.js'
 export type { Mirror, MirrorChange, MirrorOptions } from './client/recipes/mirror.js'
 export type { RegisterOptions, Registration } from './client/recipes/registration.js'

@@ -11,7 +11,7 @@ export {
   OP_COND_PUT,
   OP_PUT,
   ParsedOperation,
-} from './core/wire/operations.js'
+} from './core/wire/operations/operations.js'
 export {
   OP_END_SESSION,
   OP_KEEP_ALIVE,
@@ -20,8 +20,8 @@ export {
   encodeEndSession,
   encodeKeepAlive,
   encodeOpenSession,
-} from './core/wire/session-operations.js'
-export { encodeDeleteRange, decodeDeleteRangeReply, OP_DELETE_RANGE } from './core/wire/delete-range.js'
+} from './core/wire/operations/session-operations.js'
+export { encodeDeleteRange, decodeDeleteRangeReply, OP_DELETE_RANGE } from './core/wire/operations/delete-range.js'
 export {
   encodePastOfKey,
   encodePastRange,
@@ -31,11 +31,11 @@ export {
   QUERY_RANGE_AT,
   QUERY_VERSIONS,
   encodeIndexAgo,
-} from './core/wire/past-queries.js'
-export { decodePastStatus, readKey, readPage, readState, type PastState } from './core/wire/past-replies.js'
-export { decodeIncrementReply, encodeIncrement, OP_INCREMENT } from './core/wire/increment.js'
-export { encodeMerge, OP_MERGE, type MergeStep } from './core/wire/merge-operations.js'
-export { decodeMergeReply } from './core/wire/merge-reply.js'
+} from './core/wire/queries/past-queries.js'
+export { decodePastStatus, readKey, readPage, readState, type PastState } from './core/wire/replies/past-replies.js'
+export { decodeIncrementReply, encodeIncrement, OP_INCREMENT } from './core/wire/operations/increment.js'
+export { encodeMerge, OP_MERGE, type MergeStep } from './core/wire/operations/merge-operations.js'
+export { decodeMergeReply } from './core/wire/replies/merge-reply.js'
 export {
   boundsOf,
   encodeEntries,
@@ -43,7 +43,7 @@ export {
   encodeGetMergeable,
   QUERY_GET_MANY,
   TABLE_SESSIONS,
-} from './core/wire/queries.js'
+} from './core/wire/queries/queries.js'
 export {
   decodeAcquireReply,
   decodeDone,
@@ -51,7 +51,7 @@ export {
   decodeOpenReply,
   FULL_IDEMPOTENCY_KEYS,
   FULL_SESSION_KEYS,
-} from './core/wire/replies.js'
+} from './core/wire/replies/replies.js'
 export {
   KEEP_DONE,
   KEEP_REVOKED,
@@ -69,7 +69,7 @@ export {
   encodeCacheKeep,
   encodeCacheLease,
   encodeCacheOpen,
-} from './core/wire/cache-operations.js'
+} from './core/wire/operations/cache-operations.js'
 export {
   CHANGE_LOCK_FREE,
   CHANGE_LOCK_GRANTED,
@@ -105,7 +105,7 @@ export {
   VERSION_EQUAL,
   VERSION_NOT_EQUAL,
   encodeTxn,
-} from './core/wire/txn-operations.js'
+} from './core/wire/operations/txn-operations.js'
 export {
   KEPT_TTL,
   STEP_DELETE,
@@ -113,15 +113,15 @@ export {
   STEP_PUT,
   STEP_PUT_KEEPING,
   STEP_PUT_LASTING,
-} from './core/wire/step-cursor.js'
-export { decodeTxnReply, TXN_DONE, type TxnReply } from './core/wire/txn-reply.js'
-export { encodeAcquire, encodeRelease, encodeRenew } from './core/wire/lock-operations.js'
+} from './core/wire/operations/step-cursor.js'
+export { decodeTxnReply, TXN_DONE, type TxnReply } from './core/wire/replies/txn-reply.js'
+export { encodeAcquire, encodeRelease, encodeRenew } from './core/wire/operations/lock-operations.js'
 export { acquireLock, withLock } from './client/locks/lock.js'
 export { listLocks } from './client/locks/list-locks.js'
 export { safeSessionMs } from './client/calls/safe-time.js'
 export { Bank } from './client/bank/bank.js'
 export { CRASH_POINTS } from './client/bank/bank-records.js'
 export { indexesAgo, purgeHistory } from './client/kv/history-admin.js'
-export { encodeRevokeLeases } from './core/wire/revoke-leases.js'
+export { encodeRevokeLeases } from './core/wire/operations/revoke-leases.js'
 export { workDone } from './core/table/work.js'
 export { leaseOfSession } from './core/etcd/lease-text.js'

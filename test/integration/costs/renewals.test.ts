@@ -1,8 +1,11 @@
 // The log records that the renewals of many native clients cost, on replica cores in simulated time.
 import { NEWEST_PROTOCOL, type ReplicaToClient } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { encodeRenew } from '../../../packages/vkv/src/core/wire/lock-operations.js'
-import { encodeKeepAlive, encodeOpenSession } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import { encodeRenew } from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
+import {
+  encodeKeepAlive,
+  encodeOpenSession,
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { packed } from '../../unit/replica-core/harness/clerk.js'
 import { change } from '../../unit/replica-core/harness/setup.js'
 import { StoreClient } from '../../unit/replica-core/harness/store-client.js'

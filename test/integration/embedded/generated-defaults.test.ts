@@ -4,7 +4,7 @@ import type { Kv, Options } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { z as z3 } from 'zod/v3'
-import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations.js'
+import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 
 async function setUp(generate: () => string = () => crypto.randomUUID(), fields = {}) {
   const cluster = await startEmbedded({ replicas: 1 })

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { readTimeline, TimelineFile } from '../../../packages/replica/src/shell/store/timeline-file.js'
+import { readTimeline, TimelineFile } from '../../../packages/replica/src/shell/store/time/timeline-file.js'
 
 test('a timeline that could not be written is reported once, and written when that is possible again', async () => {
   const parent = mkdtempSync(join(tmpdir(), 'coppice-timeline-'))

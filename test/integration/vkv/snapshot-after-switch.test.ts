@@ -7,7 +7,7 @@ import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { afterAll, describe, expect, test } from 'vitest'
-import { encodeAcquire } from '../../../packages/vkv/src/core/wire/lock-operations.js'
+import { encodeAcquire } from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
 import { unpackPackages } from '../../released/archive.mjs'
 import { bytes, DrivenMachine } from '../../unit/vkv/machine-help.js'
 

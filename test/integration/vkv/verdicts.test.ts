@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import * as z from 'zod'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type Kv } from '@coppice/vkv/core'
-import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations.js'
+import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import fc from '../../unit/seeded-fast-check.js'
 import { World } from '../../unit/vkv/memory-clerk.js'
 

@@ -2,7 +2,10 @@
 import { decodeMessage, encodeMessage, NEWEST_PROTOCOL, type ReplicaToReplica } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { encodeKeepAlive, encodeOpenSession } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import {
+  encodeKeepAlive,
+  encodeOpenSession,
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { packed } from './harness/clerk.js'
 import { change } from './harness/setup.js'
 import { StoreClient } from './harness/store-client.js'

@@ -2,12 +2,16 @@
 import { nodeBytes } from '@coppice/runtime'
 import { encodeCondPut, encodeDelete, encodePut, KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { encodeAcquire, encodeRelease, encodeRenew } from '../../../packages/vkv/src/core/wire/lock-operations.js'
+import {
+  encodeAcquire,
+  encodeRelease,
+  encodeRenew,
+} from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
 import {
   encodeEndSession,
   encodeKeepAlive,
   encodeOpenSession,
-} from '../../../packages/vkv/src/core/wire/session-operations.js'
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { DrivenMachine } from './machine-help.js'
 
 const machine = new KvMachine(nodeBytes)

@@ -3,9 +3,9 @@
 import fc from '../seeded-fast-check.js'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/purge-history.js'
+import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/operations/purge-history.js'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
-import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations.js'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import type { Allowed } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import {

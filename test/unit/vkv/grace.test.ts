@@ -5,9 +5,9 @@ import { encodePut } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { encodeOpenSession } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import { encodeAcquire, encodeRenew } from '../../../packages/vkv/src/core/wire/lock-operations.js'
-import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations.js'
-import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import { encodeAcquire, encodeRenew } from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
+import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { bytes, DrivenMachine } from './machine-help.js'
 
 type Renew = (driven: DrivenMachine) => boolean

@@ -11,7 +11,7 @@ import {
   STREAM_LOCKS,
   withLock,
 } from '@coppice/vkv/internal'
-import { OP_KEEP_ALIVE } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import { OP_KEEP_ALIVE } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { type MemoryClerk, World } from './memory-clerk.js'
 
 const failed = <T>(promise: Promise<T>) =>

@@ -2,10 +2,17 @@
 import { expect, test } from 'vitest'
 import { decodeLock } from '../../../packages/vkv/src/core/store/locks/lock-record.js'
 import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.js'
-import { encodeAcquire, encodeRelease, encodeRenew } from '../../../packages/vkv/src/core/wire/lock-operations.js'
-import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations.js'
-import { decodeAcquireReply, decodeConfirmation } from '../../../packages/vkv/src/core/wire/replies.js'
-import { encodeEndSession, encodeOpenSession } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import {
+  encodeAcquire,
+  encodeRelease,
+  encodeRenew,
+} from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
+import { decodeAcquireReply, decodeConfirmation } from '../../../packages/vkv/src/core/wire/replies/replies.js'
+import {
+  encodeEndSession,
+  encodeOpenSession,
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { rounds } from '../../kit/rounds.mjs'
 import { bytes, DrivenMachine, text } from './machine-help.js'
 import { seeded } from './memory-clerk.js'

@@ -1,12 +1,12 @@
 // Which writes unbind a key from the session of a registration, in each version of the store.
 import { expect, test } from 'vitest'
 import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.js'
-import { encodePut } from '../../../packages/vkv/src/core/wire/operations.js'
+import { encodePut } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import {
   encodeEndSession,
   encodeKeepAlive,
   encodeOpenSession,
-} from '../../../packages/vkv/src/core/wire/session-operations.js'
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { bytes, DrivenMachine } from './machine-help.js'
 
 const OPEN = encodeOpenSession(10_000, bytes(''), true)

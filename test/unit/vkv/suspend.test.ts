@@ -3,7 +3,7 @@
 import { expect, test, vi } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
-import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { World } from './memory-clerk.js'
 
 const TTL = { ttl: 2_000 }

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { CoppiceError, type ErrorCode } from '@coppice/protocol'
 import { Db, type HeldLock, type LockOptions } from '@coppice/vkv/core'
-import { OP_KEEP_ALIVE, OP_OPEN_SESSION } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import { OP_KEEP_ALIVE, OP_OPEN_SESSION } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { World } from './memory-clerk.js'
 
 type Acquire = (db: Db, options: LockOptions) => Promise<HeldLock>

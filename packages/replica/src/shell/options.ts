@@ -37,7 +37,7 @@ import type { BackupPace } from './backup/backup-pace.js'
 import type { MachineView } from './monitor/host-monitor.js'
 import type { ReadAs } from './host/read-as.js'
 import type { ReplicaStorage } from './store/storage.js'
-import type { TimeNotes } from './store/time-notes.js'
+import type { TimeNotes } from './store/time/time-notes.js'
 
 /**
  * Creates an empty state machine. `report` writes a message to the replica's log; the message must not contain keys or

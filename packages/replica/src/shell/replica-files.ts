@@ -2,8 +2,8 @@
 import { GROUPS_DIR } from './groups/group-file.js'
 import { isStoreFile } from './store/open-store.js'
 import { SET_ASIDE_DIR } from './store/set-aside.js'
-import { TIME_FILE } from './store/time-notes.js'
-import { TIMELINE_FILE } from './store/timeline-file.js'
+import { TIME_FILE } from './store/time/time-notes.js'
+import { TIMELINE_FILE } from './store/time/timeline-file.js'
 
 /**
  * Whether an entry of a data directory holds data of one of the replica's groups. Certificates, logs and code do not.

@@ -38,7 +38,7 @@ export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 update',
     edits: [
       {
-        file: 'vkv/dist/client/kv/update.js',
+        file: 'vkv/dist/client/kv/writes/update.js',
         find: 'return encodeCondPut(this.#key, value, bytes, guards, this.#lifetime);',
         replace: 'return encodePut(this.#key, bytes, { guards }, this.#lifetime);',
       },

@@ -44,7 +44,7 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
     rule: 'O2',
     edits: [
       {
-        file: 'vkv/dist/client/kv/txn.js',
+        file: 'vkv/dist/client/kv/transactions/txn.js',
         find: 'Array.isArray(counted) ? counted : await counted',
         replace: 'await counted',
       },

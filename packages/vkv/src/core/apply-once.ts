@@ -5,8 +5,8 @@ import type { ChangeSink, Job } from '@coppice/replica'
 import type { Merges } from './native/merges/apply-merge.js'
 import { OPERATIONS } from './operation-table.js'
 import type { KeyStore } from './store/key-store.js'
-import { OP_COND_PUT, type ParsedOperation } from './wire/operations.js'
-import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
+import { OP_COND_PUT, type ParsedOperation } from './wire/operations/operations.js'
+import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies/replies.js'
 
 /** `op` was parsed from b[start, end). */
 export function applyOnce(

@@ -5,7 +5,7 @@ import { decidingValues, returnedValues } from './native/needed-values.js'
 import type { KeyStore } from './store/key-store.js'
 import { batchesOf } from './store/stored-value.js'
 import { OP_ETCD_TXN } from './wire/etcd/requests.js'
-import { ParsedOperation } from './wire/operations.js'
+import { ParsedOperation } from './wire/operations/operations.js'
 
 /** No result refers to this object, so all stores can share it. */
 const op = new ParsedOperation()

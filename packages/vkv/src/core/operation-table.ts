@@ -14,22 +14,35 @@ import { applyWrite } from './native/apply-write.js'
 import type { Merges } from './native/merges/apply-merge.js'
 import { endSession } from './store/expiry.js'
 import type { KeyStore } from './store/key-store.js'
-import * as cache from './wire/cache-operations.js'
-import { OP_DELETE_RANGE } from './wire/delete-range.js'
+import * as cache from './wire/operations/cache-operations.js'
+import { OP_DELETE_RANGE } from './wire/operations/delete-range.js'
 import { someStep } from './wire/etcd/model.js'
 import * as etcd from './wire/etcd/requests.js'
-import { OP_ONCE } from './wire/idempotency.js'
-import { hasTtl, OP_INCREMENT } from './wire/increment.js'
-import { OP_MERGE } from './wire/merge-operations.js'
-import { OP_ACQUIRE, OP_COND_PUT, OP_DELETE, OP_PUT, OP_RELEASE, OP_RENEW, writeHasTtl } from './wire/operations.js'
-import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations.js'
-import { OP_PURGE_HISTORY } from './wire/purge-history.js'
-import { QUERY_NAMES } from './wire/query-names.js'
-import { WRITE_OK } from './wire/replies.js'
-import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
-import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
-import { STEP_PUT } from './wire/step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED, type ParsedTxn } from './wire/txn-operations.js'
+import { OP_ONCE } from './wire/operations/idempotency.js'
+import { hasTtl, OP_INCREMENT } from './wire/operations/increment.js'
+import { OP_MERGE } from './wire/operations/merge-operations.js'
+import {
+  OP_ACQUIRE,
+  OP_COND_PUT,
+  OP_DELETE,
+  OP_PUT,
+  OP_RELEASE,
+  OP_RENEW,
+  writeHasTtl,
+} from './wire/operations/operations.js'
+import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations/operations.js'
+import { OP_PURGE_HISTORY } from './wire/operations/purge-history.js'
+import { QUERY_NAMES } from './wire/queries/query-names.js'
+import { WRITE_OK } from './wire/replies/replies.js'
+import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/operations/revoke-leases.js'
+import {
+  OP_END_SESSION,
+  OP_KEEP_ALIVE,
+  OP_OPEN_SESSION,
+  OP_OPEN_STICKY_SESSION,
+} from './wire/operations/session-operations.js'
+import { STEP_PUT } from './wire/operations/step-cursor.js'
+import { OP_TXN, OP_TXN_TIMED, type ParsedTxn } from './wire/operations/txn-operations.js'
 
 /** In all methods, `op` is the valid operation that was parsed from `b`. */
 export interface Operation {

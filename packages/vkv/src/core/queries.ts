@@ -15,7 +15,7 @@ import { readMany } from './native/read-many.js'
 import type { KeyStore } from './store/key-store.js'
 import type { Table } from './table/table.js'
 import { isEtcdQuery, parseEtcdRequest } from './wire/etcd/requests.js'
-import { isPastQuery, pastProblem } from './wire/past-queries.js'
+import { isPastQuery, pastProblem } from './wire/queries/past-queries.js'
 import {
   ENTRY_SESSION,
   QUERY_COUNT,
@@ -29,7 +29,7 @@ import {
   queryProblem,
   TABLE_KEYS,
   TABLE_LOCKS,
-} from './wire/queries.js'
+} from './wire/queries/queries.js'
 
 export function problemOfQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
   if (start < end && isEtcdQuery(buffer[start]!)) {

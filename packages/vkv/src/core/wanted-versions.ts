@@ -3,9 +3,9 @@
 import type { MergeRegistry } from './native/merges/registry.js'
 import type { KeyStore } from './store/key-store.js'
 import { OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from './wire/etcd/requests.js'
-import { OP_MERGE } from './wire/merge-operations.js'
-import { OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW, type ParsedOperation } from './wire/operations.js'
-import { OP_KEEP_ALIVE, OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
+import { OP_MERGE } from './wire/operations/merge-operations.js'
+import { OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW, type ParsedOperation } from './wire/operations/operations.js'
+import { OP_KEEP_ALIVE, OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION } from './wire/operations/session-operations.js'
 import {
   SINCE_FORGOTTEN_LOCKS,
   SINCE_GRACE,

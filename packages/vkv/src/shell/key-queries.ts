@@ -2,12 +2,12 @@
 import type { KeyAnswers } from '@coppice/lookout'
 import { setTimeout } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
-import type { KeyVersion } from '../client/kv/past.js'
+import type { KeyVersion } from '../client/kv/reads/past.js'
 import { decodeKeySession } from '../core/native/key-session.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'
 import { ID_BYTES, writeOrdered } from '../core/table/expiry-index.js'
-import { encodePastOfKey, QUERY_VERSIONS } from '../core/wire/past-queries.js'
-import { decodePastStatus, readPage, readState } from '../core/wire/past-replies.js'
+import { encodePastOfKey, QUERY_VERSIONS } from '../core/wire/queries/past-queries.js'
+import { decodePastStatus, readPage, readState } from '../core/wire/replies/past-replies.js'
 import {
   encodeEntry,
   encodeEntrySession,
@@ -15,8 +15,8 @@ import {
   keyBehindPrefix,
   TABLE_KEYS,
   TABLE_SESSIONS,
-} from '../core/wire/queries.js'
-import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies.js'
+} from '../core/wire/queries/queries.js'
+import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies/replies.js'
 import { leaseText } from '../core/etcd/lease-text.js'
 
 const PAGE_ENTRIES = 50

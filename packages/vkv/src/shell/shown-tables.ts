@@ -7,8 +7,8 @@ import { readLocks } from '../client/locks/list-locks.js'
 import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'
 import { decodeLock } from '../core/store/locks/lock-record.js'
-import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries.js'
-import { decodeRangeReply, type RangeEntry } from '../core/wire/replies.js'
+import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries/queries.js'
+import { decodeRangeReply, type RangeEntry } from '../core/wire/replies/replies.js'
 import { leaseOfSession } from '../core/etcd/lease-text.js'
 
 /** Maximum number of entries in a response, which is meant for people to read. */

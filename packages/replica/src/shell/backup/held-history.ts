@@ -7,7 +7,7 @@ import { crcWithGaps } from '../../core/journal/values/checksum.js'
 import { unpackBlock, type Gap } from '../../core/journal/values/packing.js'
 import { portableOffer } from '../../core/parts/transfer/offer.js'
 import { storeBytes } from '../store/checksums.js'
-import type { JournalFiles } from '../store/journal-files.js'
+import type { JournalFiles } from '../store/journal/journal-files.js'
 import type { HeldStore, ValueHost } from '../store/storage.js'
 import type { ValueFiles } from '../values/value-files.js'
 

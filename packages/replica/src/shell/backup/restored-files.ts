@@ -15,7 +15,7 @@ import { historyGrowthOf } from '../../core/services/space.js'
 import type { StateOptions, StoredState } from '../../core/storage/stored-state.js'
 import { JOURNAL, VALUES } from '../../core/tuning.js'
 import { storeBytes } from '../store/checksums.js'
-import { JOURNAL_DIR, JournalFiles } from '../store/journal-files.js'
+import { JOURNAL_DIR, JournalFiles } from '../store/journal/journal-files.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 import { HistoryScratch } from './history-scratch.js'
 

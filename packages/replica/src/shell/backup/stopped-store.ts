@@ -8,7 +8,7 @@ import { isPacked } from '../../core/journal/values/packing.js'
 import { STORE_FILE } from '../store/open-store.js'
 import { openReadOnlyStore } from '../store/read-only-store.js'
 import type { HeldStore } from '../store/storage.js'
-import { readTimeline } from '../store/timeline-file.js'
+import { readTimeline } from '../store/time/timeline-file.js'
 import { UNKNOWN_VERSION } from './load-backup.js'
 import { takeBackup } from './take-backup.js'
 

@@ -12,7 +12,7 @@ import type { CoreThread, HostedCore } from '../groups/core-thread.js'
 import type { MakeMachine } from '../options.js'
 import { storeBytes } from '../store/checksums.js'
 import type { JournalStorage, RecoverySink, ReplicaStorage, ScrubHost, ValueHost } from '../store/storage.js'
-import { damaged } from '../store/store-metadata.js'
+import { damaged } from '../store/lmdb/store-metadata.js'
 import { skipIndexes, type SkipHost } from './skip-indexes.js'
 
 /** Progress of a long recovery is logged this often. */

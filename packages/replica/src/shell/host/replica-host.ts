@@ -48,10 +48,10 @@ import { readAs } from './read-as.js'
 import type { SharedHost, GroupAccess, HostReplicaOptions } from '../options.js'
 import { whyNotReady } from './readiness.js'
 import { StallMeter } from '../monitor/stall-meter.js'
-import { VALUES_STORE_FORMAT } from '../store/store-metadata.js'
-import { TimeFile, TimeKeeper } from '../store/time-notes.js'
+import { VALUES_STORE_FORMAT } from '../store/lmdb/store-metadata.js'
+import { TimeFile, TimeKeeper } from '../store/time/time-notes.js'
 import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
-import { TimelineFile } from '../store/timeline-file.js'
+import { TimelineFile } from '../store/time/timeline-file.js'
 import type { LogSlice, ReplicaStorage, SnapshotPiece } from '../store/storage.js'
 
 /** The heap that the core takes for a range that a gateway watches, at most. */

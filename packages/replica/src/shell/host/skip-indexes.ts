@@ -7,7 +7,7 @@ import { restoredSnapshot } from '../../core/storage/restored.js'
 import { indexAfterRollback, SKIPPED } from '../../core/storage/rollback.js'
 import type { ReplicaLoader } from '../../index.js'
 import type { ReplicaStorage } from '../store/storage.js'
-import type { TimelineFile } from '../store/timeline-file.js'
+import type { TimelineFile } from '../store/time/timeline-file.js'
 
 /** No core waits for these writes. */
 const NO_TOKEN = 0

@@ -4,8 +4,8 @@
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nextTurn } from '@coppice/runtime'
 import { storeBytes } from '../store/checksums.js'
-import { lastGeneration, limitOf, type Manifest } from '../store/manifest.js'
-import { damaged, type LogMark } from '../store/store-metadata.js'
+import { lastGeneration, limitOf, type Manifest } from '../store/lmdb/manifest.js'
+import { damaged, type LogMark } from '../store/lmdb/store-metadata.js'
 import { holdsRecords, type SegmentDirectory, type SegmentFiles } from './segment-files.js'
 import type { Segment } from './segment.js'
 

@@ -11,14 +11,14 @@ import { StartupError, type OpenFile } from '@coppice/runtime/server'
 import { isBulk } from '../../core/storage/disk-lanes.js'
 import type { DiskWrite, ReplicaMeta, UnfinishedSnapshot } from '../../core/io.js'
 import { ballastPathIn } from '../monitor/ballast.js'
-import { DiskJournal } from './disk-journal.js'
-import { findDead } from './dead-ranges.js'
+import { DiskJournal } from './journal/disk-journal.js'
+import { findDead } from './lmdb/dead-ranges.js'
 import type { SegmentFiles } from '../log/segment-files.js'
 import { SegmentLog } from '../log/segment-log.js'
-import { lastGeneration, type Manifest } from './manifest.js'
+import { lastGeneration, type Manifest } from './lmdb/manifest.js'
 import { recoverStore } from './recovery.js'
 import { SET_ASIDE_DIR, setAside } from './set-aside.js'
-import type { ShrinkableLmdb } from './shrinkable-lmdb.js'
+import type { ShrinkableLmdb } from './lmdb/shrinkable-lmdb.js'
 import { sliceLog } from './slice-log.js'
 import type {
   HeldStore,
@@ -29,10 +29,10 @@ import type {
   SnapshotPiece,
   SpaceHost,
 } from './storage.js'
-import { headerOf, storedBytesOf, StoreImage, viewWith, type StoreView } from './store-image.js'
-import { needChunk, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
-import { StoreScrub } from './store-scrub.js'
-import type { StoreTables } from './store-tables.js'
+import { headerOf, storedBytesOf, StoreImage, viewWith, type StoreView } from './lmdb/store-image.js'
+import { needChunk, VALUES_STORE_FORMAT, type LogMark } from './lmdb/store-metadata.js'
+import { StoreScrub } from './scrub/store-scrub.js'
+import type { StoreTables } from './lmdb/store-tables.js'
 
 /** The number of unreferenced snapshot chunks that one transaction removes. Its flushes delay those of the log. */
 const SWEEP_KEYS = 256

@@ -17,9 +17,9 @@ import { formatMeta } from '../../core/storage/meta.js'
 import { recordsIn, SegmentFiles } from '../log/segment-files.js'
 import { VALUES_DIR } from '../values/value-files.js'
 import { DiskStore } from './disk-store.js'
-import { JOURNAL_DIR } from './journal-files.js'
-import { FRESH_MANIFEST } from './manifest.js'
-import { ShrinkableLmdb } from './shrinkable-lmdb.js'
+import { JOURNAL_DIR } from './journal/journal-files.js'
+import { FRESH_MANIFEST } from './lmdb/manifest.js'
+import { ShrinkableLmdb } from './lmdb/shrinkable-lmdb.js'
 import {
   damaged,
   needMark,
@@ -30,9 +30,9 @@ import {
   STORE_KIND,
   SWITCHED_STORE_FORMAT,
   VALUES_STORE_FORMAT,
-} from './store-metadata.js'
+} from './lmdb/store-metadata.js'
 import { StoreSpace } from './store-space.js'
-import { TABLES, tablesOf, type StoreTables } from './store-tables.js'
+import { TABLES, tablesOf, type StoreTables } from './lmdb/store-tables.js'
 
 /** @internal The lmdb file in a data directory, which holds the metadata and the snapshots. */
 export const STORE_FILE = STORE_NAMES.replica

@@ -9,14 +9,14 @@ import { readSegments } from '../log/open-segments.js'
 import { recordsIn, SegmentDirectory } from '../log/segment-files.js'
 import { recordsOf, type ReadableLog } from '../log/segment-log.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
-import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
+import { JOURNAL_DIR, JournalFiles } from './journal/journal-files.js'
 import { asStartupError, LOG_DIR, refuseOtherFormats, STORE_FILE } from './open-store.js'
 import { recoverStore } from './recovery.js'
 import { sliceLog } from './slice-log.js'
 import type { HeldStore, RecoverySink } from './storage.js'
-import { headerOf, readView } from './store-image.js'
-import { needChunk, needMark, REMEDY } from './store-metadata.js'
-import { tablesOf } from './store-tables.js'
+import { headerOf, readView } from './lmdb/store-image.js'
+import { needChunk, needMark, REMEDY } from './lmdb/store-metadata.js'
+import { tablesOf } from './lmdb/store-tables.js'
 
 export interface ReadOnlyStore {
   readonly meta: HeldStore['meta']

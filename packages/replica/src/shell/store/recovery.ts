@@ -3,9 +3,9 @@ import { assert, GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, nextTurn } from '@coppice/runtime'
 import type { ReadableLog } from '../log/segment-log.js'
 import type { RecoveryProgress, RecoverySink } from './storage.js'
-import { headerOf, type StoreView } from './store-image.js'
-import { damaged, needChunk } from './store-metadata.js'
-import type { StoreTables } from './store-tables.js'
+import { headerOf, type StoreView } from './lmdb/store-image.js'
+import { damaged, needChunk } from './lmdb/store-metadata.js'
+import type { StoreTables } from './lmdb/store-tables.js'
 
 /**
  * Recovery yields to the event loop after it has run for this many ms, as soon as it has finished the current chunk or

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { openStoredCluster, type StoredCluster } from '@coppice/runtime/server'
 import { recordsIn } from '../log/segment-files.js'
 import { LOG_DIR, STORE_FILE } from './open-store.js'
-import { needMark, putMark, REMEDY } from './store-metadata.js'
-import { TABLES, tablesOf } from './store-tables.js'
+import { needMark, putMark, REMEDY } from './lmdb/store-metadata.js'
+import { TABLES, tablesOf } from './lmdb/store-tables.js'
 
 /**
  * Returns undefined if the directory has no replica store. Rejects with a StartupError that says why the store cannot

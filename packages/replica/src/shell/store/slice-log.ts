@@ -2,7 +2,7 @@
 // records.
 import type { Index } from '@coppice/protocol'
 import type { ReadableLog } from '../log/segment-log.js'
-import type { Manifest } from './manifest.js'
+import type { Manifest } from './lmdb/manifest.js'
 import type { LogSlice } from './storage.js'
 
 const NOTHING = new Uint8Array(0)

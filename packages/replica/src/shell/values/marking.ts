@@ -2,7 +2,7 @@
 import type { SnapshotHeader } from '../../core/io.js'
 import { decodeMark, type JournalMark } from '../../core/journal/mark.js'
 import { markNeededValues, type MarkingRead } from '../../core/journal/values/needed-values.js'
-import type { JournalFiles } from '../store/journal-files.js'
+import type { JournalFiles } from '../store/journal/journal-files.js'
 import type { CommittedSnapshot } from '../store/storage.js'
 import { Compaction } from './compaction.js'
 import type { ValueFiles } from './value-files.js'

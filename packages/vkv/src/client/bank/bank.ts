@@ -5,8 +5,8 @@ import { CoppiceError, utf8Of, type Index, type Duration } from '@coppice/protoc
 import { warnOfOptions, type ClerkLike } from '@coppice/clerk/core'
 import { BANK_LOCK_PREFIX } from '../../core/store/locks/lock-record.js'
 import { compareBytes } from '../../core/table/compare-bytes.js'
-import { encodeGetMany } from '../../core/wire/queries.js'
-import { decodeManyReply } from '../../core/wire/replies.js'
+import { encodeGetMany } from '../../core/wire/queries/queries.js'
+import { decodeManyReply } from '../../core/wire/replies/replies.js'
 import {
   ACCOUNT_PREFIX,
   bankError,

@@ -24,7 +24,7 @@ import {
   KEEP_UNKNOWN,
   MAX_FORGET,
   type Forgotten,
-} from '../../core/wire/cache-operations.js'
+} from '../../core/wire/operations/cache-operations.js'
 import { STREAM_CACHES, topicOfHolder } from '../../core/wire/changes.js'
 import { heldResourcesOf, FAREWELL_MS } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'

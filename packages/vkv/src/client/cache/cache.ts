@@ -11,8 +11,8 @@ import {
   MAX_HOLDER_TTL_MS,
   MIN_HOLDER_TTL_MS,
   NO_END,
-} from '../../core/wire/cache-operations.js'
-import type { Found } from '../../core/wire/replies.js'
+} from '../../core/wire/operations/cache-operations.js'
+import type { Found } from '../../core/wire/replies/replies.js'
 import { aborted, Budget, type Options } from '../calls/budget.js'
 import type { Holder } from '../compat/typed/recent-reads.js'
 import { CacheHolder } from './cache-holder.js'

@@ -2,7 +2,7 @@
 // client needs that. A holder that can be suspended therefore asks for it, with a keep-alive for no session.
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { encodeKeepAlive } from '../../core/wire/session-operations.js'
+import { encodeKeepAlive } from '../../core/wire/operations/session-operations.js'
 
 /** A later epoch may have no older member any more. The pause keeps a fleet from asking at each step of a restart. */
 const AGAIN_MS = 60_000

@@ -5,7 +5,7 @@
 // Fairness: callers wait for the lock NAME/queue. Only its holder takes a permit's lock and watches the other permits.
 import { isPermanent, Writer } from '@coppice/protocol'
 import { CHANGE_LOCK_FREE, STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
-import { PERMIT_ID_CHARS, PERMIT_INFIX, QUEUE_SUFFIX, SWEEPER } from '../../core/wire/permit-names.js'
+import { PERMIT_ID_CHARS, PERMIT_INFIX, QUEUE_SUFFIX, SWEEPER } from '../../core/wire/operations/permit-names.js'
 import { plainAbort } from '../calls/abort.js'
 import { aborted } from '../calls/budget.js'
 import { listLocks } from '../locks/list-locks.js'

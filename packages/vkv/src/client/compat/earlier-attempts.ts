@@ -3,10 +3,10 @@
 // repetition looks for those bytes in the key history. Clients of 0.8.0 send the same forms.
 import type { TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import type { Comparison } from '../../core/wire/txn-operations.js'
+import type { Comparison } from '../../core/wire/operations/txn-operations.js'
 import type { Budget } from '../calls/budget.js'
-import { versionsOf } from '../kv/past.js'
-import { byBytes, type Equivalence } from '../kv/semantic-comparison.js'
+import { versionsOf } from '../kv/reads/past.js'
+import { byBytes, type Equivalence } from '../kv/transactions/semantic-comparison.js'
 
 /** A repetition looks for its first attempt among this many versions of each compared key. */
 const MAX_VERSIONS = 100

@@ -1,13 +1,13 @@
 // The calls about the key history that only the coppice command makes.
 import { DecodeError, type Index, type Millis } from '@coppice/protocol'
-import { encodePastOfKey, QUERY_GET_AT } from '../../core/wire/past-queries.js'
-import { decodePastStatus } from '../../core/wire/past-replies.js'
-import { encodePurgeHistory } from '../../core/wire/purge-history.js'
+import { encodePastOfKey, QUERY_GET_AT } from '../../core/wire/queries/past-queries.js'
+import { decodePastStatus } from '../../core/wire/replies/past-replies.js'
+import { encodePurgeHistory } from '../../core/wire/operations/purge-history.js'
 import { Budget } from '../calls/budget.js'
 import type { Db } from '../db.js'
 import { invalid } from '../values/codecs.js'
-import { boundsAgo, type IndexBounds } from './past.js'
-import { submitOperation } from './write-call.js'
+import { boundsAgo, type IndexBounds } from './reads/past.js'
+import { submitOperation } from './writes/write-call.js'
 
 type Connection = Pick<Db, 'clerk' | 'ports'>
 

@@ -20,8 +20,8 @@ import {
   type Space,
 } from '@coppice/clerk/core'
 import type { Budget } from '../calls/budget.js'
-import { PUT_HEAD_BYTES, writePutHead } from '../../core/wire/operations.js'
-import { GET_HEAD_BYTES, writeGetHead } from '../../core/wire/queries.js'
+import { PUT_HEAD_BYTES, writePutHead } from '../../core/wire/operations/operations.js'
+import { GET_HEAD_BYTES, writeGetHead } from '../../core/wire/queries/queries.js'
 import {
   decodeWriteReply,
   FOUND_HEAD_BYTES,
@@ -29,11 +29,11 @@ import {
   WRITE_MERGEABLE,
   WRITE_OK,
   WRITE_OK_BYTES,
-} from '../../core/wire/replies.js'
+} from '../../core/wire/replies/replies.js'
 import { bytesCodec, checkValue, nameText, placeCodec, valueBytes, type HotCodec } from '../values/codecs.js'
 import { ownEncoding, recordOf } from '../values/filled-defaults.js'
 import type { KeyLike } from './kv-types.js'
-import { refusal } from './write-options.js'
+import { refusal } from './writes/write-options.js'
 import type { View } from '../values/view.js'
 
 /**

@@ -11,9 +11,9 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import { warnOfOptions, observed, type ClerkLike } from '@coppice/clerk/core'
-import { encodeRelease, encodeRenew } from '../../core/wire/lock-operations.js'
+import { encodeRelease, encodeRenew } from '../../core/wire/operations/lock-operations.js'
 import type { Guard } from '../../core/wire/operation-parts.js'
-import { decodeDone } from '../../core/wire/replies.js'
+import { decodeDone } from '../../core/wire/replies/replies.js'
 import { heldResourcesOf, FAREWELL_MS } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { Hold, type HoldState, type SuspendOptions } from '../calls/hold.js'

@@ -1,8 +1,8 @@
 // Lists locks with their holders and waiters.
 import { copyOf, EMPTY_BYTES, utf8Of } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries.js'
-import { decodeRangeReply, type RangeEntry } from '../../core/wire/replies.js'
+import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.js'
+import { decodeRangeReply, type RangeEntry } from '../../core/wire/replies/replies.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { KvPorts } from '../ports.js'

@@ -3,9 +3,14 @@
 // sent that renewal.
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
-import { encodeAcquire, encodeLeave, encodeRenew, PLAIN_OWNER_PREFIX } from '../../core/wire/lock-operations.js'
-import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations.js'
-import { decodeAcquireReply, decodeConfirmation } from '../../core/wire/replies.js'
+import {
+  encodeAcquire,
+  encodeLeave,
+  encodeRenew,
+  PLAIN_OWNER_PREFIX,
+} from '../../core/wire/operations/lock-operations.js'
+import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.js'
+import { decodeAcquireReply, decodeConfirmation } from '../../core/wire/replies/replies.js'
 import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import type { SuspendOptions } from '../calls/hold.js'

@@ -2,8 +2,8 @@
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
 import { decodeLock, FREE, type LockRecord } from '../../core/store/locks/lock-record.js'
-import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries.js'
-import { decodeRangeReply } from '../../core/wire/replies.js'
+import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.js'
+import { decodeRangeReply } from '../../core/wire/replies/replies.js'
 
 /** Returns the lock's record, and the first index whose changes the record does not include. */
 export async function readLock(

@@ -3,8 +3,8 @@
 // holders by the fencing token, which stays the same in a takeover.
 import { CoppiceError, latestOf, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { encodeRenew } from '../../core/wire/lock-operations.js'
-import { decodeDone } from '../../core/wire/replies.js'
+import { encodeRenew } from '../../core/wire/operations/lock-operations.js'
+import { decodeDone } from '../../core/wire/replies/replies.js'
 import { heldResourcesOf, closedError } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'

@@ -2,7 +2,7 @@
 // session, so a thousand waiters need only one keep-alive.
 import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { encodeRelease } from '../../core/wire/lock-operations.js'
+import { encodeRelease } from '../../core/wire/operations/lock-operations.js'
 import { plainAbort } from '../calls/abort.js'
 import { heldResourcesOf } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'

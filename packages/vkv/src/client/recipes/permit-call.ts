@@ -1,8 +1,8 @@
 // The arguments and the deadlines of one call for a permit, which may take several attempts.
 import type { CoppiceError, Millis } from '@coppice/protocol'
 import { callName, type ClerkLike } from '@coppice/clerk/core'
-import { OP_ACQUIRE_PERMIT } from '../../core/wire/operations.js'
-import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/permit-names.js'
+import { OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.js'
+import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/operations/permit-names.js'
 import { Budget } from '../calls/budget.js'
 import { lockBusy, lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.js'
 import { Turn } from '../locks/turns.js'

@@ -13,9 +13,14 @@ import {
 } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { END_REVOKED } from '../../core/wire/changes.js'
-import { encodeRange, TABLE_SESSIONS } from '../../core/wire/queries.js'
-import { decodeKeepAliveReply, decodeOpenReply, decodeRangeReply, FULL_SESSIONS } from '../../core/wire/replies.js'
-import { encodeKeepAlive, encodeOpenSession } from '../../core/wire/session-operations.js'
+import { encodeRange, TABLE_SESSIONS } from '../../core/wire/queries/queries.js'
+import {
+  decodeKeepAliveReply,
+  decodeOpenReply,
+  decodeRangeReply,
+  FULL_SESSIONS,
+} from '../../core/wire/replies/replies.js'
+import { encodeKeepAlive, encodeOpenSession } from '../../core/wire/operations/session-operations.js'
 import { decodeSession } from '../../core/store/lifetimes/session-table.js'
 import { heldResourcesOf, closedError, FAREWELL_MS } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
@@ -26,7 +31,7 @@ import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { vkv9SupportOf } from '../compat/vkv9-support.js'
 import type { KvPorts } from '../ports.js'
 import { endSession, Session } from './session.js'
-import { full } from '../kv/write-options.js'
+import { full } from '../kv/writes/write-options.js'
 import { isIntegerFrom } from '../values/integers.js'
 
 /** Options of opening a session. */

@@ -9,7 +9,7 @@ import {
   OP_CACHE_KEEP,
   OP_CACHE_LEASE,
   OP_CACHE_OPEN,
-} from '../wire/cache-operations.js'
+} from '../wire/operations/cache-operations.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { nameDenial, scopeDenial, unknown } from './denials.js'
 

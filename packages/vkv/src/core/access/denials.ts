@@ -3,7 +3,7 @@
 import type { Allowed, NotAllowed, UserRanges } from '@coppice/replica'
 import { compareBytes } from '../table/compare-bytes.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { keyBehindPrefix } from '../wire/queries.js'
+import { keyBehindPrefix } from '../wire/queries/queries.js'
 import type { Span } from '../wire/etcd/model.js'
 import { covers } from './key-intervals.js'
 import { meantFrom } from './records-of-keys.js'

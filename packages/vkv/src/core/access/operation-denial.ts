@@ -6,11 +6,11 @@
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { END_REVOKED } from '../wire/changes.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { OP_COND_PUT, OP_DELETE, type ParsedOperation } from '../wire/operations.js'
-import { PERMIT_SUFFIX_CHARS } from '../wire/permit-names.js'
-import { eachRevokedKey } from '../wire/revoke-leases.js'
-import { STEP_GET } from '../wire/step-cursor.js'
-import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/txn-operations.js'
+import { OP_COND_PUT, OP_DELETE, type ParsedOperation } from '../wire/operations/operations.js'
+import { PERMIT_SUFFIX_CHARS } from '../wire/operations/permit-names.js'
+import { eachRevokedKey } from '../wire/operations/revoke-leases.js'
+import { STEP_GET } from '../wire/operations/step-cursor.js'
+import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/operations/txn-operations.js'
 import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.js'
 
 /** An increment needs the read scope too, because the reply reveals the number. */

@@ -7,7 +7,13 @@ import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_SESSIONS } from '../wi
 import { decodeEventFilter } from '../wire/etcd/events.js'
 import { spanOf } from '../wire/etcd/model.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from '../wire/past-queries.js'
+import {
+  QUERY_CHANGED,
+  QUERY_GET_AT,
+  QUERY_INDEX_AGO,
+  QUERY_RANGE_AT,
+  QUERY_VERSIONS,
+} from '../wire/queries/past-queries.js'
 import {
   keyBehindPrefix,
   QUERY_COUNT,
@@ -21,7 +27,7 @@ import {
   QUERY_RANGE,
   TABLE_KEYS,
   TABLE_SESSIONS,
-} from '../wire/queries.js'
+} from '../wire/queries/queries.js'
 import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.js'
 import { guardsDenial } from './operation-denial.js'
 

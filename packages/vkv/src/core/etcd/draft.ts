@@ -14,7 +14,7 @@ import {
   type Span,
 } from '../wire/etcd/model.js'
 import { isReserved } from '../wire/etcd/reserved-keys.js'
-import { KEPT_TTL } from '../wire/step-cursor.js'
+import { KEPT_TTL } from '../wire/operations/step-cursor.js'
 import { currentKey, currentView, scanOverlaid, type SpanView, type VisitKey } from './views.js'
 import { loadValue, StoredKeyValue } from '../store/stored-value.js'
 

@@ -26,7 +26,7 @@ import { spanContains, spanOf, type KeyValue } from '../wire/etcd/model.js'
 import { EVENT_DELETE, EVENT_HAS_PREVIOUS, writeKeyValue } from '../wire/etcd/replies.js'
 import type { EventsQuery } from '../wire/etcd/requests.js'
 import { isReserved } from '../wire/etcd/reserved-keys.js'
-import { KEY_MISSING } from '../wire/past-replies.js'
+import { KEY_MISSING } from '../wire/replies/past-replies.js'
 import { pastKeyValue } from './past-view.js'
 
 /** One page examines at most this many records, which takes a few milliseconds. */

@@ -10,7 +10,7 @@ import { StoredKeyValue } from '../store/stored-value.js'
 import type { Table } from '../table/table.js'
 import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.js'
 import { isReserved } from '../wire/etcd/reserved-keys.js'
-import { KEY_MISSING } from '../wire/past-replies.js'
+import { KEY_MISSING } from '../wire/replies/past-replies.js'
 import { currentParts, partsOf, type Part } from './parts.js'
 import {
   asKeyValues,

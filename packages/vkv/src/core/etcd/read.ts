@@ -17,7 +17,7 @@ import {
 } from '../wire/etcd/requests.js'
 import type { EtcdRequest, EventsQuery } from '../wire/etcd/requests.js'
 import { isReserved } from '../wire/etcd/reserved-keys.js'
-import { QUEUED_PAUSE_MS } from '../wire/past-replies.js'
+import { QUEUED_PAUSE_MS } from '../wire/replies/past-replies.js'
 import { writeReply } from './apply.js'
 import { writeEvents } from './events.js'
 import { mayInspect } from './lease-access.js'

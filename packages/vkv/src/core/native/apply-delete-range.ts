@@ -4,9 +4,9 @@ import { MAX_VALUE_BYTES, Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
-import type { ParsedDeleteRange } from '../wire/delete-range.js'
+import type { ParsedDeleteRange } from '../wire/operations/delete-range.js'
 import { readU16, writeU16 } from '../wire/operation-parts.js'
-import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from '../wire/replies.js'
+import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from '../wire/replies/replies.js'
 
 /**
  * Maximum number of keys that one log entry deletes. Deleting this many keys blocks the state machine for a few

@@ -4,10 +4,10 @@ import { Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
-import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from '../wire/increment.js'
-import type { ParsedOperation } from '../wire/operations.js'
-import { WRITE_FENCED, WRITE_MERGEABLE } from '../wire/replies.js'
-import { KEPT_TTL } from '../wire/step-cursor.js'
+import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from '../wire/operations/increment.js'
+import type { ParsedOperation } from '../wire/operations/operations.js'
+import { WRITE_FENCED, WRITE_MERGEABLE } from '../wire/replies/replies.js'
+import { KEPT_TTL } from '../wire/operations/step-cursor.js'
 
 /** Maximum length of a safe integer as text, including the sign. */
 const MAX_DIGITS = 17

@@ -13,8 +13,8 @@ import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
 import type { MergeTable } from '../store/merge-table.js'
 import type { Table } from '../table/table.js'
 import { readU16, writeU16 } from '../wire/operation-parts.js'
-import { FULL_SESSION_KEYS, refuseEnded, refuseFull } from '../wire/replies.js'
-import { STEP_GET, STEP_PUT, StepCursor } from '../wire/step-cursor.js'
+import { FULL_SESSION_KEYS, refuseEnded, refuseFull } from '../wire/replies/replies.js'
+import { STEP_GET, STEP_PUT, StepCursor } from '../wire/operations/step-cursor.js'
 import {
   EXISTS,
   MISSING,
@@ -29,8 +29,8 @@ import {
   VERSION_EQUAL,
   VERSION_NOT_EQUAL,
   type ParsedTxn,
-} from '../wire/txn-operations.js'
-import { TXN_BLOCKED, TXN_DONE, TXN_FENCED, TXN_MERGEABLE, TXN_REPLY_TOO_LARGE } from '../wire/txn-reply.js'
+} from '../wire/operations/txn-operations.js'
+import { TXN_BLOCKED, TXN_DONE, TXN_FENCED, TXN_MERGEABLE, TXN_REPLY_TOO_LARGE } from '../wire/replies/txn-reply.js'
 import { valueMatches } from './compat/value-pattern.js'
 
 /**

@@ -5,7 +5,7 @@ import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
 import type { Table } from '../table/table.js'
-import { OP_COND_PUT, type ParsedOperation } from '../wire/operations.js'
+import { OP_COND_PUT, type ParsedOperation } from '../wire/operations/operations.js'
 import {
   FULL_SESSION_KEYS,
   refuseEnded,
@@ -14,7 +14,7 @@ import {
   WRITE_MERGEABLE,
   WRITE_MISMATCH,
   WRITE_OK,
-} from '../wire/replies.js'
+} from '../wire/replies/replies.js'
 import { valueMatches } from './compat/value-pattern.js'
 
 /** Applies a write that was parsed from `b`. */

@@ -4,12 +4,19 @@ import { ValueNotLoaded, type NamedValue, type NeededValue } from '@coppice/repl
 import { MAX_LEASED_VALUE_BYTES } from '../store/cache-leases.js'
 import type { KeyStore } from '../store/key-store.js'
 import type { Table } from '../table/table.js'
-import { LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/cache-operations.js'
-import { OP_MERGE } from '../wire/merge-operations.js'
+import { LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.js'
+import { OP_MERGE } from '../wire/operations/merge-operations.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation } from '../wire/operations.js'
-import { STEP_GET } from '../wire/step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED, operandBytes, VALUE_EQUAL, VALUE_LIKE, VALUE_NOT_EQUAL } from '../wire/txn-operations.js'
+import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation } from '../wire/operations/operations.js'
+import { STEP_GET } from '../wire/operations/step-cursor.js'
+import {
+  OP_TXN,
+  OP_TXN_TIMED,
+  operandBytes,
+  VALUE_EQUAL,
+  VALUE_LIKE,
+  VALUE_NOT_EQUAL,
+} from '../wire/operations/txn-operations.js'
 import { firstFailed } from './apply-txn.js'
 import { longestMatch } from './compat/value-pattern.js'
 

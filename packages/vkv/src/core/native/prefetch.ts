@@ -4,8 +4,8 @@ import { readU32 } from '@coppice/protocol'
 import { hashKey } from '../table/hash-index.js'
 import type { Table } from '../table/table.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { OP_COND_PUT, OP_PUT } from '../wire/operations.js'
-import { QUERY_GET } from '../wire/queries.js'
+import { OP_COND_PUT, OP_PUT } from '../wire/operations/operations.js'
+import { QUERY_GET } from '../wire/queries/queries.js'
 
 /** A table with fewer keys stays in the cache anyway. */
 export const MIN_PREFETCH_KEYS = 32_768

@@ -3,7 +3,7 @@
 import { MAX_PAGE_BYTES, readU32, writeU32, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { Table } from '../table/table.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_TTL } from '../wire/queries.js'
+import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_TTL } from '../wire/queries/queries.js'
 
 /** Returns the remaining TTL of the key b[start, end) in ms, or 0 if it has none. */
 export type TtlMsOf = (b: Uint8Array, start: number, end: number) => Millis

@@ -4,11 +4,11 @@
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { RepeatRules } from '@coppice/replica'
 import type { CacheLeases } from '../store/cache-leases.js'
-import { isCacheOperation, LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/cache-operations.js'
-import { isRangeUnfinished, OP_DELETE_RANGE } from '../wire/delete-range.js'
-import { ParsedOperation } from '../wire/operations.js'
-import { WRITE_BLOCKED } from '../wire/replies.js'
-import { eachWrittenKey } from '../wire/written-keys.js'
+import { isCacheOperation, LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.js'
+import { isRangeUnfinished, OP_DELETE_RANGE } from '../wire/operations/delete-range.js'
+import { ParsedOperation } from '../wire/operations/operations.js'
+import { WRITE_BLOCKED } from '../wire/replies/replies.js'
+import { eachWrittenKey } from '../wire/operations/written-keys.js'
 
 /** The state machine's state as of the last applied entry. */
 interface Applied {

@@ -36,10 +36,10 @@ import {
   OP_CACHE_KEEP,
   OP_CACHE_LEASE,
   OP_CACHE_OPEN,
-} from '../wire/cache-operations.js'
+} from '../wire/operations/cache-operations.js'
 import { LEASE_REVOKED, STREAM_CACHES } from '../wire/changes.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { WRITE_BLOCKED } from '../wire/replies.js'
+import { WRITE_BLOCKED } from '../wire/replies/replies.js'
 import type { Owners } from './lifetimes/owners.js'
 
 /** Limits for all clients together. */

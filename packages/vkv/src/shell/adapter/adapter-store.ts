@@ -5,7 +5,7 @@ import { CoppiceError, MAX_VALUE_BYTES, type Index } from '@coppice/protocol'
 import type { Kv } from '../../client/kv/kv.js'
 import type { Watch } from '../../client/kv/watch.js'
 import type { Codec } from '../../client/values/codecs.js'
-import { MAX_TXN_PARTS } from '../../core/wire/txn-operations.js'
+import { MAX_TXN_PARTS } from '../../core/wire/operations/txn-operations.js'
 import { isHashedKey, keptBeginning, storedKey } from './stored-key.js'
 import { hasExpired, storedTtl } from './stored-ttl.js'
 

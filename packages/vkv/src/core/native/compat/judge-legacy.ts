@@ -1,7 +1,7 @@
 // Evaluates one edit of a merge by the rules of vkv/4 to vkv/6. This code replays old log entries, and serves groups
 // that have members of an older release. Its results, including its error messages, must therefore never change.
 import { applyDelta, deltaOf, spend, storedText, type Json, type MergeType } from '@coppice/mergeable/core'
-import { LEGACY_MAX_MERGED_BYTES } from '../../wire/merge-operations.js'
+import { LEGACY_MAX_MERGED_BYTES } from '../../wire/operations/merge-operations.js'
 import {
   type Accepted,
   type Case,

@@ -3,8 +3,8 @@ import { ValueNotLoaded } from '@coppice/replica'
 import { isTxnOverMerged } from '../apply-txn.js'
 import { isPutOverMerged } from '../apply-write.js'
 import type { KeyStore } from '../../store/key-store.js'
-import { OP_COND_PUT, OP_PUT, type ParsedOperation } from '../../wire/operations.js'
-import { OP_TXN, OP_TXN_TIMED } from '../../wire/txn-operations.js'
+import { OP_COND_PUT, OP_PUT, type ParsedOperation } from '../../wire/operations/operations.js'
+import { OP_TXN, OP_TXN_TIMED } from '../../wire/operations/txn-operations.js'
 
 export function legacyRejectionOf(
   store: KeyStore,

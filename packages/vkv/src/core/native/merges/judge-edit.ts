@@ -20,7 +20,7 @@ import {
 } from '@coppice/mergeable/core'
 import { MAX_MERGED_BYTES } from '@coppice/protocol'
 import type { VersionStep } from '../../store/merge-table.js'
-import { DETAIL_BYTES } from '../../wire/merge-reply.js'
+import { DETAIL_BYTES } from '../../wire/replies/merge-reply.js'
 import {
   type Accepted,
   type Case,

@@ -4,8 +4,8 @@
 import { type Chars, MergeError, type Json, type MergeAnswer, type MergeProblem } from '@coppice/mergeable/core'
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { KeyInfo, MergeTable, VersionStep } from '../../store/merge-table.js'
-import type { ParsedEdit } from '../../wire/merge-operations.js'
-import type { SentAnswer } from '../../wire/merge-reply.js'
+import type { ParsedEdit } from '../../wire/operations/merge-operations.js'
+import type { SentAnswer } from '../../wire/replies/merge-reply.js'
 import type { MergeRegistry } from './registry.js'
 import type { Utf8Text } from './utf8-text.js'
 

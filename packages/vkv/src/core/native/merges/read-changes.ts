@@ -11,7 +11,7 @@ import type { StoredChanges } from '@coppice/mergeable/core'
 import type { KeyStore } from '../../store/key-store.js'
 import { Trail } from '../../store/trail.js'
 import { writeKey } from '../../wire/operation-parts.js'
-import { QUERY_MERGEABLE_SINCE, SINCE_HEAD_BYTES } from '../../wire/queries.js'
+import { QUERY_MERGEABLE_SINCE, SINCE_HEAD_BYTES } from '../../wire/queries/queries.js'
 import { decodeMergeable, type FoundMergeable, writeMergeable, writeMergeableHead } from './read-mergeable.js'
 
 /** In a query and in a reply: the stamp is valid. */

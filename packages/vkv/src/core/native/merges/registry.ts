@@ -4,7 +4,7 @@
 // other.
 import { NOT_YET, type BytesPort } from '@coppice/protocol'
 import { parseType, withLegacyRules, type MergeRule, type MergeType } from '@coppice/mergeable/core'
-import type { ParsedMerge } from '../../wire/merge-operations.js'
+import type { ParsedMerge } from '../../wire/operations/merge-operations.js'
 import {
   NEWEST_VERSION,
   SINCE_DELETED_RANGES,

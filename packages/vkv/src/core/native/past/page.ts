@@ -3,7 +3,7 @@ import { MAX_PAGE_BYTES, writeU32, type Millis, type Writer } from '@coppice/pro
 import type { KeyState } from '../../store/history/key-state.js'
 import type { Table } from '../../table/table.js'
 import { writeKey } from '../../wire/operation-parts.js'
-import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING } from '../../wire/past-replies.js'
+import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING } from '../../wire/replies/past-replies.js'
 
 export class PageWriter {
   readonly out: Writer

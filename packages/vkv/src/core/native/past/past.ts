@@ -12,8 +12,8 @@ import {
   QUERY_INDEX_AGO,
   QUERY_RANGE_AT,
   QUERY_VERSIONS,
-} from '../../wire/past-queries.js'
-import { PAST_AHEAD, PAST_GONE, PAST_LOOKING, PAST_OK, QUEUED_PAUSE_MS } from '../../wire/past-replies.js'
+} from '../../wire/queries/past-queries.js'
+import { PAST_AHEAD, PAST_GONE, PAST_LOOKING, PAST_OK, QUEUED_PAUSE_MS } from '../../wire/replies/past-replies.js'
 import { writeState } from './page.js'
 import { writeChanged, writeRangeAt } from './range-at.js'
 import { writeVersions } from './versions.js'

@@ -6,8 +6,8 @@ import { KeyState } from '../../store/history/key-state.js'
 import type { Bounds, RangeSearch } from '../../store/history/range-search.js'
 import type { KeyStore } from '../../store/key-store.js'
 import type { Table } from '../../table/table.js'
-import type { ParsedPastRange } from '../../wire/past-queries.js'
-import { KEY_MISSING } from '../../wire/past-replies.js'
+import type { ParsedPastRange } from '../../wire/queries/past-queries.js'
+import { KEY_MISSING } from '../../wire/replies/past-replies.js'
 import { PageWriter, writeState } from './page.js'
 
 /** The maximum number of keys that one page leaves out, and of collected keys that it visits. */

@@ -4,7 +4,7 @@ import { UNDO } from '@coppice/replica'
 import { KeyState } from '../../store/history/key-state.js'
 import type { Searches } from '../../store/history/searches.js'
 import type { KeyStore } from '../../store/key-store.js'
-import { KEY_MISSING } from '../../wire/past-replies.js'
+import { KEY_MISSING } from '../../wire/replies/past-replies.js'
 import { writeState } from './page.js'
 
 /**

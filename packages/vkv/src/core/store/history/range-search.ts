@@ -12,7 +12,7 @@ import { countWork, VISIT_WORK } from '../../table/work.js'
 import { CHANGE_PUT } from '../../wire/changes.js'
 import { compareKeys } from '../../wire/etcd/model.js'
 import { isReserved } from '../../wire/etcd/reserved-keys.js'
-import { KEY_MISSING } from '../../wire/past-replies.js'
+import { KEY_MISSING } from '../../wire/replies/past-replies.js'
 import { compareTopic, type KeyScanner, type VisitUndo } from './key-scanner.js'
 import type { KeyState } from './key-state.js'
 

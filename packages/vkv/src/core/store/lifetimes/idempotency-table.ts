@@ -12,7 +12,7 @@ import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { EXPIRY_ONCE, type ExpiryIndex } from '../../table/expiry-index.js'
 import { hashKey } from '../../table/hash-index.js'
 import type { Table } from '../../table/table.js'
-import type { ParsedOperation } from '../../wire/operations.js'
+import type { ParsedOperation } from '../../wire/operations/operations.js'
 import { endOf } from './session-table.js'
 
 const HEAD_BYTES = 20

@@ -5,7 +5,7 @@
 import { readU53, Writer, type Index, type Millis } from '@coppice/protocol'
 import { EXPIRY_KEY, type ExpiryIndex } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'
-import { KEPT_TTL } from '../../wire/step-cursor.js'
+import { KEPT_TTL } from '../../wire/operations/step-cursor.js'
 import { BOUND_KEY, endOf, type SessionTable } from './session-table.js'
 
 export class Lifetimes {

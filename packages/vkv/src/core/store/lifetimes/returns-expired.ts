@@ -15,7 +15,7 @@ import {
   SINCE_HEAD_BYTES,
   QUERY_RANGE,
   TABLE_KEYS,
-} from '../../wire/queries.js'
+} from '../../wire/queries/queries.js'
 import type { Lifetimes } from './lifetimes.js'
 import { BOUND_KEY, type SessionTable } from './session-table.js'
 

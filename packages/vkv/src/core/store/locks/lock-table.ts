@@ -19,8 +19,8 @@ import {
   STREAM_LOCKS,
   writeLockTopic,
 } from '../../wire/changes.js'
-import { PLAIN_OWNER_PREFIX } from '../../wire/lock-operations.js'
-import { OP_RENEW, type ParsedOperation } from '../../wire/operations.js'
+import { PLAIN_OWNER_PREFIX } from '../../wire/operations/lock-operations.js'
+import { OP_RENEW, type ParsedOperation } from '../../wire/operations/operations.js'
 import {
   ACQUIRE_BUSY,
   ACQUIRE_FULL,
@@ -30,7 +30,7 @@ import {
   TAKEN_EXPIRED,
   TAKEN_FREE,
   TAKEN_OWN,
-} from '../../wire/replies.js'
+} from '../../wire/replies/replies.js'
 import type { Grace } from '../grace.js'
 import { AbandonedLocks } from './abandoned-locks.js'
 import { LockQueue, type Membership, type Waiter } from './lock-queue.js'

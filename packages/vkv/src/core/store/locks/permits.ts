@@ -1,7 +1,7 @@
 // What the lock table knows about semaphores (PROTOCOL 9): the weights in use, and the waiters for permits.
 import { assert, EMPTY_BYTES } from '@coppice/protocol'
 import type { Table } from '../../table/table.js'
-import { MAX_OWNER_BYTES } from '../../wire/operations.js'
+import { MAX_OWNER_BYTES } from '../../wire/operations/operations.js'
 import {
   latin1Of,
   parsePermit,
@@ -10,7 +10,7 @@ import {
   QUEUE_SUFFIX,
   SWEEPER,
   type Share,
-} from '../../wire/permit-names.js'
+} from '../../wire/operations/permit-names.js'
 import type { Membership } from './lock-queue.js'
 import { decodeLock, FREE, type LockRecord } from './lock-record.js'
 

@@ -1,0 +1,56 @@
+// Client certificates that are used in place of an access token (PROTOCOL 10). The certificate itself grants no rights.
+// The rights come from a token that the group stores and that is derived from the certificate's public key. That token
+// has its own scopes, expiry and revocation.
+import { nodeIdSchema } from '@coppice/protocol'
+import { certificatesIn, certificateToken, type CertificateName, type Credentials } from '@coppice/runtime'
+import { HttpError } from '@coppice/runtime/server'
+import { z } from 'zod'
+import { askFirst, askServer } from '../ask.js'
+import type { Authority } from '../ca/authority.js'
+import { answering, type Answer } from '../http-answers.js'
+import { renewedSchema } from '../messages.js'
+import { newRequest } from './request.js'
+
+export const CLIENT_CERTIFICATE_PATH = '/client-certificate'
+
+const requestSchema = z.strictObject({
+  id: nodeIdSchema,
+  request: z.string().max(20_000),
+  /** The certificate's lifetime in ms. Null means ten years, the same lifetime as a CA. */
+  lifetimeMs: z.number().positive().nullable(),
+})
+
+/** @internal A client certificate with its private key and the cluster's CAs, all as PEM. */
+export interface ClientCertificate {
+  readonly key: string
+  readonly chain: string
+  readonly roots: string
+  /**
+   * The token that corresponds to the certificate. The token is not a secret, and is valid only when the certificate is
+   * presented.
+   */
+  readonly token: string
+}
+
+/** @internal Asks a config server for a client certificate. `credentials` must be those of a server of the cluster. */
+export async function requestClientCertificate(
+  configServers: readonly string[],
+  credentials: Credentials,
+  wanted: { readonly id: string; readonly lifetimeMs: number | null },
+): Promise<ClientCertificate> {
+  const { key, request } = await newRequest()
+  const { chain, roots } = await askFirst(configServers, (address) =>
+    askServer(address, { credentials }, CLIENT_CERTIFICATE_PATH, { ...wanted, request }, renewedSchema),
+  )
+  return { key, chain, roots, token: certificateToken(certificatesIn(chain)[0]!.publicKey) }
+}
+
+export function clientCertificateAnswer(authority: Authority): Answer {
+  return answering(requestSchema, async ({ id, request, lifetimeMs }, peer: CertificateName | undefined) => {
+    if (peer === undefined || peer.role === 'client')
+      throw new HttpError(403, 'only an operator on a host of the cluster may ask for a client certificate')
+    if (!authority.ready)
+      throw new HttpError(503, 'this config server does not have the CA yet: ask another config server')
+    return { chain: await authority.issueForClient(request, id, lifetimeMs ?? Infinity), roots: authority.roots }
+  })
+}

@@ -1,0 +1,201 @@
+// Point-in-time reads: one key or a range at an index, the changes since an index, and the versions of one key.
+import type { Index, Millis } from '@coppice/protocol'
+import { observed, type ClerkLike } from '@coppice/clerk/core'
+import {
+  encodeIndexAgo,
+  encodePastOfKey,
+  encodePastRange,
+  QUERY_CHANGED,
+  QUERY_GET_AT,
+  QUERY_RANGE_AT,
+  QUERY_VERSIONS,
+  type PastRangeQuery,
+} from '../../../core/wire/queries/past-queries.js'
+import { readKey, readPage, readState, type PastPage, type PastState } from '../../../core/wire/replies/past-replies.js'
+import { ttlLeft } from '../../../core/wire/replies/replies.js'
+import type { Budget } from '../../calls/budget.js'
+import { invalid } from '../../values/codecs.js'
+import type { View } from '../../values/view.js'
+import { askPast } from './ask-past.js'
+import type { KvEntry, ReadOptions } from '../kv-types.js'
+import { unlessInvalid, type InvalidValueOptions } from '../../values/invalid-value.js'
+import { isIntegerFrom } from '../../values/integers.js'
+
+/** The state of a key at some index, with everything that a write needs to restore it. */
+export interface PastEntry<V> {
+  readonly value: V
+  readonly version: Index
+  /** The remaining ttl at the time of the reply, in ms, or 0 if it has expired. */
+  readonly endsInMs?: Millis | undefined
+  /** The session that the key is bound to. */
+  readonly session?: { readonly id: Index; readonly lives: boolean } | undefined
+  /** The type of the value, if it is mergeable. */
+  readonly mergeable?: { readonly type: string; readonly typeVersion: number } | undefined
+}
+/** A key that has changed. */
+export interface KeyChange<K, V> {
+  readonly key: K
+  /** Undefined if the key was missing. */
+  readonly before: PastEntry<V> | undefined
+  /** Undefined if the key is missing now. */
+  readonly now: PastEntry<V> | undefined
+}
+/** One version of a key. */
+export interface KeyVersion<V> {
+  readonly version: Index
+  /** Undefined if the key was deleted or expired at this version. */
+  readonly value: V | undefined
+  /** The age of this version in ms, or undefined if it is no longer known. */
+  readonly agoMs: Millis | undefined
+}
+
+export async function getAt<K, V>(
+  clerk: ClerkLike,
+  view: View<K, V>,
+  key: Uint8Array,
+  at: Index,
+  budget: Budget,
+  options: ReadOptions,
+): Promise<KvEntry<K, V> | undefined> {
+  checkIndex(at, 'at')
+  const { r } = await askPast(clerk, encodePastOfKey(QUERY_GET_AT, key, at), budget, options, atIndex(at))
+  const state = readState(r)
+  return state === undefined ? undefined : view.entry(key, { ...state, ttlMs: leftMs(state, r.u53()) })
+}
+
+/** An entry of a page, before decoding. */
+export interface PastRangeEntry extends PastState {
+  readonly key: Uint8Array
+  readonly ttlMs: Millis | undefined
+}
+
+export async function pageAt(
+  clerk: ClerkLike,
+  query: PastRangeQuery,
+  budget: Budget,
+  options: ReadOptions,
+): Promise<PastPage<PastRangeEntry>> {
+  const { r } = await askPast(clerk, encodePastRange(QUERY_RANGE_AT, query), budget, options, atIndex(query.at))
+  return readPage(r, (now) => {
+    const key = readKey(r)
+    const state = readState(r)!
+    return { key, ...state, ttlMs: leftMs(state, now) }
+  })
+}
+
+export async function changedPage<K, V>(
+  clerk: ClerkLike,
+  view: View<K, V>,
+  query: PastRangeQuery,
+  budget: Budget,
+  options: ReadOptions & InvalidValueOptions,
+): Promise<PastPage<KeyChange<K, V>> & { readonly index: Index }> {
+  const answer = await askPast(clerk, encodePastRange(QUERY_CHANGED, query), budget, options, atIndex(query.at))
+  const { r, index } = answer
+  const page = readPage(r, (now) => {
+    const [key, old, present] = [readKey(r), readState(r), readState(r)]
+    const decode = (): KeyChange<K, V> => ({
+      key: view.userKey(key),
+      before: pastEntry(view, key, old, now),
+      now: pastEntry(view, key, present, now),
+    })
+    return unlessInvalid(decode, options)
+  })
+  return { ...page, entries: page.entries.filter((entry) => entry !== undefined), index }
+}
+
+/** The versions of a key, newest first. */
+export async function* versionsOf<K, V>(
+  clerk: ClerkLike,
+  view: Pick<View<K, V>, 'text' | 'decode'>,
+  key: Uint8Array,
+  budget: () => Budget,
+  options: ReadOptions & InvalidValueOptions,
+): AsyncGenerator<KeyVersion<V>, void, undefined> {
+  for (let before = 0; ;) {
+    const query = encodePastOfKey(QUERY_VERSIONS, key, before)
+    const { r } = await observed(
+      clerk,
+      'history',
+      () => view.text.decode(key),
+      () => askPast(clerk, query, budget(), options, ''),
+    )
+    const { now, entries, next } = readPage(r, () => ({ version: r.u53(), time: r.u53(), state: readState(r) }))
+    for (const { version, time, state } of entries) {
+      const valid = unlessInvalid(() => ({ version, value: state && view.decode(key, state.value) }), options)
+      if (valid !== undefined) yield { ...valid, agoMs: time === 0 ? undefined : Math.max(0, now - time) }
+      before = version
+    }
+    if (next === undefined) return
+  }
+}
+
+/** @internal Bounds on the entry that was the newest at some time. They differ if log time has paused for an unknown time. */
+export interface IndexBounds {
+  readonly earliest: Index
+  readonly latest: Index
+  /** The latest one if the group had no outage that its members have not recorded, as releases before 0.8.0 do not. */
+  readonly latestLikely: Index
+}
+
+export async function boundsAgo(
+  clerk: ClerkLike,
+  ms: Millis,
+  budget: Budget,
+  options: ReadOptions,
+): Promise<IndexBounds> {
+  const { r } = await askPast(clerk, encodeIndexAgo(ms), budget, options, `${ms / 1_000} s ago`)
+  const earliest = r.u53()
+  const next = (): Index => (r.at < r.end ? r.u53() : earliest)
+  return { earliest, latest: next(), latestLikely: next() }
+}
+
+/** The upper bound of each clerk's last warning, so that polling does not repeat it. */
+const warnedOf = new WeakMap<ClerkLike, Index>()
+
+/** Returns the index of the newest entry as of `ms` ago, and warns if it may be a later one. */
+export async function indexAgo(clerk: ClerkLike, ms: Millis, budget: Budget, options: ReadOptions): Promise<Index> {
+  const { earliest, latest } = await boundsAgo(clerk, ms, budget, options)
+  if (earliest < latest && warnedOf.get(clerk) !== latest) {
+    warnedOf.set(clerk, latest)
+    clerk.diagnostics?.warn(
+      `indexAgo: the cluster cannot date the entries ${earliest} to ${latest} exactly, so the result may be too early`,
+    )
+  }
+  return earliest
+}
+
+function atIndex(at: Index): string {
+  return `at index ${at}`
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function checkIndex(at: unknown, what: string): asserts at is Index {
+  if (!isIntegerFrom(0, at)) throw invalid(`${what}: ${JSON.stringify(at)} is not a valid index`)
+}
+
+/** Returns the ttl that remains at `now`: 0 if it has expired, and undefined if the key has none. */
+function leftMs({ expiry }: PastState, now: Millis): Millis | undefined {
+  if (expiry === undefined) return undefined
+  return expiry <= now ? 0 : ttlLeft(expiry - now)
+}
+
+function pastEntry<K, V>(
+  view: View<K, V>,
+  key: Uint8Array,
+  state: PastState | undefined,
+  now: Millis,
+): PastEntry<V> | undefined {
+  if (state === undefined) return undefined
+  const { version, session, merged } = state
+  const endsInMs = leftMs(state, now)
+  return {
+    value: view.decode(key, state.value),
+    version,
+    ...(endsInMs === undefined ? {} : { endsInMs }),
+    ...(session === undefined ? {} : { session }),
+    ...(merged === undefined
+      ? {}
+      : { mergeable: { type: view.text.decode(merged.type), typeVersion: merged.typeVersion } }),
+  }
+}

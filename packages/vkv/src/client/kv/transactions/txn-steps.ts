@@ -1,0 +1,144 @@
+// The steps of one branch of a transaction, and the decoding of their results.
+import { type Index } from '@coppice/protocol'
+import {
+  STEP_DELETE,
+  STEP_GET,
+  STEP_PUT,
+  STEP_PUT_KEEPING,
+  STEP_PUT_LASTING,
+} from '../../../core/wire/operations/step-cursor.js'
+import type { Lifetime } from '../../../core/wire/operations/operations.js'
+import { sameBytes } from '../../../core/table/compare-bytes.js'
+import { VERSION_EQUAL, type Comparison, type Step } from '../../../core/wire/operations/txn-operations.js'
+import type { StepResult } from '../../../core/wire/replies/txn-reply.js'
+import { byteName } from '../../values/byte-name.js'
+import { ownEncoding } from '../../values/filled-defaults.js'
+import { checkOptions, KNOWN } from '../../calls/known-options.js'
+import type { KeyLike, KvEntry, LifetimeOptions } from '../kv-types.js'
+import type { View } from '../../values/view.js'
+import { lifetimeOf } from '../writes/write-options.js'
+
+/** The result of a put or a delete in a transaction. */
+export interface Written<K> {
+  readonly key: K
+  /** Whether the key existed before. */
+  readonly existed: boolean
+  readonly version: Index
+}
+
+/** The result of one step: a write's result, or a get's entry, which is undefined for a missing key. */
+export type TxnStep<K, V> = Written<K> | KvEntry<K, V> | undefined
+
+/** Appends the result of one more step. An array stays an array, and a tuple gets longer. */
+export type Appended<Results extends readonly unknown[], Result> = number extends Results['length']
+  ? (Results[number] | Result)[]
+  : [...Results, Result]
+
+type Maker = (result: StepResult, version: Index) => unknown
+
+/**
+ * The steps of one branch of a transaction. Only one write per key is sent: a later write of a key replaces an earlier
+ * one, and both steps get the result of the later write.
+ */
+export class StepList {
+  readonly steps: Step[] = []
+  /** For each step that the user added, its position in `steps` and the function that builds its result. */
+  readonly #asked: { readonly at: number; readonly make: Maker }[] = []
+  /** The positions in `steps` by the `byteName` of the written key. */
+  readonly #written = new Map<string, number>()
+
+  get writes(): boolean {
+    return this.#written.size > 0
+  }
+
+  /** @internal `conditions` are those that hold when the step is applied. */
+  put<K, V>(
+    view: View<K, V>,
+    key: K | KeyLike,
+    value: V | Uint8Array,
+    options: LifetimeOptions = {},
+    conditions: readonly Comparison[] = [],
+  ): void {
+    checkOptions(options, KNOWN.step, 'put')
+    const bytes = view.key(key)
+    const replaced = view.replaced(bytes, (version) =>
+      conditions.some(
+        (each) => each.relation === VERSION_EQUAL && each.version === version && sameBytes(each.key, bytes),
+      ),
+    )
+    const encoded = view.value(bytes, value, 'value', replaced)
+    const put = { key: bytes, value: ownEncoding(encoded) }
+    const step = stepOf(put, lifetimeOf(options))
+    this.#write(step, writtenOf(view, bytes))
+  }
+
+  delete<K, V>(view: View<K, V>, key: K | KeyLike): void {
+    const bytes = view.key(key)
+    this.#write({ kind: STEP_DELETE, key: bytes }, writtenOf(view, bytes))
+  }
+
+  get<K, V>(view: View<K, V>, key: K | KeyLike): void {
+    const bytes = view.key(key)
+    const make = (result: StepResult): KvEntry<K, V> | undefined => {
+      const found = result.kind === 'get' ? result.found : undefined
+      return found === undefined ? undefined : view.entry(bytes, found, 'applied')
+    }
+    this.#asked.push({ at: this.steps.push({ kind: STEP_GET, key: bytes }) - 1, make })
+  }
+
+  resultsOf(version: Index, results: readonly StepResult[]): unknown[] {
+    return this.#asked.map(({ at, make }) => make(results[at]!, version))
+  }
+
+  // Replaces an earlier write of the key, because one version cannot have two values.
+  #write(step: Step, make: Maker): void {
+    const name = byteName(step.key)
+    const at = this.#written.get(name) ?? this.steps.length
+    this.#written.set(name, at)
+    this.steps[at] = step
+    this.#asked.push({ at, make })
+  }
+}
+
+function stepOf(put: { readonly key: Uint8Array; readonly value: Uint8Array }, lifetime: Lifetime | undefined): Step {
+  if (lifetime === undefined) return { kind: STEP_PUT, ...put }
+  const { keep, ttlMs = 0, session = 0 } = lifetime
+  return keep === true
+    ? { kind: STEP_PUT_KEEPING, ...put, session }
+    : { kind: STEP_PUT_LASTING, ...put, ttlMs, session }
+}
+
+function writtenOf<K, V>(view: View<K, V>, key: Uint8Array): (result: StepResult, version: Index) => Written<K> {
+  return (result, version) => ({ key: view.userKey(key), existed: result.kind !== 'get' && result.existed, version })
+}
+
+/** A builder for the `else` branch of a transaction: the steps that run if a condition fails. */
+export class Branch<K, V, Results extends readonly unknown[] = [], W = never> {
+  readonly #view: View<K, V>
+  readonly #list: StepList
+
+  constructor(view: View<K, V>, list: StepList) {
+    this.#view = view
+    this.#list = list
+  }
+
+  /** Writes the key. Its previous ttl or session no longer applies, unless `ttl` is 'keep'. */
+  put(
+    key: K | KeyLike,
+    value: V | W | Uint8Array,
+    options?: LifetimeOptions,
+  ): Branch<K, V, Appended<Results, Written<K>>, W> {
+    this.#list.put(this.#view, key, value as V, options)
+    return this as unknown as Branch<K, V, Appended<Results, Written<K>>, W>
+  }
+
+  delete(key: K | KeyLike): Branch<K, V, Appended<Results, Written<K>>, W> {
+    this.#list.delete(this.#view, key)
+    return this as unknown as Branch<K, V, Appended<Results, Written<K>>, W>
+  }
+
+  get(key: K | KeyLike): Branch<K, V, Appended<Results, KvEntry<K, V> | undefined>, W> {
+    this.#list.get(this.#view, key)
+    return this as unknown as Branch<K, V, Appended<Results, KvEntry<K, V> | undefined>, W>
+  }
+}

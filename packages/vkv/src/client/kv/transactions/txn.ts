@@ -1,0 +1,433 @@
+// Builds transactions: conditions, the steps to apply if all hold, and the steps to apply otherwise, in one operation
+// of the log.
+import { CoppiceError, MAX_STORED_REPLY_BYTES, type Index } from '@coppice/protocol'
+import { observed, type ClerkLike } from '@coppice/clerk/core'
+import { MAX_GUARDS, type Guard } from '../../../core/wire/operation-parts.js'
+import { decodeTxnReply, type StepResult, type TxnReply } from '../../../core/wire/replies/txn-reply.js'
+import {
+  encodeTxn,
+  EXISTS,
+  MAX_TXN_BYTES,
+  MAX_TXN_PARTS,
+  MISSING,
+  VALUE_EQUAL,
+  VALUE_NOT_EQUAL,
+  VERSION_ABOVE,
+  VERSION_BELOW,
+  VERSION_EQUAL,
+  VERSION_NOT_EQUAL,
+  type Comparison,
+  type Step,
+} from '../../../core/wire/operations/txn-operations.js'
+import { Budget, type Options, type Tried } from '../../calls/budget.js'
+import { invalid, nameText } from '../../values/codecs.js'
+import { fencedError } from '../writes/fenced.js'
+import type { KeyLike, KvEntry, LifetimeOptions, OnceOptions, SpanOptions } from '../kv-types.js'
+import { checkOptions, KNOWN } from '../../calls/known-options.js'
+import { checkIndex } from '../reads/past.js'
+import { spanOf } from '../reads/range.js'
+import { unchanged, type UnchangedRange } from './unchanged.js'
+import { keyedWrite, type Encoder, type ValueForm } from '../writes/keyed-write.js'
+import { submitOperation } from '../writes/write-call.js'
+import type { KvPorts } from '../../ports.js'
+import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
+import { inReservedPlace } from '../writes/reserved-place.js'
+import { earlierForms } from '../../compat/earlier-attempts.js'
+import { comparable, lacksDefaults, ownEncoding } from '../../values/filled-defaults.js'
+import type { View } from '../../values/view.js'
+import { isIntegerFrom } from '../../values/integers.js'
+import { judge, type Equivalence } from './semantic-comparison.js'
+import { NO_VERSION, ownOptions, refusal, underKey } from '../writes/write-options.js'
+
+/** A condition on a key. All of its fields must hold. A missing key has version 0, and is not equal to any value. */
+export interface Condition<V> {
+  readonly exists?: boolean | undefined
+  readonly version?: Index | undefined
+  readonly versionNot?: Index | undefined
+  readonly versionBelow?: Index | undefined
+  readonly versionAbove?: Index | undefined
+  /**
+   * Requires that the key has this value. Values are compared after decoding, so white space and the order of fields in
+   * JSON do not matter. A Uint8Array matches only identical bytes.
+   */
+  readonly value?: V | Uint8Array | undefined
+  readonly valueNot?: V | Uint8Array | undefined
+}
+
+/**
+ * The result of a transaction. `results` has one item per step, in order. `version` is the version of all written keys,
+ * and a watch from `next` reports all later changes.
+ */
+export type TxnResult<Then extends readonly unknown[], Else extends readonly unknown[]> =
+  | { readonly ok: true; readonly version: Index; readonly next: Index; readonly results: Then }
+  /**
+   * `failed` is the stored key of the first condition that did not hold, or the lower bound of a range that had
+   * changed. `results` holds the results of the steps of `else`.
+   */
+  | {
+      readonly ok: false
+      readonly version: Index
+      readonly next: Index
+      readonly failed: string
+      readonly results: Else
+    }
+
+/** A view of a store with the locks that its writes depend on. */
+export interface TxnPart<K, V, W = never> {
+  readonly clerk: ClerkLike
+  readonly view: View<K, V>
+  readonly guards: readonly Guard[]
+  /** Never present. It carries the type of the values that may lack the fields with defaults. */
+  accepts?(value: W): void
+}
+
+type Reply = Exclude<TxnReply, { kind: 'blocked' }>
+
+const VERSION_RELATIONS = {
+  version: VERSION_EQUAL,
+  versionNot: VERSION_NOT_EQUAL,
+  versionBelow: VERSION_BELOW,
+  versionAbove: VERSION_ABOVE,
+} as const
+const VALUE_RELATIONS = { value: VALUE_EQUAL, valueNot: VALUE_NOT_EQUAL } as const
+
+/**
+ * A builder for a transaction. Conditions and gets see the store as it was before the transaction. Puts and deletes are
+ * applied afterwards, all at one log index. If a key is written twice, the last write wins. The steps that are added
+ * directly to the builder form the success branch. The builder has no `then` method, so awaiting it never commits the
+ * transaction.
+ */
+export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readonly unknown[] = [], W = never> {
+  readonly #clerk: ClerkLike
+  readonly #ports: KvPorts
+  #view: View<K, V>
+  readonly #guards: Guard[]
+  readonly #comparisons: Comparison[] = []
+  /** The ranges that must be unchanged. The keys in each range are counted when `commit` is called. */
+  readonly #ranges: UnchangedRange[] = []
+  /** For each comparison, the function that compares decoded values, or undefined if the bytes are compared. */
+  readonly #equivalences: (Equivalence | undefined)[] = []
+  readonly #success: StepList
+  readonly #failure: StepList
+  /** Names the call in traces and timeouts. */
+  readonly #operation: string
+
+  constructor(ports: KvPorts, { clerk, view, guards }: TxnPart<K, V>, operation = 'txn') {
+    this.#operation = operation
+    this.#clerk = clerk
+    this.#ports = ports
+    this.#view = view
+    this.#guards = [...guards]
+    this.#success = new StepList()
+    this.#failure = new StepList()
+  }
+
+  /**
+   * Makes the following steps use another view of the same store: `.in(users).put('7', user)`. If locks guard that
+   * view, the transaction also requires that those locks are still held.
+   */
+  in<K2, V2, W2 = never>(kv: { readonly part: TxnPart<K2, V2, W2> }): Txn<K2, V2, Then, Else, W2> {
+    const { clerk, view, guards } = kv.part
+    if (clerk !== this.#clerk) throw invalid('txn: the view belongs to another connection')
+    for (const guard of guards) if (!this.#guards.includes(guard)) this.#guards.push(guard)
+    const other = this as unknown as Txn<K2, V2, Then, Else, W2>
+    other.#view = view
+    return other
+  }
+
+  /**
+   * Returns the same transaction with its results typed as an array instead of a tuple. Use this method when steps are
+   * added in a loop. It is not needed for chained calls, where each result has its own type.
+   */
+  dynamic(): Txn<K, V, (Then[number] | TxnStep<K, V>)[], (Else[number] | TxnStep<K, V>)[], W> {
+    return this as never
+  }
+
+  /** Requires that the key has this version. Version 0 requires that the key is missing. */
+  check(key: K | KeyLike, version: Index): this {
+    this.#comparisons.push(this.#comparison(this.#view.key(key), 'version', version))
+    this.#equivalences.push(undefined)
+    return this
+  }
+
+  /** Requires that the key meets all fields of the condition. */
+  if(key: K | KeyLike, condition: Condition<V>): this {
+    const bytes = this.#view.key(key)
+    const before = this.#comparisons.length
+    for (const [name, given] of Object.entries(condition) as [keyof Condition<V>, unknown][]) {
+      if (given === undefined) continue
+      const comparison = this.#comparison(bytes, name, given)
+      this.#comparisons.push(comparison)
+      this.#equivalences.push(equivalenceOf(this.#view, comparison, given))
+    }
+    if (this.#comparisons.length === before)
+      throw invalid('txn: a condition must compare a version, a value or existence')
+    return this
+  }
+
+  /**
+   * Requires that no key within the bounds was written or deleted after the log entry with index `since`. For `since`,
+   * pass a version, or the `index` of a page minus one. All ranges of a transaction together can have up to 16,384
+   * keys.
+   *
+   * The replicas must still have the history back to that entry (`--history`), or the commit fails with COMPACTED. With
+   * an idempotency key, the outcome of that error is 'unknown', because an earlier commit may have applied the
+   * transaction. A caller that has read the whole range can pass the number of keys that it found as `keys`, and the
+   * history is then not needed.
+   */
+  unchanged(span: SpanOptions<K>, since: Index, keys?: number): this {
+    checkOptions(span, KNOWN.span, 'unchanged')
+    checkIndex(since, 'since')
+    if (keys !== undefined) checkIndex(keys, 'keys')
+    this.#ranges.push({ span: spanOf(this.#view, span), since, keys })
+    return this
+  }
+
+  /** Writes the key if all conditions hold. Its previous ttl or session no longer applies, unless `ttl` is 'keep'. */
+  put(
+    key: K | KeyLike,
+    value: V | W | Uint8Array,
+    options?: LifetimeOptions,
+  ): Txn<K, V, Appended<Then, Written<K>>, Else, W> {
+    this.#success.put(this.#view, key, value as V, options, this.#comparisons)
+    return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else, W>
+  }
+
+  /** Deletes the key, if all conditions hold. */
+  delete(key: K | KeyLike): Txn<K, V, Appended<Then, Written<K>>, Else, W> {
+    this.#success.delete(this.#view, key)
+    return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else, W>
+  }
+
+  /** Reads the key as it was before this transaction, if all conditions hold. */
+  get(key: K | KeyLike): Txn<K, V, Appended<Then, KvEntry<K, V> | undefined>, Else, W> {
+    this.#success.get(this.#view, key)
+    return this as unknown as Txn<K, V, Appended<Then, KvEntry<K, V> | undefined>, Else, W>
+  }
+
+  /**
+   * The steps for the case that a condition does not hold: `.else((t) =>
+   * t.get(key).delete(other))`.
+   */
+  else<More extends readonly unknown[]>(
+    steps: (branch: Branch<K, V, [], W>) => Branch<K, V, More, W>,
+  ): Txn<K, V, Then, [...Else, ...More], W> {
+    steps(new Branch(this.#view, this.#failure))
+    return this as unknown as Txn<K, V, Then, [...Else, ...More], W>
+  }
+
+  /**
+   * Applies the transaction exactly once. With an `idempotencyKey`, the transaction is applied once even if several
+   * clients commit the same steps. If the branch that ran contains writes, the store keeps the result for such
+   * repetitions, including the values that the gets found. Like any result of a transaction, the kept result can be up
+   * to 64 KiB. A branch without writes is executed again. Errors: those of any write, FENCED, SESSION_ENDED,
+   * IDEMPOTENCY_CONFLICT, LIMIT_REACHED and TOO_LARGE. TOO_LARGE is also thrown if the gets find more data than a
+   * result can hold.
+   */
+  commit(options: Options & OnceOptions = {}): Promise<TxnResult<Then, Else>> {
+    const firstKey = (): string => nameText((this.#comparisons[0] ?? this.#success.steps[0])?.key, this.#ports.text)
+    return observed(this.#clerk, this.#operation, firstKey, () => this.#commit(options))
+  }
+
+  async #commit(asGiven: Options & OnceOptions): Promise<TxnResult<Then, Else>> {
+    checkOptions(asGiven, KNOWN.commit, 'commit')
+    const options = ownOptions(asGiven)
+    const budget = new Budget(this.#clerk, this.#ports, asGiven)
+    const isKeyed = options.idempotencyKey !== undefined
+    const counted = unchanged(this.#clerk, this.#ranges, isKeyed, budget)
+    // Await only a real promise. An unnecessary `await` would yield, and later writes could overtake this one.
+    const ranges = Array.isArray(counted) ? counted : await counted
+    const all = [...this.#comparisons, ...ranges]
+    const given = this.#encoder(all, this.#success.steps, this.#failure.steps, budget)
+    const run = () => this.#judged(given, ranges, options, budget)
+    let reply: Reply
+    if ((isKeyed && this.#mustJudge) || all.some((each) => 'value' in each && lacksDefaults(each.value))) {
+      // Earlier releases sent these as one operation, so programs rely on their order.
+      const write = { what: 'txn', operation: given(comparable), hasNoEffect: hasNoWrites, run }
+      reply = await inReservedPlace(this.#clerk, budget, write)
+    } else if (this.#mustJudge) reply = await run()
+    else {
+      reply = await this.#send(keyedWrite(given, options, this.#ports.text), budget)
+      if (reply.kind === 'failure' && this.#equivalences[reply.failed] !== undefined) reply = await run()
+    }
+    if (reply.kind === 'reused' && this.#equivalences.some(Boolean))
+      reply = await this.#earlierReply(all, options, budget)
+    return this.#answer(reply, all, budget)
+  }
+
+  /**
+   * Evaluates the conditions on the client, and has the store run the chosen branch if the keys are still as they were
+   * read. The reply names the branch and the failed condition as that of `given` would.
+   */
+  async #judged(given: Encoder, ranges: readonly Comparison[], options: OnceOptions, budget: Budget): Promise<Reply> {
+    const all = [...this.#comparisons, ...ranges]
+    const [steps, other] = [this.#success.steps, this.#failure.steps]
+    for (;;) {
+      const { failed, asJudged, asBytes } = await judge(this.#clerk, this.#comparisons, this.#equivalences, budget)
+      const older: Encoder = (form) =>
+        this.#encoder([...asJudged.map((_, i) => asBytes(i)), ...ranges], steps, other, budget)(form)
+      const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) => {
+        const encode = this.#encoder(comparisons, success, failure, budget)
+        return this.#send(keyedWrite(encode, options, this.#ports.text, { given, older }), budget)
+      }
+      /** Runs the failure branch if one of `failing` fails. They take the positions from `at` on. */
+      const submitFailure = (at: number, failing: readonly Comparison[]) =>
+        submit([...all.slice(0, at).map(alwaysTrue), ...failing], [], other)
+      // A reply with writes is final, whichever branch has run: it may be the stored reply of an earlier attempt.
+      let reply: Reply
+      if (failed < 0) {
+        reply = await submit([...asJudged, ...ranges], steps, [])
+        if (reply.kind !== 'failure' || writes(reply)) return reply
+        if (reply.failed < asJudged.length) continue
+        reply = await submitFailure(asJudged.length, ranges)
+      } else if (options.idempotencyKey === undefined) {
+        // No repetition will get this reply, so the branch can run as a success, which verifies all conditions.
+        reply = await submit(asJudged, other, [])
+        if (reply.kind === 'failure') continue
+        return reply.kind === 'success' ? { ...reply, kind: 'failure', failed } : reply
+      } else reply = await submitFailure(failed, [{ ...asJudged[failed]!, relation: VERSION_NOT_EQUAL }])
+      if (reply.kind !== 'success' || writes(reply)) return reply
+    }
+  }
+
+  /** The idempotency key is in use. Returns the reply to an attempt before vkv/11, if there was one. */
+  async #earlierReply(all: readonly Comparison[], options: OnceOptions, budget: Budget): Promise<Reply> {
+    const { text } = this.#ports
+    for (const comparisons of await earlierForms(this.#clerk, text, all, this.#equivalences, budget)) {
+      const encode = this.#encoder(comparisons, this.#success.steps, this.#failure.steps, budget)
+      const reply = await this.#send(underKey(encode(comparable), options, text), budget)
+      if (reply.kind !== 'reused') return reply
+    }
+    return { kind: 'reused' }
+  }
+
+  #encoder(
+    comparisons: readonly Comparison[],
+    success: readonly Step[],
+    failure: readonly Step[],
+    budget: Budget,
+  ): Encoder {
+    return (form) => this.#encode(inForm(comparisons, form), inForm(success, form), inForm(failure, form), budget.tried)
+  }
+
+  #send(operation: Uint8Array, budget: Budget): Promise<Reply> {
+    return submitOperation(this.#clerk, operation, budget, 'txn', decodeTxnReply)
+  }
+
+  /** Whether the store could take the wrong branch, because it treats two encodings of one value as different. */
+  get #mustJudge(): boolean {
+    return this.#comparisons.some(
+      ({ relation }, i) =>
+        this.#equivalences[i] !== undefined && (relation === VALUE_NOT_EQUAL || this.#failure.writes),
+    )
+  }
+
+  /**
+   * Converts the store's reply into the transaction's result. The reply identifies a failed comparison by its position
+   * in `all`.
+   */
+  #answer(reply: Reply, all: readonly Comparison[], budget: Budget): TxnResult<Then, Else> {
+    switch (reply.kind) {
+      case 'fenced':
+        throw fencedError(this.#ports.text, 'txn', this.#guards[reply.guard]!, reply.fence, budget.tried)
+      case 'replyTooLarge':
+        throw tooLarge(
+          `the values that the transaction reads are above the limit of ${MAX_STORED_REPLY_BYTES} bytes for a reply`,
+          budget.tried,
+        )
+      case 'success':
+        return { ok: true, ...placeOf(reply), results: this.#resultsOf(this.#success, reply) as never }
+      case 'failure': {
+        const failed = this.#ports.text.decode(all[reply.failed]!.key)
+        return { ok: false, ...placeOf(reply), failed, results: this.#resultsOf(this.#failure, reply) as never }
+      }
+      default:
+        throw refusal(reply, 'txn', budget.tried)
+    }
+  }
+
+  #encode(
+    comparisons: readonly Comparison[],
+    success: readonly Step[],
+    failure: readonly Step[],
+    tried: Tried,
+  ): Uint8Array {
+    const parts = comparisons.length + success.length + failure.length
+    if (parts > MAX_TXN_PARTS)
+      throw tooLarge(`${parts} conditions and steps are above the limit of ${MAX_TXN_PARTS}`, tried)
+    if (this.#guards.length > MAX_GUARDS)
+      throw tooLarge(`${this.#guards.length} locks are above the limit of ${MAX_GUARDS}`, tried)
+    const operation = encodeTxn({ guards: this.#guards, comparisons, success, failure })
+    if (operation.length <= MAX_TXN_BYTES) return operation
+    throw tooLarge(`${operation.length} bytes are above the limit of ${MAX_TXN_BYTES}`, tried)
+  }
+
+  #resultsOf(list: StepList, reply: { readonly version: Index; readonly results: readonly StepResult[] }): unknown[] {
+    if (reply.results.length !== list.steps.length)
+      throw new CoppiceError(
+        `txn: the reply has ${reply.results.length} results for ${list.steps.length} steps`,
+        INTERNAL,
+      )
+    return list.resultsOf(reply.version, reply.results)
+  }
+
+  #comparison(key: Uint8Array, name: keyof Condition<V>, given: unknown): Comparison {
+    switch (name) {
+      case 'exists':
+        if (typeof given !== 'boolean') throw invalid(`txn: exists must be true or false, not ${String(given)}`)
+        return { key, relation: given ? EXISTS : MISSING }
+      case 'version':
+      case 'versionNot':
+      case 'versionBelow':
+      case 'versionAbove':
+        return { key, relation: VERSION_RELATIONS[name], version: checkedVersion(name, given) }
+      case 'value':
+      case 'valueNot':
+        return {
+          key,
+          relation: VALUE_RELATIONS[name],
+          value: ownEncoding(this.#view.compared(key, given as V, 'compared value')),
+        }
+      default:
+        // A condition that is misspelt must not be dropped.
+        throw invalid(`txn: unknown condition "${String(name)}"`)
+    }
+  }
+}
+
+const INTERNAL = { code: 'INTERNAL', outcome: 'applied' } as const
+
+const writes = (reply: TxnReply): boolean => 'results' in reply && reply.results.some(({ kind }) => kind !== 'get')
+
+const hasNoWrites = (reply: Uint8Array): boolean => !writes(decodeTxnReply(reply))
+
+const alwaysTrue = ({ key }: Comparison): Comparison => ({ key, relation: VERSION_NOT_EQUAL, version: NO_VERSION })
+
+function placeOf({ version }: { readonly version: Index }): { readonly version: Index; readonly next: Index } {
+  return { version, next: version + 1 }
+}
+
+/** Returns undefined if the store's byte comparison is sufficient. */
+function equivalenceOf<K, V>(view: View<K, V>, comparison: Comparison, given: unknown): Equivalence | undefined {
+  if (!('value' in comparison) || !view.isWeighed || given instanceof Uint8Array) return undefined
+  return (stored) => view.matches(comparison.key, stored, comparison.value, given)
+}
+
+function tooLarge(message: string, tried: Tried): CoppiceError {
+  return new CoppiceError(`txn: ${message}; nothing was written`, {
+    code: 'TOO_LARGE',
+    outcome: 'not-applied',
+    ...tried,
+  })
+}
+
+function checkedVersion(name: string, given: unknown): Index {
+  if (isIntegerFrom(0, given)) return given as number
+  throw invalid(`txn: ${name} must be a version (an integer of at least 0), not ${String(given)}`)
+}
+
+function inForm<Part extends Step | Comparison>(steps: readonly Part[], form: ValueForm): Part[] {
+  return steps.map((step) =>
+    'value' in step && form(step.value) !== step.value ? { ...step, value: form(step.value) } : step,
+  )
+}

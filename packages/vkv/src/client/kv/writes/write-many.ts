@@ -1,0 +1,66 @@
+// Writes or deletes several keys at one index, as a transaction without conditions.
+import type { Index } from '@coppice/protocol'
+import type { Options } from '../../calls/budget.js'
+import { checkOptions, KNOWN } from '../../calls/known-options.js'
+import { byteName } from '../../values/byte-name.js'
+import { invalid, kindOf } from '../../values/codecs.js'
+import type { View } from '../../values/view.js'
+import type { KeyLike, OnceOptions, PutEntry } from '../kv-types.js'
+import type { Txn } from '../transactions/txn.js'
+
+/** The result of writing several keys at once. */
+export interface WrittenMany {
+  readonly version: Index
+  /** `kv.watch(prefix, { from: next })` reports every change after these writes. */
+  readonly next: Index
+}
+/** The result of deleting several keys. */
+export interface DeletedMany extends WrittenMany {
+  /** The number of keys that existed. */
+  readonly deleted: number
+}
+
+/** Errors: those of a transaction. */
+export async function putMany<K, V>(
+  txn: Txn<K, V>,
+  entries: Iterable<PutEntry<K, V>>,
+  options: Options & OnceOptions,
+): Promise<WrittenMany> {
+  for (const entry of listOf(entries, 'putMany: a list of { key, value }')) {
+    if (!(entry instanceof Object) || !('key' in entry && 'value' in entry))
+      throw invalid(`putMany: each entry must be { key, value }, not ${kindOf(entry)}`)
+    // Reject unknown options, because ignoring a misspelt `ttl` would create a permanent key.
+    checkOptions(entry, KNOWN.entry, 'putMany')
+    const { key, value, ttl, session } = entry
+    txn.put(key, value, { ttl, session })
+  }
+  const { version, next } = await txn.commit(options)
+  return { version, next }
+}
+
+/** Errors: those of a transaction. */
+export async function deleteMany<K, V>(
+  txn: Txn<K, V>,
+  view: View<K, V>,
+  keys: Iterable<K | KeyLike>,
+  options: Options & OnceOptions,
+): Promise<DeletedMany> {
+  const steps = txn.dynamic()
+  const named = new Set<string>()
+  for (const key of listOf(keys, 'deleteMany: a list of keys')) {
+    const name = byteName(view.key(key))
+    // A key that is given twice counts once.
+    if (!named.has(name)) steps.delete(key)
+    named.add(name)
+  }
+  const { version, next, results } = await steps.commit(options)
+  const deleted = results.filter((result) => result !== undefined && 'existed' in result && result.existed).length
+  return { deleted, version, next }
+}
+
+/** Rejects a single string, which would be iterated as its characters. */
+function listOf<T>(items: Iterable<T>, wanted: string): Iterable<T> {
+  const isList = items instanceof Object && typeof items[Symbol.iterator] === 'function'
+  if (isList && !(items instanceof Uint8Array)) return items
+  throw invalid(`${wanted} is required, not ${kindOf(items)}`)
+}

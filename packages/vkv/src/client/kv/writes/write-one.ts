@@ -1,0 +1,116 @@
+// Writes or deletes one key, under the conditions that the caller has given.
+import type { Index } from '@coppice/protocol'
+import { encodeDelete, encodePut } from '../../../core/wire/operations/operations.js'
+import { encodeGet } from '../../../core/wire/queries/queries.js'
+import { decodeGetReply, type Found } from '../../../core/wire/replies/replies.js'
+import type { Budget } from '../../calls/budget.js'
+import { invalid } from '../../values/codecs.js'
+import { defaultsIn, recordOf } from '../../values/filled-defaults.js'
+import type { View } from '../../values/view.js'
+import { isIntegerFrom } from '../../values/integers.js'
+import { keyedWrite } from './keyed-write.js'
+import type {
+  Conditional,
+  ConditionalDelete,
+  Deleted,
+  DeleteOptions,
+  KeyLike,
+  KvEntry,
+  WriteOptions,
+  WrittenEntry,
+} from '../kv-types.js'
+import { getAt } from '../reads/past.js'
+import { submitWrite, writtenOf, type Writing } from './submit-write.js'
+import { lifetimeOf, underKey } from './write-options.js'
+
+/** Writes one key. With a condition, the result reports whether the condition held. */
+export async function putOne<K, V>(
+  writing: Writing,
+  view: View<K, V>,
+  key: K | KeyLike,
+  value: V | Uint8Array,
+  options: WriteOptions,
+  budget: Budget,
+): Promise<WrittenEntry<K, V> | Conditional<K, V>> {
+  const ifVersion = ifVersionOf(options)
+  const bytes = view.key(key)
+  const replaced = view.replaced(bytes, (version) => version === ifVersion)
+  const encoded = view.value(bytes, value, 'value', replaced)
+  const conditions = { ifVersion, guards: writing.guards }
+  const operation = keyedWrite(
+    (form) => encodePut(bytes, form(encoded), conditions, lifetimeOf(options)),
+    options,
+    writing.text,
+  )
+  const reply = await submitWrite(writing, operation, budget, 'put')
+  if (reply.kind === 'mismatch') return mismatch(view, bytes, reply.current)
+  const { version } = reply
+  let record =
+    value instanceof Uint8Array
+      ? view.decode(bytes, writtenOf(operation, encoded), 'applied')
+      : recordOf(value, encoded)
+  // The reply does not show whether this is a repetition, which has filled in other defaults than those that are stored.
+  if (options.idempotencyKey !== undefined && defaultsIn(encoded)?.record !== undefined)
+    record = (await storedAt(writing, view, bytes, version, budget, 'put')) ?? (value as V)
+  const written = { key: view.userKey(bytes), value: record, version, next: version + 1 }
+  return ifVersion === undefined ? written : { ok: true, ...written }
+}
+
+/** Reads the value that a write has stored. The write has been applied, so a failure is only a warning. */
+export async function storedAt<K, V>(
+  { clerk }: Writing,
+  view: View<K, V>,
+  key: Uint8Array,
+  version: Index,
+  budget: Budget,
+  what: string,
+): Promise<V | undefined> {
+  try {
+    const present = decodeGetReply(await clerk.read(encodeGet(key), budget.next(what)))
+    if (present?.version === version) return view.decode(key, present.value)
+    return (await getAt(clerk, view, key, version, budget, {}))?.value
+  } catch (error) {
+    clerk.diagnostics?.warn(`${what}: the stored defaults could not be read for the result: ${String(error)}`)
+    return undefined
+  }
+}
+
+/** Deletes one key. With a condition, the result reports whether the condition held. */
+export async function deleteOne<K, V>(
+  writing: Writing,
+  view: View<K, V>,
+  key: K | KeyLike,
+  options: DeleteOptions,
+  budget: Budget,
+): Promise<Deleted | ConditionalDelete<K, V>> {
+  const ifVersion = ifVersionOf(options)
+  const bytes = view.key(key)
+  const operation = underKey(encodeDelete(bytes, { ifVersion, guards: writing.guards }), options, writing.text)
+  const reply = await submitWrite(writing, operation, budget, 'delete')
+  if (reply.kind === 'mismatch') return mismatch(view, bytes, reply.current)
+  const done = { existed: reply.existed, version: reply.version, next: reply.version + 1 }
+  return ifVersion === undefined ? done : { ok: true, ...done }
+}
+
+/** The result of a write whose condition failed. */
+export function mismatch<K, V>(
+  view: View<K, V>,
+  key: Uint8Array,
+  current: Found | undefined,
+): { readonly ok: false; readonly current: KvEntry<K, V> | undefined } {
+  return { ok: false, current: current === undefined ? undefined : view.entry(key, current) }
+}
+
+/** Throws INVALID_ARGUMENT. */
+function ifVersionOf({ ifVersion, ifAbsent }: WriteOptions): Index | undefined {
+  if (ifVersion !== undefined && !isIntegerFrom(0, ifVersion))
+    throw invalid(`ifVersion must be a version (an integer of at least 0), not ${JSON.stringify(ifVersion)}`)
+  if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
+    throw invalid(`ifAbsent must be true or false, not ${JSON.stringify(ifAbsent)}`)
+  if (ifAbsent !== true) return ifVersion
+  if (ifVersion !== undefined && ifVersion !== 0)
+    throw invalid(
+      `ifAbsent requires the key to be missing, but ifVersion requires version ${ifVersion}; give only one of them`,
+    )
+  return 0
+}

@@ -1,0 +1,74 @@
+// Iterates over the steps of one branch of a validated transaction. Code that applies or inspects steps uses this
+// cursor, and so need not know their lengths.
+import { readU32, readU53, type Index, type Millis } from '@coppice/protocol'
+import { readU16 } from '../operation-parts.js'
+
+export const STEP_PUT = 1
+export const STEP_DELETE = 2
+export const STEP_GET = 3
+/** A put whose key has a ttl, a session, or both. */
+export const STEP_PUT_LASTING = 4
+
+/** A put that keeps the key's expiry time, and optionally binds it to another session. */
+export const STEP_PUT_KEEPING = 5
+
+/** A TTL value meaning that the key keeps its expiry time. */
+export const KEPT_TTL: Millis = -1
+
+/** The encoded size of a TTL and a session. */
+export const LIFETIME_BYTES = 16
+
+/** The current step, as positions in its buffer. Instances are reused, so that iterating allocates nothing. */
+export class StepCursor {
+  /** STEP_PUT, STEP_DELETE or STEP_GET. All variants of a put are reported as STEP_PUT. */
+  kind = 0
+  keyStart = 0
+  keyEnd = 0
+  /** The range of a put's value. Other steps leave it unchanged. */
+  valueStart = 0
+  valueEnd = 0
+  /** The TTL of a put: 0 for none, or KEPT_TTL to keep the current one. */
+  ttlMs: Millis = 0
+  session: Index = 0
+  #at = 0
+  #left = 0
+
+  /** Positions the cursor before the first of `steps` steps that begin at `at`. */
+  begin(at: number, steps: number): this {
+    this.#at = at
+    this.#left = steps
+    return this
+  }
+
+  /** Advances to the next step. Returns false if there is none. */
+  next(b: Uint8Array): boolean {
+    if (this.#left === 0) return false
+    this.#left--
+    const start = this.#at
+    const kind = b[start]!
+    let at = start + 3 + readU16(b, start + 1)
+    this.keyStart = start + 3
+    this.keyEnd = at
+    this.ttlMs = 0
+    this.session = 0
+    if (kind === STEP_DELETE || kind === STEP_GET) {
+      this.kind = kind
+      this.#at = at
+      return true
+    }
+    if (kind === STEP_PUT_LASTING) {
+      this.ttlMs = readU53(b, at)
+      this.session = readU53(b, at + 8)
+      at += LIFETIME_BYTES
+    } else if (kind === STEP_PUT_KEEPING) {
+      this.ttlMs = KEPT_TTL
+      this.session = readU53(b, at)
+      at += 8
+    }
+    this.kind = STEP_PUT
+    this.valueStart = at + 4
+    this.valueEnd = at + 4 + readU32(b, at)
+    this.#at = this.valueEnd
+    return true
+  }
+}

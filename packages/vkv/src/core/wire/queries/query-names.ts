@@ -1,0 +1,37 @@
+// The names of queries in metrics.
+import type { OperationNames } from '@coppice/replica'
+import * as etcd from '../etcd/requests.js'
+import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from './past-queries.js'
+import {
+  QUERY_COUNT,
+  QUERY_ENTRIES,
+  QUERY_ENTRY,
+  QUERY_GET,
+  QUERY_GET_MANY,
+  QUERY_MERGEABLE,
+  QUERY_MERGEABLE_SINCE,
+  QUERY_RANGE,
+} from './queries.js'
+
+/** The names, indexed by the first byte of the query. */
+export const QUERY_NAMES: OperationNames = {
+  [QUERY_GET]: 'get',
+  [QUERY_ENTRY]: 'getEntry',
+  [QUERY_GET_MANY]: 'getMany',
+  [QUERY_ENTRIES]: 'getMany',
+  [QUERY_MERGEABLE]: 'getMergeable',
+  [QUERY_MERGEABLE_SINCE]: 'getMergeableSince',
+  [QUERY_RANGE]: 'range',
+  [QUERY_COUNT]: 'count',
+  [QUERY_GET_AT]: 'getAt',
+  [QUERY_RANGE_AT]: 'rangeAt',
+  [QUERY_CHANGED]: 'changed',
+  [QUERY_VERSIONS]: 'history',
+  [QUERY_INDEX_AGO]: 'indexAgo',
+  [etcd.QUERY_ETCD_TXN]: 'etcdRange',
+  [etcd.QUERY_ETCD_PAGE]: 'etcdRange',
+  [etcd.QUERY_ETCD_EVENTS]: 'etcdEvents',
+  [etcd.QUERY_ETCD_STATUS]: 'etcdStatus',
+  [etcd.QUERY_ETCD_LEASE]: 'etcdLease',
+  [etcd.QUERY_ETCD_LEASES]: 'etcdLease',
+}
