@@ -63,7 +63,7 @@ test('after an increment, an etcd read and a write that a hold refuses, 0.2.0 op
   await serving('0.2.0', [], async (db) => void (await db.kv.put('first', 'of 0.2.0')))
   await serving('current', ['--hold-version', '0.2.0'], async (db) => {
     expect(await status()).toContain(
-      'downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0, 0.1.0; held at 0.2.0 by r1',
+      'downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0, 0.1.0; held at 0.2.0 by r1',
     )
     await db.kv.increment('visits')
     const refused = await etcd('put', { key: btoa('etcd'), value: btoa('1') })
@@ -72,7 +72,7 @@ test('after an increment, an etcd read and a write that a hold refuses, 0.2.0 op
   await serving('current', [], async (db) => {
     await db.kv.increment('visits')
     expect(await (await etcd('range', { key: btoa('first') })).json()).toMatchObject({ count: '1' })
-    expect(await status()).toContain('downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0\n')
+    expect(await status()).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0\n')
   })
   await serving('0.2.0', [], async (db) => {
     expect(await db.kv.getMany(['first', 'visits', 'etcd'])).toEqual(['of 0.2.0', '2', undefined])
@@ -89,7 +89,7 @@ test('after everything that a hold at 0.3.0 admits, 0.3.0 opens the data', async
     const bounds = await runCommand(['timeouts', '--max', '20s', '--config', config])
     expect(bounds).toMatchObject({ code: 4, err: expect.stringContaining('--hold-version') })
     expect(await status()).toContain(
-      'downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0; held at 0.3.0 by r1',
+      'downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0; held at 0.3.0 by r1',
     )
   })
   await serving('0.3.0', [], async (db) => {
@@ -113,7 +113,7 @@ test('a hold refuses a call to a state machine that needs log/6, and 0.3.0 opens
       // Without a hold, the effect of this command would switch the group.
       await calls.order({ item: 'tea' })
       expect(await calls.sell()).toBe(2)
-      expect(await status()).toContain('downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0; held')
+      expect(await status()).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0; held')
     }),
   )
   await serving('0.3.0', [], () => withShop(async (calls) => expect(await calls.sell()).toBe(3)))

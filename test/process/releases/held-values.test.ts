@@ -30,7 +30,7 @@ test('a replica and a restore that are held at 0.7.0 use value files, which that
   await replica.start()
   await cluster.whole()
   expect(lines.filter((line) => line.includes('cannot read'))).toEqual([])
-  expect((await coppice('status')).out).toContain('downgrade: possible to 0.8.0, 0.7.0; held at 0.7.0 by r1')
+  expect((await coppice('status')).out).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0; held at 0.7.0 by r1')
   const file = join(dir, 'backup')
   expect(await coppice('backup', file)).toMatchObject({ code: 0 })
 

@@ -81,7 +81,7 @@ test('a held replica keeps its values in memory, and 0.6.0 opens its store again
   await model.write(db, KEYS)
   await until('a snapshot', () => countOf(r1, 'snapshotCommitted') > snapshots)
   expect(mibOf(r1, 'values')).toBe(0)
-  expect(await coppice('status')).toContain('downgrade: possible to 0.8.0, 0.7.0, 0.6.0')
+  expect(await coppice('status')).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0')
   await restart(r1, released)
 })
 
@@ -107,7 +107,7 @@ test('a store of 0.6.0 is converted while it serves, whenever it is killed, and 
   await model.check(db)
   await model.checkHistory(db)
   await coppice('verify')
-  expect(await coppice('status')).toContain('downgrade: possible to 0.8.0, 0.7.0\n')
+  expect(await coppice('status')).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0\n')
 })
 
 test('0.6.0 refuses a converted store, but copies the state and the history from it', async () => {

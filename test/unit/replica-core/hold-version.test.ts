@@ -1,6 +1,6 @@
 // How far a key-value group switches for an operation, and what a hold and `coppice status` make of the formats.
 import { readFileSync } from 'node:fs'
-import { readsTimeoutBounds, releasesReading, THIS_RELEASE, type Release } from '@coppice/protocol'
+import { readsTimeoutBounds, readsValueFiles, releasesReading, THIS_RELEASE, type Release } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
@@ -46,12 +46,27 @@ test('a hold at 0.7.0 admits everything that 0.7.0 itself uses', () => {
   expect(readsTimeoutBounds('0.7.0')).toBe(true)
 })
 
+test('0.10.0 is later than 0.9.0, although it sorts before it as text', () => {
+  expect([readsTimeoutBounds('0.10.0'), readsValueFiles('0.10.0')]).toEqual([true, true])
+  expect(versionsOf('0.10.0').offered).toEqual(versionsOf().offered)
+})
+
 test('a hold at 0.8.0 withholds no format', () => {
   expect(versionsOf('0.8.0').offered).toEqual(versionsOf().offered)
 })
 
 test('a format that no earlier release has needs the current release', () => {
-  expect(releasesReading('vkv/3')).toEqual(['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'])
+  expect(releasesReading('vkv/3')).toEqual([
+    '0.1.0',
+    '0.2.0',
+    '0.3.0',
+    '0.4.0',
+    '0.5.0',
+    '0.6.0',
+    '0.7.0',
+    '0.8.0',
+    '0.9.0',
+  ])
   expect(releasesReading('vkv/6 own/1 0badcafe log/4')).toEqual([
     '0.2.0',
     '0.3.0',
@@ -60,22 +75,23 @@ test('a format that no earlier release has needs the current release', () => {
     '0.6.0',
     '0.7.0',
     '0.8.0',
+    '0.9.0',
   ])
-  expect(releasesReading('shop-2 log/5')).toEqual(['0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'])
+  expect(releasesReading('shop-2 log/5')).toEqual(['0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'])
   expect([releasesReading('vkv/8'), releasesReading('shop-2 log/6')]).toEqual([
-    ['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'],
-    ['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'],
+    ['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'],
+    ['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'],
   ])
-  expect(releasesReading('shop-2 log/7')).toEqual(['0.5.0', '0.6.0', '0.7.0', '0.8.0'])
+  expect(releasesReading('shop-2 log/7')).toEqual(['0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'])
   expect([releasesReading('vkv/9'), releasesReading('shop-2 log/8')]).toEqual([
-    ['0.6.0', '0.7.0', '0.8.0'],
-    ['0.6.0', '0.7.0', '0.8.0'],
+    ['0.6.0', '0.7.0', '0.8.0', '0.9.0'],
+    ['0.6.0', '0.7.0', '0.8.0', '0.9.0'],
   ])
   expect([releasesReading('vkv/10'), releasesReading('store/4')]).toEqual([
-    ['0.7.0', '0.8.0'],
-    ['0.7.0', '0.8.0'],
+    ['0.7.0', '0.8.0', '0.9.0'],
+    ['0.7.0', '0.8.0', '0.9.0'],
   ])
-  expect(releasesReading('vkv/11')).toEqual(['0.8.0'])
+  expect(releasesReading('vkv/11')).toEqual(['0.8.0', '0.9.0'])
   expect([releasesReading('vkv/12'), releasesReading('shop-2 log/9')]).toEqual([[], []])
 })
 
@@ -89,25 +105,25 @@ test('status judges a downgrade by the newest format of any group, and claims no
     return describeDowngrade(downgradeOf(answers, groups, false))
   }
   expect(line('vkv/3')).toBe(
-    'downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0; held at 0.3.0 by r1',
+    'downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0; held at 0.3.0 by r1',
   )
-  expect(line('vkv/7')).toBe('downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0; held at 0.3.0 by r1')
-  expect(line('store/4')).toBe('downgrade: possible to 0.8.0, 0.7.0; held at 0.3.0 by r1')
-  expect(line('vkv/12')).toBe('downgrade: not possible, because 0.8.0 cannot read vkv/12 (group shop)')
+  expect(line('vkv/7')).toBe(
+    'downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0, 0.3.0; held at 0.3.0 by r1',
+  )
+  expect(line('store/4')).toBe('downgrade: possible to 0.9.0, 0.8.0, 0.7.0; held at 0.3.0 by r1')
+  expect(line('vkv/12')).toBe('downgrade: not possible, because 0.9.0 cannot read vkv/12 (group shop)')
   expect(line('vkv/3', ['main', 'shop', 'mail'])).toMatch(/^downgrade: unknown.* mail$/)
 })
 
 test('bounds for the timeouts prevent a downgrade below 0.4.0', () => {
   const downgrade = downgradeOf([{ id: 'r1', groups: [{ group: 'main', format: 'vkv/3' }] }], ['main'], false, ['main'])
-  expect(downgrade.possibleTo).toEqual(['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'])
-  expect(describeDowngrade(downgrade)).toBe('downgrade: possible to 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0')
+  expect(downgrade.possibleTo).toEqual(['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'])
+  expect(describeDowngrade(downgrade)).toBe('downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0, 0.5.0, 0.4.0')
 })
 
 test('a standby without a vote prevents a downgrade below 0.9.0', () => {
   const answers = [{ id: 'r1', groups: [{ group: 'main', format: 'vkv/3' }] }]
-  expect(describeDowngrade(downgradeOf(answers, ['main'], false, [], ['main']))).toBe(
-    'downgrade: not possible, because 0.8.0 cannot read the files of a standby without a vote (group main)',
-  )
+  expect(describeDowngrade(downgradeOf(answers, ['main'], false, [], ['main']))).toBe('downgrade: possible to 0.9.0')
 })
 
 test('the upgrade page lists the newest formats', () => {

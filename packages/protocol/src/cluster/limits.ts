@@ -13,7 +13,7 @@ export const PROTOCOL_VERSION = 3
  * what each version added.
  * @internal
  */
-export const NEWEST_PROTOCOL = 14
+export const NEWEST_PROTOCOL = 15
 /** @internal The first wire version whose peers know that a group may switch its state machine version. */
 export const VERSIONS_PROTOCOL = 4
 /** @internal The first wire version whose servers can host several groups and multiplex them over one link. */

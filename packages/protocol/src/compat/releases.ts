@@ -12,13 +12,14 @@ const RELEASES = [
   { release: '0.6.0', wire: 11, vkv: 9, log: 8 },
   { release: '0.7.0', wire: 12, vkv: 10, log: 8 },
   { release: '0.8.0', wire: 13, vkv: 11, log: 8 },
+  { release: '0.9.0', wire: 14, vkv: 11, log: 8 },
 ] as const
 
 /** The version number of this release of Coppice, or of an earlier one. */
-export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0' | '0.8.0' | '0.9.0'
+export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0' | '0.8.0' | '0.9.0' | '0.10.0'
 
 /** @internal The version number of this release. */
-export const THIS_RELEASE = '0.9.0' satisfies Release
+export const THIS_RELEASE = '0.10.0' satisfies Release
 
 /**
  * The earlier releases, oldest first.

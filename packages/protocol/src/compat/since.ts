@@ -108,6 +108,7 @@ const CLIENT_NEWS: Readonly<Record<number, News>> = {
     config: without('configuration.standbys'),
     statusAnswer: without('status.standbyLagMs'),
   },
+  15: {},
 }
 
 /** The additions to the messages between servers. It is a function, so that a client's bundle can leave it out. */
@@ -248,6 +249,7 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     fetchLog: without('follows'),
     logGrown: unknown,
   },
+  15: {},
 })
 
 function allNews(): Readonly<Record<number, News>> {
