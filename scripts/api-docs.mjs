@@ -17,9 +17,11 @@ import { compile } from './prepack.mjs'
 import { root } from './setup.mjs'
 
 const OUT = join(root, 'docs', 'api')
-// Entry points that only this repository uses.
+// Entry points that only this repository uses, and former names.
 const OWN_ENTRIES = new Set([
   '@coppice/cli/bench',
+  '@coppice/monitoring/diagnostics',
+  '@coppice/lookout',
   '@coppice/lookout/diagnostics',
   '@coppice/lookout/words',
   '@coppice/vkv/etcd',

@@ -2,8 +2,8 @@
 import { Refusal } from '@coppice/authority'
 import { startConfigServer } from '@coppice/configsvc/server'
 import { withEtcdApi } from '@coppice/etcd-api'
-import { isOwnPage, sendText } from '@coppice/lookout'
-import { describeEvent, describeFinding } from '@coppice/lookout/diagnostics'
+import { isOwnPage, sendText } from '@coppice/monitoring'
+import { describeEvent, describeFinding } from '@coppice/monitoring/diagnostics'
 import { wordsOfEvent, wordsOfFinding } from '@coppice/lookout/words'
 import { LeaseDeadline, meetsEveryQuorum, Tenure } from '@coppice/protocol'
 import {

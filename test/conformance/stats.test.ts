@@ -1,6 +1,6 @@
 // What servers count about themselves: calls, epochs and what these cost, and how their group stands.
 import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@coppice/embedded'
-import type { ServerStats } from '@coppice/lookout'
+import type { ServerStats } from '@coppice/monitoring'
 import type { ProcessStatus } from '@coppice/protocol'
 import { afterEach, expect, test } from 'vitest'
 import { until } from '../kit/index.mjs'

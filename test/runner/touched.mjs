@@ -21,7 +21,7 @@ export const SUBJECTS = {
   'packages/dashboard/': ['browsers'],
   'packages/embedded/': ['adapters', 'packaging', 'replication'],
   'packages/etcd-api/': ['kubernetes', 'migration', 'store'],
-  'packages/lookout/': ['backups', 'command', 'hosts'],
+  'packages/monitoring/': ['backups', 'command', 'hosts'],
   'packages/machine/': [...OLD_RELEASES, 'machines'],
   'packages/mergeable/': ['browsers', 'simulation', 'store'],
   'packages/protocol/': [...SIMULATED, ...OLD_RELEASES],

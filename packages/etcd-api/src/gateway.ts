@@ -1,5 +1,5 @@
 // The gRPC and JSON servers. This module is loaded on demand, so a group that receives no etcd requests never loads it.
-import type { Call as HttpCall, Metric } from '@coppice/lookout'
+import type { Call as HttpCall, Metric } from '@coppice/monitoring'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import type { Http2Connection, WebSocketOffer } from '@coppice/runtime/server'
 import { GrpcServer } from './grpc/server.js'

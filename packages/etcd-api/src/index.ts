@@ -1,6 +1,6 @@
 // @coppice/etcd-api: etcd's gRPC and JSON APIs at the port of each replica that hosts the key-value store.
 import type { ClerkLike } from '@coppice/clerk/core'
-import { HTTP2_PATH, sendJson, type Route } from '@coppice/lookout'
+import { HTTP2_PATH, sendJson, type Route } from '@coppice/monitoring'
 import { withRoutes, type GroupAccess, type GroupParts, type ReadAs } from '@coppice/replica/server'
 import type { Servers } from './gateway.js'
 import type { EtcdImport, EtcdSource, UsersTarget } from './import/types.js'

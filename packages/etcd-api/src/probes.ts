@@ -1,5 +1,5 @@
 // etcd's route /health, and the alarm that it reports. A probe does not load the rest of this package.
-import { sendJson, type Route } from '@coppice/lookout'
+import { sendJson, type Route } from '@coppice/monitoring'
 import type { GroupAccess } from '@coppice/replica/server'
 
 /** The only alarm is NOSPACE. It concerns the whole group, and ends by itself when there is space again. */

@@ -6,7 +6,7 @@ import { withAdmin } from '../../../packages/cli/src/base/context.js'
 import { note, print } from '../../../packages/cli/src/base/output.js'
 import { changeMembers } from '../../../packages/cli/src/change/change-members.js'
 import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.js'
-import { historyFindings } from '../../../packages/lookout/src/diagnosis/availability/history.js'
+import { historyFindings } from '../../../packages/monitoring/src/diagnosis/availability/history.js'
 
 vi.mock('../../../packages/cli/src/base/ask-http.js', () => ({ askHttp: vi.fn(), httpWayTo: async () => ({}) }))
 vi.mock('../../../packages/cli/src/base/ask-servers.js')

@@ -1,6 +1,6 @@
 // Three hosts in network namespaces, whose firewalls change while the cluster runs.
 import { execFileSync, spawnSync } from 'node:child_process'
-import type { Finding } from '@coppice/lookout/diagnostics'
+import type { Finding } from '@coppice/monitoring/diagnostics'
 import { afterAll, expect, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'

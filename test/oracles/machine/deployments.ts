@@ -3,7 +3,7 @@
 // which module each host was given, and predicts from the manual's rules what every call returns and what `status` names.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { problemsOf } from '@coppice/lookout/diagnostics'
+import { problemsOf } from '@coppice/monitoring/diagnostics'
 import { command, hostStored, storedVersions, type AnyDefinition } from '@coppice/machine'
 import type { ProcessStatus } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'

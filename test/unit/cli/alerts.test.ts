@@ -4,8 +4,8 @@ import { expect, test } from 'vitest'
 import { dashboard } from '../../../packages/cli/src/alerts/dashboard.js'
 import { alertRules, deprecatedRules } from '../../../packages/cli/src/alerts/rules.js'
 import { rulesFile, rulesYaml } from '../../../packages/cli/src/alerts/rules-file.js'
-import type { ServerStats } from '../../../packages/lookout/src/metrics/stats.js'
-import { metricsOf } from '../../../packages/lookout/src/metrics/server-metrics.js'
+import type { ServerStats } from '../../../packages/monitoring/src/metrics/stats.js'
+import { metricsOf } from '../../../packages/monitoring/src/metrics/server-metrics.js'
 
 function stateWith(params: Partial<Params> = {}, writePauseMs: number | null = null): ConfigState {
   const history = [{ writePauseMs, catchUp: [] }]

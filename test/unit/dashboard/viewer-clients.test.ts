@@ -1,5 +1,5 @@
 // The clients through which a replica makes the dashboard's changes.
-import { ViewerClients } from '@coppice/lookout'
+import { ViewerClients } from '@coppice/monitoring'
 import { CoppiceError, type ErrorCode } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 

@@ -1,13 +1,13 @@
 // The answers of the Maintenance service and of the probes that depend on a full disk or on a large backup file.
 import { readFileSync } from 'node:fs'
-import type { Route } from '@coppice/lookout'
+import type { Route } from '@coppice/monitoring'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { healthRoute } from '../../../packages/etcd-api/src/probes.js'
 import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
 import { numericId } from '../../../packages/etcd-api/src/services/members.js'
 import type { Call, StreamingMethod, UnaryMethod } from '../../../packages/etcd-api/src/services/method.js'
-import { LIVE_ROUTES, readyRoutes } from '../../../packages/lookout/src/routes/health.js'
+import { LIVE_ROUTES, readyRoutes } from '../../../packages/monitoring/src/routes/health.js'
 
 const methodOf = (name: string) =>
   METHODS.find((each) => each.name === `/etcdserverpb.Maintenance/${name}`) as UnaryMethod & StreamingMethod

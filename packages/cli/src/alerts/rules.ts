@@ -3,7 +3,7 @@
 // groups and hosts, and after a restore. One Prometheus may scrape several clusters, so every aggregation and every
 // match keeps the label `cluster`.
 import { MAX_STANDBY_LAG_MS, type ConfigState } from '@coppice/protocol'
-import { CLIENT_CERTIFICATE_WARNING } from '@coppice/lookout/internal/helpers'
+import { CLIENT_CERTIFICATE_WARNING } from '@coppice/monitoring/internal/helpers'
 
 export interface AlertRule {
   readonly alert: string

@@ -1,7 +1,7 @@
 // Performs an operator's membership change, or previews it.
 import { randomBytes } from 'node:crypto'
 import type { AdminClient } from '@coppice/clerk'
-import { describeFinding, historyFindings } from '@coppice/lookout/diagnostics'
+import { describeFinding, historyFindings } from '@coppice/monitoring/diagnostics'
 import type { AdminResult, ConfigState, Liveness } from '@coppice/protocol'
 import { sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import { ExitError, EXIT } from '@coppice/server/internal/base'

@@ -1,5 +1,5 @@
 // Computes the members after an operator's change, primary first, or the reason why the change is impossible.
-import { minReplicasOf } from '@coppice/lookout/diagnostics'
+import { minReplicasOf } from '@coppice/monitoring/diagnostics'
 import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 

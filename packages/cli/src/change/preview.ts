@@ -1,7 +1,7 @@
 // Previews a membership change: the replicas that join and the bytes that they must copy, the replicas that leave, and
 // the number of failures that the group then survives.
 import type { AdminClient } from '@coppice/clerk'
-import { minReplicasOf } from '@coppice/lookout/diagnostics'
+import { minReplicasOf } from '@coppice/monitoring/diagnostics'
 import { groupOptionOf, type ConfigState, type NodeId, type ProcessStatus } from '@coppice/protocol'
 import { askNamedServer, type Answer } from '@coppice/server/internal/base'
 import { bytesText } from '../base/output.js'

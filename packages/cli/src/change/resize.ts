@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient, GroupView } from '@coppice/clerk'
-import type { Vitals } from '@coppice/lookout/diagnostics'
+import type { Vitals } from '@coppice/monitoring/diagnostics'
 import { CoppiceError, DEFAULT_GROUP, SIZE_PROTOCOL } from '@coppice/protocol'
 import { sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import type { AdminResult, ClusterSize, ConfigState, Liveness, NodeId } from '@coppice/protocol'

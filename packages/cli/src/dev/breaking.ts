@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { DashboardAction } from '@coppice/lookout'
+import type { DashboardAction } from '@coppice/monitoring'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { isRunning } from '@coppice/server/internal/process'
 import { readClusterFile, type ClusterFile, type ClusterProcess } from './cluster-file.js'

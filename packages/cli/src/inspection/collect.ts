@@ -1,7 +1,7 @@
 // Collects the state of a cluster for `restart`, `status` and `doctor`: the group in the config service, the answers of
-// each server, and the config leader's view of the servers. The diagnosis in the lookout package judges the result.
+// each server, and the config leader's view of the servers. The diagnosis in the monitoring package judges the result.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { InspectedCluster, InspectedServer } from '@coppice/lookout/diagnostics'
+import type { InspectedCluster, InspectedServer } from '@coppice/monitoring/diagnostics'
 import { conditionsOf, DEFAULT_ELECTION, type ConfigState } from '@coppice/protocol'
 import { EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'

@@ -1,5 +1,5 @@
 // Determines how far a cluster can be downgraded, from the data formats that its replicas report.
-import type { Formats } from '@coppice/lookout'
+import type { Formats } from '@coppice/monitoring'
 import {
   EARLIER_RELEASES,
   readsTimeoutBounds,

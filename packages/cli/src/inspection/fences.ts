@@ -1,5 +1,5 @@
 // Finds servers on this host that may not start, because their cluster was replaced or their recovery is incomplete.
-import type { Finding } from '@coppice/lookout/diagnostics'
+import type { Finding } from '@coppice/monitoring/diagnostics'
 import { hasStore, fenceOf } from '@coppice/runtime/server'
 import { fencedHostOf, readMachine } from '@coppice/server/internal/host'
 import type { FencedHost } from '@coppice/server/internal/rebuild'

@@ -1,6 +1,6 @@
 // Lists the servers to query: those that the config service has registered, and those that are recorded only in this
 // host's files.
-import type { StartedBy } from '@coppice/lookout/diagnostics'
+import type { StartedBy } from '@coppice/monitoring/diagnostics'
 import type { ConfigState, ServerEntry } from '@coppice/protocol'
 import { readMachine } from '@coppice/server/internal/host'
 import { configAddresses, devCluster } from '../base/context.js'

@@ -1,7 +1,7 @@
 // Fetches the config leader's view of all servers. That view distinguishes a failed server from one that only this
 // client cannot reach.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { InspectedServer } from '@coppice/lookout/diagnostics'
+import type { InspectedServer } from '@coppice/monitoring/diagnostics'
 import type { Liveness } from '@coppice/protocol'
 import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import { askHttp, type HttpWay } from '../base/ask-http.js'

@@ -1,6 +1,6 @@
 // Inspects all groups other than the selected one: each group's state in the config service, and the status of each of
 // its replicas.
-import type { Diagnosis, InspectedServer, InspectedCluster } from '@coppice/lookout/diagnostics'
+import type { Diagnosis, InspectedServer, InspectedCluster } from '@coppice/monitoring/diagnostics'
 import type { ConfigState, Liveness, ServerEntry } from '@coppice/protocol'
 import type { ServerQueries } from './server-queries.js'
 

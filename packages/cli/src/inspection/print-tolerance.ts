@@ -1,6 +1,6 @@
 // Prints the line in which `status` and `doctor` state how many hosts may fail.
-import type { GroupTolerance } from '@coppice/lookout/diagnostics'
-import { describeTolerance, isLessThanPromised } from '@coppice/lookout/internal/helpers'
+import type { GroupTolerance } from '@coppice/monitoring/diagnostics'
+import { describeTolerance, isLessThanPromised } from '@coppice/monitoring/internal/helpers'
 import { paint, print } from '../base/output.js'
 
 export function printTolerance(tolerance: GroupTolerance): void {

@@ -1,7 +1,7 @@
 // The requests of one collection. Each server is asked once.
 import type { AdminClient } from '@coppice/clerk'
-import type { ServerStats } from '@coppice/lookout'
-import type { InspectedCluster, InspectedServer, Vitals } from '@coppice/lookout/diagnostics'
+import type { ServerStats } from '@coppice/monitoring'
+import type { InspectedCluster, InspectedServer, Vitals } from '@coppice/monitoring/diagnostics'
 import type { ConfigState, GroupHere, ProcessStatus } from '@coppice/protocol'
 import { ASK_MS, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { authModeNameOf } from '@coppice/server/internal/security'

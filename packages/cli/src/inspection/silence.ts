@@ -1,7 +1,7 @@
 // Determines why a server does not respond, from the behaviour of its port and, on this host, from its process.
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Diagnosis } from '@coppice/lookout/diagnostics'
+import type { Diagnosis } from '@coppice/monitoring/diagnostics'
 import { CoppiceError, FREE_DISK_WATERMARK_BYTES, parseHostPort } from '@coppice/protocol'
 import { endpointOf } from '@coppice/runtime/internal/helpers'
 import { messageOf, type CrashReason } from '@coppice/server/internal/base'

@@ -1,7 +1,7 @@
 // The order of a rolling restart. The config servers come first, with the config leader last among them, so that a
 // problem with the restart shows before any member is affected. Then come the spares, the backups, and finally the
 // primary.
-import type { InspectedServer } from '@coppice/lookout/diagnostics'
+import type { InspectedServer } from '@coppice/monitoring/diagnostics'
 import type { NodeId } from '@coppice/protocol'
 import type { Health } from './readiness.js'
 

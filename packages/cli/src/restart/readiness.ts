@@ -6,7 +6,7 @@ import {
   restartBlockersOf,
   type InspectedCluster,
   type StartedBy,
-} from '@coppice/lookout/diagnostics'
+} from '@coppice/monitoring/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
 import { messageOf } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'

@@ -1,6 +1,6 @@
 // Tokens across groups. Each group stores its own tokens, and a token covers several groups when they all
 // store the same name with the same secret.
-import type { KnownClients, TokenFingerprints } from '@coppice/lookout/diagnostics'
+import type { KnownClients, TokenFingerprints } from '@coppice/monitoring/diagnostics'
 import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, serversOf } from '../base/ask-servers.js'

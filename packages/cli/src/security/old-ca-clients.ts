@@ -1,5 +1,5 @@
 // Finds the clients that would be locked out if the old CA were dropped.
-import type { KnownClient, KnownClients } from '@coppice/lookout/diagnostics'
+import type { KnownClient, KnownClients } from '@coppice/monitoring/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, serversOf } from '../base/ask-servers.js'

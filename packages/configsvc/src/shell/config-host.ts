@@ -12,7 +12,7 @@ import {
   type ClusterId,
   type ConfigState,
 } from '@coppice/protocol'
-import { Lookout, type OwnStats } from '@coppice/lookout'
+import { Lookout, type OwnStats } from '@coppice/monitoring'
 import { randomId, randomSeed, systemClock, wallMs } from '@coppice/runtime'
 import {
   cpuLoad,

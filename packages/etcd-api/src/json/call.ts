@@ -1,5 +1,5 @@
 // One call of the JSON API, over HTTP or over a WebSocket.
-import { addressOf } from '@coppice/lookout/internal/helpers'
+import { addressOf } from '@coppice/monitoring/internal/helpers'
 import { admitsPassword } from '@coppice/runtime/internal/helpers'
 import { connectionOf } from '@coppice/runtime/server'
 import { tokenOfConnection, tokenOfHeader } from '../credentials.js'

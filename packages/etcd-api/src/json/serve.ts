@@ -1,7 +1,7 @@
 // Serves a method with JSON, as etcd's gateway does. A stream is one JSON object per line.
 import { once } from 'node:events'
-import type { Call as HttpCall } from '@coppice/lookout'
-import { addressOf } from '@coppice/lookout/internal/helpers'
+import type { Call as HttpCall } from '@coppice/monitoring'
+import { addressOf } from '@coppice/monitoring/internal/helpers'
 import { wallMs } from '@coppice/runtime'
 import { expiryOf } from '@coppice/runtime/internal/helpers'
 import type { WebSocketOffer } from '@coppice/runtime/server'

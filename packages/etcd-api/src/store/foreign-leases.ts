@@ -1,8 +1,8 @@
 // Renews a lease for a token that does not own it, but may write all of its keys (PROTOCOL 10). A proxy renews the leases
 // of its clients in that way. The state machine lets a token renew only its own leases, so the gateway checks the token
 // and renews the lease as a server, which works with every version of the state machine.
-import type { Rights } from '@coppice/lookout'
-import { askingFor } from '@coppice/lookout/internal/helpers'
+import type { Rights } from '@coppice/monitoring'
+import { askingFor } from '@coppice/monitoring/internal/helpers'
 import { CoppiceError } from '@coppice/protocol'
 import { askHttp, pathOfGroup } from '@coppice/runtime'
 import { identityOf } from '@coppice/runtime/internal/helpers'

@@ -20,7 +20,7 @@ import type {
   ServerSupervisor,
   Lookout,
   Route,
-} from '@coppice/lookout'
+} from '@coppice/monitoring'
 import type { Channel, Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,

@@ -1,6 +1,6 @@
 // A replica's scheduled backups of its cluster. Each one is taken by a short-lived child process with a low priority,
 // so compression and encryption never block the replica.
-import type { BackupStatus } from '@coppice/lookout'
+import type { BackupStatus } from '@coppice/monitoring'
 import { clusterNameOf, DEFAULT_GROUP, type ClusterId, type NodeId } from '@coppice/protocol'
 import { EXIT, exitCodeOf, messageOf } from '../base/exit.js'
 import { serverNote } from '../base/server-note.js'

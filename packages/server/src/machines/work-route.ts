@@ -1,7 +1,7 @@
 // The HTTP routes of a replica that hosts a user-defined machine, through which the dashboard lists, cancels and retries
 // pending work. A caller can do here what its token lets it do with the library.
 import type { Clerk } from '@coppice/clerk'
-import { sendJson, sendText, ViewerClients, type Route } from '@coppice/lookout'
+import { sendJson, sendText, ViewerClients, type Route } from '@coppice/monitoring'
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
 import { showsServerCertificate } from '@coppice/runtime/internal/helpers'

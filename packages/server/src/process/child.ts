@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs'
 import { backoffMs } from '@coppice/protocol'
-import type { ServerSupervisor } from '@coppice/lookout'
+import type { ServerSupervisor } from '@coppice/monitoring'
 import { isPaused, startTimeOf } from './processes.js'
 import { answerChild, FROM_DEV, type FromChild } from './parent.js'
 

@@ -1,7 +1,7 @@
 // The IPC channel between `coppice dev` or `coppice run` and the servers that it starts. A server reports when it is
 // ready, stops when the channel closes, and forwards to its parent the admin actions that users request on its
 // dashboard.
-import type { DashboardAction, ServerSupervisor } from '@coppice/lookout'
+import type { DashboardAction, ServerSupervisor } from '@coppice/monitoring'
 
 /** The environment variable that tells a child which command has started it. */
 export const FROM_DEV = 'COPPICE_FROM_DEV'

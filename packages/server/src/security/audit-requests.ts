@@ -1,6 +1,6 @@
 // Audits the HTTP requests that change a server's certificates, its authentication mode or the CAs of users.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { actorOf, AuditLog, type AuditAction } from '@coppice/lookout'
+import { actorOf, AuditLog, type AuditAction } from '@coppice/monitoring'
 import { certificatesIn, fingerprintOf, type CertificateName } from '@coppice/runtime'
 import { urlOf, type ClientTrust, type Logger } from '@coppice/runtime/server'
 

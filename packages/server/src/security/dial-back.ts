@@ -3,7 +3,7 @@
 import { isIP } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { AdminClient } from '@coppice/clerk'
-import type { TokenFingerprints } from '@coppice/lookout/diagnostics'
+import type { TokenFingerprints } from '@coppice/monitoring/diagnostics'
 import { dialProblem, parseHostPort } from '@coppice/protocol'
 import { askHttp, openHttp, plainConnect, readBody, secureConnect, tokenHash, type Connect } from '@coppice/runtime'
 import type { CertificateName, Credentials } from '@coppice/runtime'

@@ -1,8 +1,8 @@
 // The network security of one server: a transport that uses its certificates, their renewal, and changes of the
 // authentication mode at run time.
 import { finished } from 'node:stream/promises'
-import { describeFinding } from '@coppice/lookout/diagnostics'
-import { isReachable, openTo } from '@coppice/lookout/internal/helpers'
+import { describeFinding } from '@coppice/monitoring/diagnostics'
+import { isReachable, openTo } from '@coppice/monitoring/internal/helpers'
 import type { KeptCertificates } from '@coppice/authority'
 import type { SharedClientTrust } from '@coppice/authority/internal/helpers'
 import type { AdminClient } from '@coppice/clerk'

@@ -1,6 +1,6 @@
 // Assembles a production config server: the config service behind a transport that manages its certificates.
 import type { RunningConfigServer } from '@coppice/configsvc/server'
-import type { ServerSupervisor } from '@coppice/lookout'
+import type { ServerSupervisor } from '@coppice/monitoring'
 import { DEFAULT_AFFINITY, DEFAULT_GROUP, type Release } from '@coppice/protocol'
 import { createLogger } from '@coppice/runtime/server'
 import { supervisorOfProcess } from '../process/parent.js'

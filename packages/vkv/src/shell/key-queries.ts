@@ -1,5 +1,5 @@
 // Answers the queries of the dashboard's key browser from this replica's own state, without a client.
-import type { KeyAnswers } from '@coppice/lookout'
+import type { KeyAnswers } from '@coppice/monitoring'
 import { setTimeout } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
 import type { KeyVersion } from '../client/kv/reads/past.js'

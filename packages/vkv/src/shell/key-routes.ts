@@ -9,7 +9,7 @@ import {
   type KeyAction,
   type KeyAnswers,
   type Route,
-} from '@coppice/lookout'
+} from '@coppice/monitoring'
 import { CoppiceError, MAX_KEY_BYTES, type ErrorCode } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { HttpError } from '@coppice/runtime/server'

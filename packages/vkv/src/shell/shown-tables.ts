@@ -1,6 +1,6 @@
 // The HTTP routes /locks and /sessions of a replica, for callers that are authorized to list them.
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { sendJson, type Route } from '@coppice/lookout'
+import { sendJson, type Route } from '@coppice/monitoring'
 import { nodeText } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
 import { readLocks } from '../client/locks/list-locks.js'

@@ -2,7 +2,7 @@
 // renewal or restart, so each sequence ends with both.
 import { rmSync } from 'node:fs'
 import { readAuthority } from '@coppice/authority'
-import type { Finding } from '@coppice/lookout/diagnostics'
+import type { Finding } from '@coppice/monitoring/diagnostics'
 import { describe, expect, test } from 'vitest'
 import { TestCa } from '../../../conformance/tls-kit.js'
 import { firstNewSeed, rounds } from '../../../kit/index.mjs'

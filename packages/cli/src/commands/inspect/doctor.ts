@@ -1,7 +1,7 @@
 // coppice doctor: prints the problems of a cluster, their causes, and the next command to run.
 import { resolve } from 'node:path'
-import { findingsOf, type Finding } from '@coppice/lookout/diagnostics'
-import { toleranceOf } from '@coppice/lookout/internal/helpers'
+import { findingsOf, type Finding } from '@coppice/monitoring/diagnostics'
+import { toleranceOf } from '@coppice/monitoring/internal/helpers'
 import { EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { clusterOptionsOf } from '../../base/command-line.js'

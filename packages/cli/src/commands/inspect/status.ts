@@ -5,8 +5,8 @@ import {
   problemsOf,
   describeFinding,
   type InspectedCluster,
-} from '@coppice/lookout/diagnostics'
-import { securityFindings, toleranceOf } from '@coppice/lookout/internal/helpers'
+} from '@coppice/monitoring/diagnostics'
+import { securityFindings, toleranceOf } from '@coppice/monitoring/internal/helpers'
 import {
   conditionsOf,
   type Affinity,

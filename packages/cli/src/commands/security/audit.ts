@@ -1,5 +1,5 @@
 // coppice audit: the audit logs of all servers, merged in time order.
-import type { AuditEntry } from '@coppice/lookout/diagnostics'
+import type { AuditEntry } from '@coppice/monitoring/diagnostics'
 import { EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { httpWayTo } from '../../base/ask-http.js'

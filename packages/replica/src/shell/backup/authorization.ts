@@ -1,6 +1,6 @@
 // Authorizes requests for all of a replica's data, such as a backup (PROTOCOL 10). A secured cluster grants this access
 // to its servers, to an operator with a server's certificate, and to a token with the scope admin.
-import { isServer, type HttpRefusal } from '@coppice/lookout'
+import { isServer, type HttpRefusal } from '@coppice/monitoring'
 import type { UsersRequest } from '@coppice/protocol'
 import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
 

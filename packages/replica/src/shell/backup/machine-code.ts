@@ -1,7 +1,7 @@
 // Serves the stored code of a group's state machine at /backup/code, so that a backup file can include it.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
+import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/monitoring'
 import type { MachineCode } from '@coppice/protocol'
 import type { CallerCredentials } from '@coppice/runtime/server'
 

@@ -1,7 +1,7 @@
 // /groups lists and changes the groups that this process hosts. It is open only to callers that may access everything
 // that the server stores.
 import { readBody } from '@coppice/runtime'
-import { sendJson, sendText, type AuditAction, type HttpRefusal, type Route } from '@coppice/lookout'
+import { sendJson, sendText, type AuditAction, type HttpRefusal, type Route } from '@coppice/monitoring'
 import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
 import { mediaTypeOf, type CallerCredentials } from '@coppice/runtime/server'
 import { GroupRefused, type ReplicaProcess } from './replica-process.js'

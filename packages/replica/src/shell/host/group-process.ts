@@ -2,7 +2,7 @@
 // servers. The first group creates them, and they end with it. Every group receives a `GroupProcess`.
 import { isRelocation, replicaFactsOf, usableConfigServers } from '@coppice/protocol'
 import type { Configuration, EventName, ListHistory, Millis, ServerAddress } from '@coppice/protocol'
-import type { Lookout } from '@coppice/lookout'
+import type { Lookout } from '@coppice/monitoring'
 import { reachableAddress, ServerWire, SuccessorCheck, wsTransport } from '@coppice/runtime/server'
 import type { GroupOnWire, HostWire, LogFields, ServerLife } from '@coppice/runtime/server'
 import type { ReplicaOptions } from '../../core/io.js'

@@ -1,5 +1,5 @@
 // Runs one query on this process's state machine, with the permissions of an HTTP caller.
-import type { HttpRefusal } from '@coppice/lookout'
+import type { HttpRefusal } from '@coppice/monitoring'
 import { readU32, writeU32 } from '@coppice/protocol'
 import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
 

@@ -9,7 +9,7 @@ import {
   type ConnectionId,
   type EventName,
 } from '@coppice/protocol'
-import { Lookout, type HttpRefusal, type OwnStats, type ReplicaVitals } from '@coppice/lookout'
+import { Lookout, type HttpRefusal, type OwnStats, type ReplicaVitals } from '@coppice/monitoring'
 import { randomSeed, setImmediate, systemClock, wallMs } from '@coppice/runtime'
 import {
   cpuLoad,

@@ -10,7 +10,7 @@ const DECLARATION = /^(?:var|let|const|class|(?:async )?function\*?) ([\w$]+)/gm
 const IMPORT = /^import (?:([^;"]+) from )?("[^"]+")(?: with \{[^}]*\})?;$/gm
 /** Matches the paths of Coppice's own packages in a bundle that was stored without a manifest. */
 const COPPICE_PACKAGE =
-  /^(?:authority|clerk|configsvc|embedded|lookout|machine|mergeable|protocol|replica|runtime|sim|simulate|vkv)\/dist\//
+  /^(?:authority|clerk|configsvc|embedded|lookout|machine|mergeable|monitoring|protocol|replica|runtime|sim|simulate|vkv)\/dist\//
 
 /** Some of the files of a bundle. */
 export interface Part {

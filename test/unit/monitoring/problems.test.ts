@@ -1,5 +1,5 @@
 // What `coppice status` says when servers are missing.
-import { problemsOf, type ServerSummary } from '@coppice/lookout/diagnostics'
+import { problemsOf, type ServerSummary } from '@coppice/monitoring/diagnostics'
 import { DEFAULT_PARAMS, STORE_NOT_KNOWN } from '@coppice/protocol'
 import type { ConfigState, Liveness } from '@coppice/protocol'
 import { expect, test } from 'vitest'

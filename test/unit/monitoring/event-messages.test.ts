@@ -1,5 +1,5 @@
 // Every event that a server logs has a readable description.
-import { describeEvent } from '@coppice/lookout/diagnostics'
+import { describeEvent } from '@coppice/monitoring/diagnostics'
 import { EVENT_NAMES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 

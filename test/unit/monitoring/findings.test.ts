@@ -1,8 +1,8 @@
 // The findings of `doctor`: each kind of problem is named with its server and its remedy, and agrees with what `status`,
 // the dashboard and `restart` report.
-import { findingsOf, problemsOf, restartBlockersOf, describeFinding } from '@coppice/lookout/diagnostics'
-import { describeTolerance, toleranceOf } from '@coppice/lookout/internal/helpers'
-import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/lookout/diagnostics'
+import { findingsOf, problemsOf, restartBlockersOf, describeFinding } from '@coppice/monitoring/diagnostics'
+import { describeTolerance, toleranceOf } from '@coppice/monitoring/internal/helpers'
+import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/monitoring/diagnostics'
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, STATE_DIFFERS, UPGRADE_FAILED } from '@coppice/protocol'
 import type { ConfigState, Liveness, ProcessStatus } from '@coppice/protocol'
 import { expect, test } from 'vitest'

@@ -4,9 +4,9 @@ import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { expect, test } from 'vitest'
 import { moveNotices } from '../../../packages/cli/src/change/resize.js'
 import { Reachability } from '../../../packages/configsvc/src/core/liveness/reachability.js'
-import { toleranceFindings } from '../../../packages/lookout/src/diagnosis/availability/tolerance.js'
-import { securityFindings } from '../../../packages/lookout/src/diagnosis/security/index.js'
-import { assessInspected } from '../../../packages/lookout/src/diagnosis/view/assessment.js'
+import { toleranceFindings } from '../../../packages/monitoring/src/diagnosis/availability/tolerance.js'
+import { securityFindings } from '../../../packages/monitoring/src/diagnosis/security/index.js'
+import { assessInspected } from '../../../packages/monitoring/src/diagnosis/view/assessment.js'
 
 /** One host for each letter of `zones`. The first hosts vote. */
 function hostsIn(zones: string, voters = 3, changes: Partial<ConfigState> = {}) {

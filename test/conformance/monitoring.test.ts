@@ -10,7 +10,7 @@ import { createLogger, secureTransport } from '@coppice/runtime/server'
 import { afterAll, afterEach, expect, test } from 'vitest'
 import { TestCa } from './tls-kit.js'
 
-const dir = mkdtempSync(join(tmpdir(), 'coppice-lookout-'))
+const dir = mkdtempSync(join(tmpdir(), 'coppice-monitoring-'))
 const running: { stop(): Promise<void> }[] = []
 afterEach(() => Promise.all(running.splice(0).map((server) => server.stop())))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
