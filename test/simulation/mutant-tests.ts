@@ -1,7 +1,8 @@
 // Defines the tests of mutants. A mutant is a copy of the built packages in which one rule of the protocol is disabled.
-import { MUTANT_SCENARIOS, MUTANTS } from '@coppice/sim'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { runCleanScenario } from './clean-run.js'
+import { MUTANTS } from './mutants/index.js'
+import { MUTANT_SCENARIOS } from './scenarios/index.js'
 
 interface Result {
   readonly name: string

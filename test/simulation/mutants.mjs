@@ -144,6 +144,8 @@ async function copyPackages(dir) {
     if (name.startsWith('.') || name === '@coppice') continue
     await symlink(join(ROOT, 'node_modules', name), join(dir, 'node_modules', name))
   }
+  for (const name of ['mutants', 'scenarios'])
+    await cp(new URL(name, import.meta.url), join(dir, name), { recursive: true })
   await writeFile(join(dir, 'play.mjs'), PLAY)
 }
 
@@ -153,7 +155,9 @@ async function copyPackages(dir) {
  */
 const PLAY = `
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runSeed, runSequence, MUTANT_SCENARIOS, MUTANTS, NAMED_SEQUENCES } from '@coppice/sim'
+import { runSeed, runSequence, NAMED_SEQUENCES } from '@coppice/sim'
+import { MUTANTS } from './mutants/index.ts'
+import { MUTANT_SCENARIOS } from './scenarios/index.ts'
 const { list, scenario: name, first = 1, seeds } = JSON.parse(process.argv[2])
 if (list) {
   console.log(JSON.stringify(MUTANTS))

@@ -1,8 +1,10 @@
 // The list of mutants is complete and current, and the simulator catches those of the central safety rules.
 import { readFileSync } from 'node:fs'
-import { MUTANT_SCENARIOS, MUTANTS, NAMED_SEQUENCES } from '@coppice/sim'
+import { NAMED_SEQUENCES } from '@coppice/sim'
 import { expect, test } from 'vitest'
 import { CENTRAL_MUTANTS, testMutants, testScenariosOf } from './mutant-tests.js'
+import { MUTANTS } from './mutants/index.js'
+import { MUTANT_SCENARIOS } from './scenarios/index.js'
 
 test('every rule of the protocol has a mutant, except those that the protocol lists', () => {
   const protocol = readFileSync(new URL('../../docs/protocol.md', import.meta.url), 'utf8')

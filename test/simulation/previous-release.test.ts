@@ -2,13 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { EARLIER_RELEASES, releasesReading } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import type { Scenario } from '@coppice/sim'
+import { machineVersionsOf, VERSIONS, WIRE_VERSIONS } from '@coppice/sim/internal/kit'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { VERSIONS } from '../../packages/sim/dist/hosts/operation-count.js'
-import { machineVersionsOf, WIRE_VERSIONS } from '../../packages/sim/dist/hosts/releases.js'
-import { UPGRADE_FROM_PREVIOUS, VERSION_SCENARIOS } from '../../packages/sim/dist/scenarios/mutant-versions.js'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
+import { UPGRADE_FROM_PREVIOUS, VERSION_SCENARIOS } from './scenarios/versions.js'
 
 const { versions } = new KvMachine(nodeBytes)
 const PREVIOUS = EARLIER_RELEASES.findLast((release) => !releasesReading(versions.at(-1)!).includes(release))!
@@ -24,12 +22,11 @@ test('the simulated releases have the wire version and the newest stores of the 
 })
 
 test('a rolling upgrade switches to the newest version only after the last restart', async () => {
-  const upgrade = UPGRADE_FROM_PREVIOUS as unknown as Scenario
-  expect((await runCleanScenario(upgrade, 1)).coverage.versionSwitches).toBe(2)
+  expect((await runCleanScenario(UPGRADE_FROM_PREVIOUS, 1)).coverage.versionSwitches).toBe(2)
 })
 
 test('a spare of the previous release keeps running if the group switches its version while it joins', async () => {
-  const join = VERSION_SCENARIOS.find(({ name }) => name === 'old-spare-joins-during-a-switch') as unknown as Scenario
+  const join = VERSION_SCENARIOS.find(({ name }) => name === 'old-spare-joins-during-a-switch')!
   expect((await runCleanScenario(join, 1)).coverage.versionSwitches).toBe(2)
 })
 

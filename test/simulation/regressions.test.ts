@@ -1,10 +1,11 @@
 // Seeds that have found a fault, and the scenarios that were made from such seeds or stand for a feature. Any change to the
 // code can lead a seed elsewhere, so each checks that its situation still occurs. If it does not, find another seed for
 // that situation, or direct it in a scenario.
-import { MUTANT_SCENARIOS, randomSickness, SCENARIOS, type Scenario } from '@coppice/sim'
+import { randomSickness, SCENARIOS, type Scenario } from '@coppice/sim'
 import { expect, test } from 'vitest'
-import { OLD_ROLLBACK_SCENARIOS } from '../../packages/sim/dist/scenarios/old-rollbacks.js'
 import { runCleanScenario } from './clean-run.js'
+import { MUTANT_SCENARIOS } from './scenarios/index.js'
+import { OLD_ROLLBACK_SCENARIOS } from './scenarios/old-rollbacks.js'
 
 /** Runs a scenario, whose events must match these patterns in order. An event is a line: server, name, values of its fields. */
 async function expectSituation({ plan, play }: Scenario, seed: number, patterns: readonly RegExp[]): Promise<void> {
@@ -41,8 +42,7 @@ test.each(['rollback-beside-a-spare-that-is-too-old', 'rollback-under-an-old-con
   'a rolled-back member that its group cannot do without is rebuilt: %s',
   async (name) => {
     await expectSituation(
-      // The type checker resolves the package to its sources, whose classes differ from the built ones.
-      OLD_ROLLBACK_SCENARIOS.find((each) => each.name === name) as unknown as Scenario,
+      OLD_ROLLBACK_SCENARIOS.find((each) => each.name === name)!,
       1,
       [/versionSwitched/, /tooFewServers/, /transferDone/],
     )

@@ -1,7 +1,7 @@
 // The round trips, messages and disk writes of a put, in virtual time.
-import { MUTANT_SCENARIOS } from '@coppice/sim'
 import { test } from 'vitest'
 import { runCleanScenario } from './clean-run.js'
+import { MUTANT_SCENARIOS } from './scenarios/index.js'
 
 test.each([
   'puts-cross-zones-in-one-round-trip',

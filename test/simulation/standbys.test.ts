@@ -1,7 +1,9 @@
 // Standbys that an operator has asked for keep their rules (PROTOCOL 2.9).
-import { MUTANT_SCENARIOS, MUTANTS, SCENARIOS } from '@coppice/sim'
+import { SCENARIOS } from '@coppice/sim'
 import { test } from 'vitest'
 import { runCleanScenario } from './clean-run.js'
+import { MUTANTS } from './mutants/index.js'
+import { MUTANT_SCENARIOS } from './scenarios/index.js'
 
 const names = MUTANTS.filter(({ rule }) => rule.startsWith('F')).map(({ scenario }) => scenario)
 

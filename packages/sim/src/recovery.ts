@@ -10,7 +10,7 @@ import { found, stateIn } from './hosts/rebuild.js'
 import { Prng } from './kernel/prng.js'
 import { check } from './kernel/violation.js'
 import { runSeed, type RunResult } from './run.js'
-import { scripted, type Script } from './scenarios/mutant-kit.js'
+import { scripted, type Script } from './scenarios/script.js'
 import type { Workload } from './workload/workload.js'
 
 /**

@@ -2,7 +2,7 @@
 // suspended (PROTOCOL 6, 9).
 import { Db } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
-import { refusalOf, scripted } from './mutant-kit.js'
+import { refusalOf, scripted } from './script.js'
 import type { Scenario } from './scenario.js'
 
 export const OUT_OF_TOUCH_SCENARIOS: readonly Scenario[] = [

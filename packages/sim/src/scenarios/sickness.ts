@@ -5,7 +5,7 @@ import type { ConfigHost } from '../hosts/config-host.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { Prng } from '../kernel/prng.js'
 import { checkOnlySickRemoved } from '../oracle/progress.js'
-import type { Script } from './mutant-kit.js'
+import type { Script } from './script.js'
 import type { Scenario } from './scenario.js'
 import { repeat, SteadyWriter, untilDone } from './slow-kit.js'
 

@@ -5,7 +5,7 @@ import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import { checkEpochRate, checkLatency, checkOnlySickRemoved, type TimedWrite } from '../oracle/progress.js'
 import type { Plan } from '../plan.js'
-import { scripted, type Script } from './mutant-kit.js'
+import { scripted, type Script } from './script.js'
 import type { Scenario } from './scenarios.js'
 
 /** The latency of nearly all writes in a healthy simulated cluster, whose disks and links have long tails, in ms. */

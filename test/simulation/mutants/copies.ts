@@ -1,0 +1,191 @@
+// Mutants of the rules for moved and copied stores (PROTOCOL M1 to M8, P5).
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+export const COPY_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'a ping round lets a rolled-back member serve reads',
+    rule: 'M7',
+    edits: [{ file: 'replica/dist/core/parts/reads/ping.js', find: '!isLogComplete', replace: 'false' }],
+    scenario: 'rolled-back-member-is-asked-for-a-key',
+    seeds: 1,
+  },
+  {
+    name: 'a member that lacks an acknowledged but uncommitted entry serves reads',
+    rule: 'M7',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/writes/backup.js',
+        find: 'acknowledgedAtMost <= s.log.nextIndex',
+        replace: 'true',
+      },
+    ],
+    scenario: 'member-is-rolled-back-before-a-commit',
+    seeds: 1,
+  },
+  {
+    name: 'a member that has lost data does not count as a spare',
+    rule: 'M8',
+    edits: [{ file: 'configsvc/dist/core/group/planner.js', find: 'detector.lostData(now, id)', replace: 'false' }],
+    scenario: 'member-without-a-spare-loses-entries',
+    seeds: 1,
+  },
+  {
+    name: 'SEAL excludes the member that is to be rebuilt',
+    rule: 'M8',
+    edits: [
+      {
+        file: 'configsvc/dist/core/attempt/reconfigure.js',
+        find: 'plan.rebuilds?.includes(id) !== true',
+        replace: 'true',
+      },
+    ],
+    scenario: 'member-without-a-spare-loses-an-epoch',
+    seeds: 1,
+  },
+  {
+    name: 'a second process with one store gets a link',
+    rule: 'M1',
+    edits: [
+      { file: 'protocol/dist/identity/holders.js', find: 'if (!displaces(process, rival))', replace: 'if (false)' },
+    ],
+    scenario: 'copies-start-beside-their-originals',
+    seeds: 1,
+  },
+  {
+    name: 'a former store takes the links of the registered one',
+    rule: 'M1',
+    edits: [{ file: 'protocol/dist/identity/holders.js', find: 'if (owner !== undefined)', replace: 'if (false)' }],
+    scenario: 'snapshot-of-a-lost-disk-starts',
+    seeds: 1,
+  },
+  {
+    name: 'a store returns to a former address without an inquiry',
+    rule: 'M1',
+    edits: [
+      {
+        file: 'protocol/dist/identity/holders.js',
+        find: '!isEarlierRelease && residence !== undefined',
+        replace: 'false',
+      },
+    ],
+    scenario: 'store-moves-away-and-back',
+    seeds: 1,
+  },
+  {
+    name: 'a store moves although its original has links',
+    rule: 'M2',
+    edits: [{ file: 'protocol/dist/identity/store-guard.js', find: 'this.#mustYieldTo(linked)', replace: 'false' }],
+    scenario: 'copies-reach-all-but-their-originals',
+    seeds: 1,
+  },
+  {
+    name: 'a voter admits its own move',
+    rule: 'M2',
+    edits: [
+      {
+        file: 'protocol/dist/identity/store-guard.js',
+        find: '2 * heard.length > voters.length',
+        replace: 'true',
+      },
+    ],
+    scenario: 'copy-is-cut-off',
+    seeds: 1,
+  },
+  {
+    name: 'a restarted acceptor recalls no values',
+    rule: 'M3',
+    edits: [
+      { file: 'configsvc/dist/core/register/recall.js', find: 'this.#borrowed.set(a.value.group, a)', replace: '' },
+    ],
+    scenario: 'config-server-is-rolled-back',
+    seeds: 1,
+  },
+  {
+    name: 'a restarted acceptor waits for all others',
+    rule: 'M3',
+    edits: [{ file: 'configsvc/dist/core/register/recall.js', find: 'answers > 0', replace: 'false' }],
+    scenario: 'config-server-restarts-while-another-is-down',
+    seeds: 1,
+  },
+  {
+    name: 'a relocated register keeps the addresses of its replicas',
+    rule: 'M4',
+    edits: [
+      {
+        file: 'configsvc/dist/core/register/relocation.js',
+        find: '({ ...s, address: UNKNOWN_ADDRESS })',
+        replace: 's',
+      },
+    ],
+    scenario: 'all-servers-get-new-addresses',
+    seeds: 1,
+  },
+  {
+    name: 'a relocated replica dials its stored config servers',
+    rule: 'M4',
+    edits: [
+      { file: 'protocol/dist/identity/relocation.js', find: ' || isRelocation(stored, given, history)', replace: '' },
+    ],
+    scenario: 'all-servers-get-new-addresses',
+    seeds: 1,
+  },
+  {
+    name: 'an outdated list counts as a new one',
+    rule: 'M4',
+    edits: [{ file: 'protocol/dist/identity/relocation.js', find: '!isOutdated &&', replace: '' }],
+    scenario: 'config-servers-move-one-at-a-time',
+    seeds: 1,
+  },
+  {
+    name: 'a former list counts as an outdated one',
+    rule: 'M4',
+    edits: [
+      {
+        file: 'protocol/dist/identity/relocation.js',
+        find: '.filter((entry) => isIn(given, entry))',
+        replace: '.filter((entry) => isIn(given, entry) || before.includes(entry))',
+      },
+    ],
+    scenario: 'servers-get-a-former-list-and-restart',
+    seeds: 1,
+  },
+  {
+    name: 'a ballot depends on the store alone',
+    rule: 'M5',
+    edits: [{ file: 'configsvc/dist/core/register/ballot.js', find: 'random * ROUNDS_PER_ELECTION', replace: '0' }],
+    scenario: 'copy-repeats-a-candidacy',
+    seeds: 1,
+  },
+  {
+    name: 'a quorum mixes two histories',
+    rule: 'M6',
+    edits: [
+      {
+        file: 'configsvc/dist/core/register/formation.js',
+        find: '!areForked(accepted, promise.accepted)',
+        replace: 'true',
+      },
+    ],
+    scenario: 'two-histories-meet',
+    seeds: 1,
+  },
+  {
+    name: 'a replica of another history is registered',
+    rule: 'M6',
+    edits: [
+      { file: 'configsvc/dist/core/register/forks.js', find: 'entriesFrom === undefined ||', replace: 'true ||' },
+      { file: 'configsvc/dist/core/register/forks.js', find: 'committedIn === undefined ||', replace: 'true ||' },
+    ],
+    scenario: 'two-histories-meet',
+    seeds: 1,
+  },
+  {
+    name: 'a leader that cannot commit stays',
+    rule: 'P5',
+    edits: [
+      { file: 'configsvc/dist/core/config-node.js', find: 'this.#leadership?.isStuck === true', replace: 'false' },
+    ],
+    scenario: 'leader-is-confirmed-and-cannot-commit',
+    seeds: 1,
+  },
+]

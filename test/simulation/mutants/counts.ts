@@ -1,0 +1,47 @@
+// Mutants of increments and of writes that keep a ttl.
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+const SCENARIO = 'numbers-are-added-to'
+
+export const COUNT_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'repeated increment is done again',
+    rule: 'PROTOCOL 9 idempotencyKey',
+    edits: [
+      {
+        file: 'vkv/dist/core/apply-once.js',
+        find: 'if (!isDone)',
+        replace: "if (!isDone || OPERATIONS[op.kind].name === 'increment')",
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'every increment begins the ttl anew',
+    rule: 'PROTOCOL 9 ttl',
+    edits: [
+      {
+        file: 'vkv/dist/core/native/apply-increment.js',
+        find: 'handle === 0 ? op.ttlMs : KEPT_TTL',
+        replace: 'op.ttlMs',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'a ttl that is to be kept is dropped',
+    rule: 'PROTOCOL 9 ttl',
+    edits: [
+      {
+        file: 'vkv/dist/core/store/lifetimes/lifetimes.js',
+        find: `if (ttlMs === KEPT_TTL && session === 0)
+            return;`,
+        replace: 'if (ttlMs === KEPT_TTL) ttlMs = 0;',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+]

@@ -1,0 +1,85 @@
+// Mutants of a group's automatic handling of full and slow disks.
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+export const DISK_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'full primary keeps the lead',
+    rule: 'PROTOCOL 2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'if (handover !== undefined)',
+        replace: 'if (false)',
+      },
+    ],
+    scenario: 'disk-of-the-primary-runs-full',
+    seeds: 3,
+  },
+  {
+    // In this mutant, a client of a full group retries until its timeout and never learns that the group lacks space.
+    name: 'group without room does not say so',
+    rule: 'PROTOCOL 5 R4',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/writes/operations.js',
+        find: 'if (ofGroup === undefined)',
+        replace: 'if (true)',
+      },
+    ],
+    scenario: 'disks-of-all-run-full',
+    seeds: 1,
+  },
+  {
+    // This mutant rejects deletes on a full disk, so the only way to recover is a larger disk.
+    name: 'deletes need room',
+    rule: 'PROTOCOL 5 R4',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/writes/operations.js',
+        find: 'return (rules.needsNoRoom ?? rules.allowedWhenFull)?.call(rules, buffer, start, end) === true;',
+        replace: 'return false;',
+      },
+    ],
+    scenario: 'disks-of-all-run-full',
+    seeds: 1,
+  },
+  {
+    name: 'member without room is kept to its end',
+    rule: 'PROTOCOL 2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'if (without !== undefined)',
+        replace: 'if (false)',
+      },
+    ],
+    scenario: 'disk-of-a-backup-runs-full',
+    seeds: 1,
+  },
+  {
+    name: 'slow disk is waited for',
+    rule: 'PROTOCOL 2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'if (slow === undefined',
+        replace: 'if (true',
+      },
+    ],
+    scenario: 'disk-of-a-member-is-slow',
+    seeds: 1,
+  },
+  {
+    name: 'no spare takes the place of a full member',
+    rule: 'PROTOCOL 2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'if (replaced !== undefined)',
+        replace: 'if (false)',
+      },
+    ],
+    scenario: 'disk-runs-full-beside-a-spare',
+    seeds: 1,
+  },
+]

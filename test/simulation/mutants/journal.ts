@@ -1,0 +1,120 @@
+// Mutants of the journal: when it is durable, where it continues after a restart, and how it reaches a new member.
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+const CRASHES = 'journal-is-torn-by-crashes'
+const TRANSFER = 'journal-arrives-with-a-snapshot'
+
+function mutant(name: string, scenario: string, file: string, find: string, replace: string): MutantDefinition {
+  const edits = [{ file: `replica/dist/core/${file}.js`, find, replace }]
+  return { name, rule: 'PROTOCOL 7 journal', edits, scenario, seeds: 2 }
+}
+
+export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'a snapshot does not wait for its journal',
+    CRASHES,
+    'parts/snapshots/snapshot-writer',
+    'this.#marks === undefined',
+    'false',
+  ),
+  mutant(
+    'a purge leaves old values readable',
+    'history-is-purged',
+    'journal/journal',
+    'Math.max(this.undoFloor, keptFrom)',
+    'this.undoFloor',
+  ),
+  mutant(
+    'no snapshot follows a purge',
+    'history-is-purged',
+    'parts/snapshots/snapshots',
+    'log.snapshotIndex <= purged.at',
+    'false',
+  ),
+  mutant(
+    'a purge leaves its values in the open block',
+    'purged-values-reach-no-new-member',
+    'journal/journal',
+    'open.lastIndex >= keptFrom',
+    'false',
+  ),
+  mutant('the journal is never synced', CRASHES, 'journal/journal-io', "{ op: 'sync', id }", "{ op: 'keep', id }"),
+  mutant(
+    'a restart forgets the open block',
+    CRASHES,
+    'journal/journal',
+    'this.#free = bytes.length - open.length;',
+    'this.#end -= open.length; open.length = 0; this.#free = bytes.length;',
+  ),
+  {
+    ...mutant('a copied block is not stored', TRANSFER, 'parts/history/backfill', 'span.fetchedBytes === 0', 'true'),
+    rule: 'H2',
+  },
+  mutant(
+    'only one server is asked for a block',
+    'journal-is-repaired',
+    'parts/history/block-fetcher',
+    'sources.length === 0',
+    'refusers.size > 0',
+  ),
+  mutant(
+    'the scrub drops the history before a lost block',
+    'scrub-keeps-a-lost-block',
+    'parts/history/backfill',
+    'block.at >= this.#uncopiedTo',
+    'false',
+  ),
+  {
+    name: 'the last holder of the history is removed',
+    rule: 'H3',
+    edits: [
+      { file: 'configsvc/dist/core/attempt/history-handover.js', find: "plan.cause === 'operator'", replace: 'false' },
+    ],
+    scenario: 'last-holder-of-the-history-is-replaced',
+    seeds: 2,
+  },
+  {
+    name: 'the last holder of the history exits at once',
+    rule: 'H4',
+    edits: [
+      { file: 'configsvc/dist/core/group/controller.js', find: 'isHistoryNeeded(this.detector, id)', replace: 'false' },
+    ],
+    scenario: 'last-holder-of-the-history-shuts-down',
+    seeds: 6,
+  },
+  {
+    ...mutant(
+      'a returning member deletes its history',
+      'returning-member-keeps-its-history',
+      'parts/transfer/incoming-journal',
+      'from < to',
+      'false',
+    ),
+    rule: 'H2',
+  },
+  {
+    ...mutant('a block is not verified', 'journal-is-damaged', 'journal/journal-io', '=== block.crc', '>= 0'),
+    rule: 'H1',
+  },
+  mutant(
+    'a transfer leaves out the journal',
+    TRANSFER,
+    'parts/transfer/source',
+    'stored.journal === undefined',
+    'true',
+  ),
+  mutant(
+    'a received journal is not synced',
+    TRANSFER,
+    'parts/transfer/incoming-journal',
+    "op: 'sync'",
+    "op: 'drop', below: 0",
+  ),
+  mutant(
+    'an older program receives no changes',
+    'older-program-receives-the-history',
+    'storage/snapshot/snapshot-loader',
+    'return this.#changes.add(piece);',
+    'return;',
+  ),
+]

@@ -1,0 +1,224 @@
+// Mutants of the rules by which a majority serves, and writes that it lacks are kept (PROTOCOL 2, M2, M6, M4, M9, M10, P9).
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'two histories number their epochs alike',
+    rule: '2.1',
+    edits: [{ file: 'configsvc/dist/core/attempt/epoch-numbers.js', find: 's.epoch + skipped', replace: 's.epoch' }],
+    scenario: 'same-disks-start-twice',
+    seeds: 1,
+  },
+  {
+    name: 'a former member does not count towards the majority',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'detector.report(id).epoch > 0 || mayUseEmptySpares(at, left)',
+        replace: 'false',
+      },
+    ],
+    scenario: 'first-two-return-after-a-shutdown',
+    seeds: 1,
+  },
+  {
+    name: 'an empty spare vouches for a restarted member',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'detector.report(id)?.restarted !== true',
+        replace: 'true',
+      },
+    ],
+    scenario: 'older-disk-returns-with-an-empty-spare',
+    seeds: 1,
+  },
+  {
+    name: 'a move needs all voters',
+    rule: 'M2',
+    edits: [
+      {
+        file: 'protocol/dist/identity/store-guard.js',
+        find: '2 * heard.length > voters.length',
+        replace: 'heard.length === voters.length',
+      },
+    ],
+    scenario: 'moved-host-completes-the-majority',
+    seeds: 1,
+  },
+  {
+    name: 'a witness does not name the voters that call it',
+    rule: 'M2',
+    edits: [{ file: 'protocol/dist/identity/store-guard.js', find: "each.address !== ''", replace: 'false' }],
+    scenario: 'two-of-five-move-and-meet-at-a-third',
+    seeds: 1,
+  },
+  {
+    name: 'a pre-vote does not pass addresses on',
+    rule: 'M2',
+    edits: [{ file: 'configsvc/dist/core/voter-addresses.js', find: 'this.#out.dial(id, address)', replace: '' }],
+    scenario: 'second-mover-knows-only-a-follower',
+    seeds: 8,
+  },
+  {
+    name: 'a restart forgets the commit index',
+    rule: 'M9',
+    edits: [{ file: 'replica/dist/core/storage/log/known-commit.js', find: 'stored ?? 0', replace: '0' }],
+    scenario: 'power-cut-follows-the-last-write',
+    seeds: 1,
+  },
+  {
+    name: 'the commit of the last record is never saved',
+    rule: 'M9',
+    edits: [{ file: 'replica/dist/core/storage/log/known-commit.js', find: 'isOfThisLog ?', replace: 'false ?' }],
+    scenario: 'group-lacks-a-single-old-write',
+    seeds: 1,
+  },
+  {
+    name: 'the config leader compares only epochs',
+    rule: 'M6',
+    edits: [
+      { file: 'configsvc/dist/core/register/forks.js', find: 'report.commitIndex > endOf(s, epoch)', replace: 'false' },
+    ],
+    scenario: 'power-cut-follows-the-last-write',
+    seeds: 1,
+  },
+  {
+    name: 'a learner keeps a fork to itself',
+    rule: 'M6',
+    edits: [{ file: 'replica/dist/core/parts/epochs/learn.js', find: 'reportFork(s, to)', replace: '' }],
+    scenario: 'learner-finds-the-fork-in-the-log',
+    seeds: 1,
+  },
+  {
+    name: 'a snapshot replaces committed entries',
+    rule: 'M6',
+    edits: [{ file: 'replica/dist/core/parts/transfer/fetch.js', find: 'common < committed', replace: 'false' }],
+    scenario: 'learner-finds-the-fork-in-a-snapshot',
+    seeds: 1,
+  },
+  {
+    name: 'an epoch is activated against the evidence',
+    rule: 'M6',
+    edits: [
+      {
+        file: 'configsvc/dist/core/attempt/reconfigure.js',
+        find: 'env.detector.committed(prev.epoch) > start',
+        replace: 'false',
+      },
+    ],
+    scenario: 'intact-member-returns-before-the-activation',
+    seeds: 1,
+  },
+  {
+    name: 'the shortest log wins after a restart',
+    rule: 'M9',
+    edits: [
+      {
+        file: 'replica/dist/core/storage/log/known-commit.js',
+        find: 'return Math.max(',
+        replace: 'return Math.min(0, ',
+      },
+      {
+        file: 'configsvc/dist/core/attempt/seal.js',
+        find: 'a.nextIndex - b.nextIndex',
+        replace: 'b.nextIndex - a.nextIndex',
+      },
+    ],
+    scenario: 'older-disk-returns-with-two-intact-ones',
+    seeds: 4,
+  },
+  {
+    name: 'a complete epoch counts as a fork',
+    rule: 'M6',
+    edits: [
+      { file: 'configsvc/dist/core/register/forks.js', find: '> endOf(s, epoch)', replace: '>= endOf(s, epoch)' },
+    ],
+    scenario: 'stopped-host-returns',
+    seeds: 1,
+  },
+  {
+    name: 'a fork is never reported',
+    rule: 'M6',
+    edits: [
+      { file: 'replica/dist/core/parts/epochs/divergence.js', find: "step.event('historyForked',", replace: 'void (' },
+    ],
+    scenario: 'primary-returns-to-two-older-disks',
+    seeds: 1,
+  },
+  {
+    name: 'a tail is dropped without a copy',
+    rule: 'M10',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/epochs/divergence.js',
+        find: 'Math.max(sharedEnd, log.base) >= log.nextIndex',
+        replace: 'true',
+      },
+    ],
+    scenario: 'group-lacks-a-write-of-unknown-outcome',
+    seeds: 1,
+  },
+  {
+    name: 'a spare keeps the place of a host that votes',
+    rule: 'P9',
+    edits: [{ file: 'configsvc/dist/core/group/placement.js', find: 'joining.length === 0 ||', replace: 'true ||' }],
+    scenario: 'member-returns-after-a-spare-has-stood-in',
+    seeds: 1,
+  },
+  {
+    name: 'a host that keeps failing displaces a spare',
+    rule: 'S5',
+    edits: [{ file: 'configsvc/dist/core/group/placement.js', find: '!isHeldBack(id)', replace: 'true' }],
+    scenario: 'host-fails-again-after-its-return',
+    seeds: 1,
+  },
+  {
+    name: 'a server on standby loses its id',
+    rule: 'P9',
+    edits: [{ file: 'configsvc/dist/core/config-server-changes.js', find: 'p.standby ?', replace: 'false ?' }],
+    scenario: 'five-shrink-to-one-and-grow-again',
+    seeds: 1,
+  },
+  {
+    name: 'a full member is not taken back',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: '...returningFull(chosen, at.detector, at.now)',
+        replace: '',
+      },
+    ],
+    scenario: 'full-host-returns-to-a-full-cluster',
+    seeds: 1,
+  },
+  {
+    name: 'a full former member does not count towards the majority',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: '...fullFormerMembers(chosen, detector, now)',
+        replace: '',
+      },
+    ],
+    scenario: 'full-host-completes-the-majority',
+    seeds: 1,
+  },
+  {
+    name: 'addresses that came from the cluster count as new',
+    rule: 'M4',
+    edits: [
+      {
+        file: 'sim/dist/majority/supervised-host.js',
+        find: 'withConfirmed(residences.confirmed, learned)',
+        replace: 'residences.confirmed',
+      },
+    ],
+    scenario: 'last-host-of-a-renumbering-returns',
+    seeds: 1,
+  },
+]

@@ -1,0 +1,61 @@
+// Mutants of merges in the store.
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+const SCENARIO = 'copies-merge'
+
+export const MERGE_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'repeated merge is done again',
+    rule: 'PROTOCOL 9 idempotencyKey',
+    edits: [
+      {
+        file: 'vkv/dist/core/apply-once.js',
+        find: 'if (!isDone)',
+        replace: 'if (!isDone || op.kind === OP_MERGE)',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 8,
+  },
+  {
+    name: 'merge takes the present value for the ancestor',
+    rule: 'PROTOCOL 9 merges',
+    edits: [
+      {
+        file: 'vkv/dist/core/native/merges/judge-edit.js',
+        find: 'edit.lcaVersion === version',
+        replace: 'edit.lcaVersion > 0',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    // In this mutant, each process decides from its own local history, instead of from the log, which old versions to
+    // drop.
+    name: 'old versions are dropped by each member on its own',
+    rule: 'PROTOCOL 9 merges',
+    edits: [
+      {
+        file: 'vkv/dist/core/store/merge-table.js',
+        find: 'past.length - first < maxVersions',
+        replace: 'past.length - first < 1 + ((this.seen = (this.seen ?? 0) + 1) % 16)',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'snapshot leaves out older versions',
+    rule: 'PROTOCOL 9 merges',
+    edits: [
+      {
+        file: 'vkv/dist/core/store/key-store.js',
+        find: 'this.merges.types, this.merges.past]',
+        replace: 'this.merges.types]',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+]

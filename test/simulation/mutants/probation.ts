@@ -1,0 +1,71 @@
+// Mutants of standbys and their probation (PROTOCOL 2.8, S5).
+import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+
+const CORE = 'configsvc/dist/core'
+
+export const PROBATION_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'a spare waits although a place is vacant',
+    'S5',
+    'backup-dies-before-a-spare-has-joined',
+    `${CORE}/group/planner.js`,
+    '!isVacant',
+    'true',
+  ),
+  mutant(
+    'a standby waits like an empty spare',
+    'S5',
+    'member-dies-while-another-is-on-probation',
+    `${CORE}/group/planner.js`,
+    '!isVacant && left.length + ready.length < least',
+    'true',
+  ),
+  mutant(
+    'a standby does not follow the log',
+    'S5',
+    'member-dies-while-another-is-on-probation',
+    'replica/dist/core/parts/epochs/learn.js',
+    'this.#bringLog(m.source.id)',
+    'm.standby || this.#bringLog(m.source.id)',
+  ),
+  mutant(
+    'a standby acknowledges no records',
+    'S5',
+    'backup-has-a-thin-link',
+    'replica/dist/core/parts/transfer/source.js',
+    'q.isStandby === true',
+    'false',
+  ),
+  mutant(
+    'probation needs no proof',
+    'S5',
+    'backup-stalls',
+    `${CORE}/group/probation.js`,
+    'mayEnd && now - term.keptPaceSince',
+    'now - term.since',
+  ),
+  mutant(
+    'probation does not grow',
+    'S5',
+    'member-is-sick-only-while-it-is-a-member',
+    `${CORE}/group/probation.js`,
+    'last.times + 1',
+    '1',
+  ),
+  mutant(
+    'a timeout shortens the probation for lag',
+    'S5',
+    'member-times-out-after-a-probation-for-lag',
+    `${CORE}/group/probation.js`,
+    'wasJustSlow &&',
+    'false &&',
+  ),
+  mutant(
+    'old lag prolongs the probation for a timeout',
+    'S5',
+    'member-times-out-after-a-probation-for-lag',
+    `${CORE}/group/probation.js`,
+    'cleanMs < MARGIN * PROBATION.longestMs',
+    'true',
+  ),
+]

@@ -1,0 +1,56 @@
+// Mutants of the rule that the primary can be dialed (PROTOCOL 2.8, S8).
+import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+
+const CORE = 'configsvc/dist/core'
+const SCENARIO = 'peers-cannot-dial-the-primary'
+
+export const REACHABILITY_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'a config leader that cannot be dialed stays',
+    'S8',
+    'peers-cannot-dial-the-config-leader',
+    `${CORE}/leadership.js`,
+    'this.handOver(ids)',
+    'void ids',
+  ),
+  mutant(
+    'a primary that cannot be dialed stays',
+    'S8',
+    SCENARIO,
+    `${CORE}/group/planner.js`,
+    'at.detector.judge.isUndialable(primary)',
+    'false',
+  ),
+  mutant(
+    'a failover chooses a primary that cannot be dialed',
+    'S8',
+    SCENARIO,
+    `${CORE}/attempt/reconfigure.js`,
+    '!env.detector.judge.isUndialable(id)',
+    'true',
+  ),
+  mutant(
+    'one witness moves the primary',
+    'S8',
+    SCENARIO,
+    `${CORE}/liveness/reachability.js`,
+    '.length > witnesses.length',
+    '.length > 0',
+  ),
+  mutant(
+    'an undialable source does not dial a learner',
+    'S8',
+    'voter-copies-from-a-closed-spare',
+    `${CORE}/attempt/prepare.js`,
+    '...toUndialable(env, sources, announce),',
+    '',
+  ),
+  mutant(
+    'an undialable source does not dial the targets of ENTER',
+    'S8',
+    'closed-member-has-the-longest-log',
+    `${CORE}/attempt/enter.js`,
+    '...toUndialable(env, sources, message),',
+    '',
+  ),
+]

@@ -1,0 +1,80 @@
+// Mutants of the rules by which a write costs one round trip, and few messages (PROTOCOL R12, C1, C3).
+import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+
+const WRITES = 'replica/dist/core/parts/writes'
+const REPLICATION = `${WRITES}/replication.js`
+
+export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'a record waits for the network',
+    'R12',
+    'puts-cross-zones-in-one-round-trip',
+    REPLICATION,
+    '&& isDiskIdle',
+    '&& false',
+  ),
+  mutant(
+    'a record does not wait for the disk',
+    'R12',
+    'puts-share-records-while-the-disk-is-busy',
+    REPLICATION,
+    '&& isDiskIdle',
+    '',
+  ),
+  mutant(
+    'near members count as far',
+    'R12',
+    'puts-share-records-between-near-members',
+    `${WRITES}/distance.js`,
+    'DISTANCE.farPart',
+    '0',
+  ),
+  mutant(
+    'the commit index waits for the next append',
+    'C1',
+    'puts-cross-regions-in-one-round-trip',
+    REPLICATION,
+    '!this.#acks.isSubscribed(id)',
+    'false',
+  ),
+  mutant(
+    'a backup that counts acknowledgements also gets every commit message',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    REPLICATION,
+    '!this.#acks.isSubscribed(id)',
+    'true',
+  ),
+  mutant(
+    'a backup answers every commit message',
+    'C1',
+    'puts-cross-regions-in-one-round-trip',
+    `${WRITES}/backup.js`,
+    'isRepeated &&',
+    '',
+  ),
+  mutant(
+    'a remote backup waits for the commit message',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    `${WRITES}/shared-acks.js`,
+    'role.commitUpTo(least)',
+    'undefined',
+  ),
+  mutant(
+    'a backup commits without the other backups',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    `${WRITES}/shared-acks.js`,
+    'this.#acks.get(id)',
+    'this.#acks.get(id === role.primary ? id : this.#s.options.id)',
+  ),
+  mutant(
+    'a backup commits without the disk of the primary',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    `${WRITES}/shared-acks.js`,
+    'this.#acks.get(id)',
+    'this.#acks.get(id === role.primary ? this.#s.options.id : id)',
+  ),
+]

@@ -1,0 +1,38 @@
+// Mutants of the slicing of long work.
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+function mutant(name: string, file: string, find: string, replace: string, scenario: string): MutantDefinition {
+  return { name, rule: 'R10', edits: [{ file: `replica/dist/core/${file}.js`, find, replace }], scenario, seeds: 1 }
+}
+
+const NO_FAILOVER = 'long-deletes-cause-no-failover'
+
+export const SLICE_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'long work is done in one step',
+    'services/due-entries',
+    '#runFor(this.#left)',
+    '#runFor(Infinity)',
+    NO_FAILOVER,
+  ),
+  mutant(
+    'a read overtakes the rest of a long entry',
+    'parts/reads/reads',
+    "return this.#hold(connection, m, 'slice', askedAt);",
+    `{
+            const { settle } = due;
+            due.settle = () => {};
+            Array.from(this.#queries.run(connection, m, permit, ageMs, atLeast, askedAt));
+            due.settle = settle;
+            return;
+        }`,
+    NO_FAILOVER,
+  ),
+  mutant(
+    'a seal waits for the rest of a long entry',
+    'parts/epochs/seal',
+    's.due.settleVersion()',
+    's.due.settle()',
+    'primary-dies-during-a-long-delete',
+  ),
+]

@@ -1,0 +1,138 @@
+// Mutants of access tokens (PROTOCOL 10), in which a server keeps serving a revoked token.
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+const CORE = 'replica/dist/core'
+const CUT_OFF = 'token-is-revoked-behind-those-cut-off'
+const LATE_REVOCATION = 'token-is-revoked-and-a-backup-hears-late'
+
+/** Each mutant disables one rule of access tokens. */
+export const TOKEN_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'stale reads with a token rest on nothing',
+    rule: 'PROTOCOL 10, reads',
+    edits: [
+      {
+        file: `${CORE}/parts/reads/reads.js`,
+        find: 'if (m.stale && !s.access.asks(connection))',
+        replace: 'if (m.stale)',
+      },
+    ],
+    scenario: CUT_OFF,
+    seeds: 3,
+  },
+  {
+    name: 'watches with a token rest on nothing',
+    rule: 'PROTOCOL 10, watches',
+    edits: [
+      {
+        file: `${CORE}/parts/watches/watches.js`,
+        find: 'if (m.from > 0 && !s.access.asks(connection))',
+        replace: 'if (m.from > 0)',
+      },
+      {
+        file: `${CORE}/parts/watches/lease-guard.js`,
+        find: 'if (!s.access.callers.anyAsked || ',
+        replace: 'if (true || ',
+      },
+    ],
+    scenario: CUT_OFF,
+    seeds: 3,
+  },
+  {
+    name: 'member judges tokens without a lease',
+    rule: 'PROTOCOL 10, other servers',
+    edits: [
+      {
+        file: `${CORE}/parts/access/questions.js`,
+        find: 'if (this.#lease.valid(s.step.now))',
+        replace: 'if (true)',
+      },
+    ],
+    scenario: CUT_OFF,
+    seeds: 3,
+  },
+  {
+    name: 'replica notifies whomever its own log allows',
+    rule: 'PROTOCOL 10, other servers',
+    edits: [
+      {
+        file: `${CORE}/parts/access/questions.js`,
+        find: 'notify(connection, message) {',
+        replace: `notify(connection, message) {
+        if (this.#s.access.permitOf(connection).refusal === undefined)
+            return this.#s.step.reply(connection, message);`,
+      },
+    ],
+    scenario: 'revoked-token-waits-for-the-next-epoch',
+    seeds: 1,
+  },
+  {
+    name: 'config server remembers what it was told of a token',
+    rule: 'PROTOCOL 10, other servers',
+    edits: [
+      {
+        file: 'configsvc/dist/core/access.js',
+        find: "if (caller.hash === '')",
+        replace: `if (this.good?.has(scopeOf(message) + caller.hash))
+            return then.allowed();
+        if (caller.hash === '')`,
+      },
+      {
+        file: 'configsvc/dist/core/access.js',
+        find: 'if (answer === undefined)',
+        replace: `if (answer?.verdict === 'allowed')
+                (this.good ??= new Set()).add(scopeOf(message) + caller.hash);
+            if (answer === undefined)`,
+      },
+    ],
+    scenario: LATE_REVOCATION,
+    seeds: 2,
+  },
+  {
+    name: 'watches outlive their token',
+    rule: 'PROTOCOL 10, what waits',
+    edits: [{ file: `${CORE}/parts/access/token-revalidator.js`, find: 'this.#watches.recheck();', replace: '' }],
+    scenario: LATE_REVOCATION,
+    seeds: 3,
+  },
+  {
+    name: 'change of the tokens returns before all members have it',
+    rule: 'PROTOCOL 10, R3',
+    edits: [
+      {
+        file: `${CORE}/parts/access/token-requests.js`,
+        find: 'this.#waiting.push({ index, ',
+        replace: `s.step.reply(connection, this.#answer(requestId, result));
+            this.#waiting.push({ index: Infinity, `,
+      },
+    ],
+    scenario: LATE_REVOCATION,
+    seeds: 3,
+  },
+  {
+    name: 'clerk serves any token',
+    rule: 'PROTOCOL 10, whose a clerk is',
+    edits: [
+      {
+        file: `${CORE}/parts/writes/primary.js`,
+        find: 'return session !== undefined && session.token !== 0 && token !== 0 && session.token !== token;',
+        replace: 'return false;',
+      },
+    ],
+    scenario: 'token-is-used-for-the-clerk-of-another',
+    seeds: 1,
+  },
+  {
+    name: 'cache serves any token',
+    rule: 'PROTOCOL 10, whose sessions and caches are',
+    edits: [
+      {
+        file: 'vkv/dist/core/store/lifetimes/owners.js',
+        find: 'if (this.asker === undefined)\n            return id;',
+        replace: 'return id;',
+      },
+    ],
+    scenario: 'token-is-used-for-the-cache-of-another',
+    seeds: 1,
+  },
+]

@@ -1,0 +1,50 @@
+// Mutants of a change of the group's version.
+import type { MutantDefinition } from '@coppice/sim/internal/kit'
+
+const SCENARIO = 'rolling-upgrade'
+
+export const VERSION_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'an old spare receives a switch that it cannot read',
+    rule: 'D1',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/transfer/source.js',
+        find: 'isTooOldFor(s.versions.current, from.version)',
+        replace: 'false',
+      },
+    ],
+    scenario: 'old-spare-joins-during-a-switch',
+    seeds: 1,
+  },
+  {
+    // In this mutant, the primary switches the version without waiting for members that have not confirmed the new
+    // version. Members with older programs never confirm it.
+    name: 'version changes before all have it',
+    rule: 'D1',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/writes/version-switch.js',
+        find: ' || this.#missing().length > 0',
+        replace: '',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 1,
+  },
+  {
+    // In this mutant, a restarted replica replays the whole log with the newest state machine version, instead of the
+    // version in which each entry was written.
+    name: 'replay by the newest version',
+    rule: 'I9',
+    edits: [
+      {
+        file: 'replica/dist/core/storage/stored-state.js',
+        find: 'this.applier = new Applier(',
+        replace: 'this.versions.use(this.versions.names.at(-1)); this.applier = new Applier(',
+      },
+    ],
+    scenario: SCENARIO,
+    seeds: 1,
+  },
+]

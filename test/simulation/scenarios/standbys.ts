@@ -1,0 +1,138 @@
+// Scenarios about preferred members and the standbys that an operator has asked for (PROTOCOL P9, 2.9).
+import {
+  check,
+  type Plan,
+  readStale,
+  type ReplicaHost,
+  type Scenario,
+  type Script,
+  scripted,
+} from '@coppice/sim/internal/kit'
+
+const SHORT_LOG: Partial<Plan> = { snapshotEveryBytes: 2_000, minLogBytesKept: 500 }
+
+const hasCaughtUp = (s: Script, { view }: ReplicaHost): boolean =>
+  view?.meta.standby !== undefined && view.commitIndex === s.c.primary?.view?.commitIndex
+const hasMembers = (s: Script, hosts: readonly ReplicaHost[]): boolean =>
+  s.running(2) && s.members.length === hosts.length && hosts.every((host) => s.members.includes(host))
+
+/** Makes the third member a standby, and returns the three hosts. */
+async function demoteThird(s: Script): Promise<[ReplicaHost, ReplicaHost, ReplicaHost]> {
+  const [first, second, third] = s.members as [ReplicaHost, ReplicaHost, ReplicaHost]
+  s.c.requestReconfiguration([first, second], [third])
+  await s.until(() => hasMembers(s, [first, second]) && hasCaughtUp(s, third))
+  return [first, second, third]
+}
+
+async function nonVotingStandby(s: Script): Promise<ReplicaHost> {
+  const standby = s.c.replicas.at(-1)!
+  await s.until(() => hasCaughtUp(s, standby))
+  return standby
+}
+
+export const STANDBY_SCENARIOS: readonly Scenario[] = [
+  scripted(
+    'standby-steps-in-and-back',
+    async (s) => {
+      const [first, second, standby] = await demoteThird(s)
+      const client = s.client('writer')
+      // The members compact their logs meanwhile, so only a replica that has followed needs no snapshot.
+      await client.puts('k', 100)
+      second.crash()
+      const crashedAt = s.c.kernel.now
+      await client.puts('k', 1)
+      await s.until(() => s.running(2))
+      const { how } = s.c.oracle.registers.newest!.history.at(-1)!.catchUp.at(-1)!
+      check(hasMembers(s, [first, standby]) && how !== 'full', 'F2', () => 'the standby did not step in with its state')
+      check(s.c.kernel.now - crashedAt < 2_000, 'F2', () => 'the standby stepped in late')
+      second.start()
+      await s.until(() => hasMembers(s, [first, second]) && hasCaughtUp(s, standby))
+      // A planned restart is no failure, and needs no failover.
+      second.leave(2_000)
+      await s.until(() => !s.members.includes(second))
+      check(s.c.oracle.registers.newest!.history.at(-1)!.cause === 'leave', 'F2', () => 'a restart caused a failover')
+    },
+    { ...SHORT_LOG, spares: 1, healMs: 12_000 },
+  ),
+  scripted(
+    'standby-waits-for-disk-space',
+    async (s) => {
+      const standby = await nonVotingStandby(s)
+      const { freeDiskBytes } = standby
+      standby.freeDiskBytes = 0
+      await s.sleep(5_000)
+      const index = standby.view!.commitIndex
+      await s.client('writer').puts('k', 10)
+      await s.sleep(2_000)
+      check(standby.view!.commitIndex === index, 'F1', () => 'the standby copied the log to a full disk')
+      standby.freeDiskBytes = freeDiskBytes
+      await s.until(() => hasCaughtUp(s, standby))
+    },
+    { nonVoting: 1, healMs: 12_000 },
+  ),
+  scripted(
+    'members-fail-beside-a-standby-without-a-vote',
+    async (s) => {
+      await nonVotingStandby(s)
+      const [, second, third] = s.members
+      third!.crash()
+      await s.until(() => s.running(2))
+      await s.sleep(1_000)
+      second!.crash()
+      await s.sleep(5_000)
+    },
+    { nonVoting: 1, healMs: 12_000 },
+  ),
+  scripted(
+    'standby-crashes-before-its-disk-has-written',
+    async (s) => {
+      const standby = await nonVotingStandby(s)
+      readStale(s.c, standby)
+      standby.disk.hanging = true
+      await s.client('writer').puts('r0', 3)
+      await s.sleep(500)
+      standby.crash()
+      standby.start()
+    },
+    { nonVoting: 1 },
+  ),
+  scripted(
+    'standby-is-cut-off-for-longer-than-the-log-lasts',
+    async (s) => {
+      const standby = await nonVotingStandby(s)
+      const reads = readStale(s.c, standby)
+      s.cut(standby.id, s.c.names)
+      standby.crash()
+      standby.start()
+      await s.client('writer').puts('r0', 200)
+      const before = reads.answered
+      await s.sleep(300)
+      check(reads.answered > before, 'F4', () => 'a standby that is cut off serves no stale reads')
+      // The link fails again in the middle of the snapshot.
+      const stop = s.lose((_from, _to, message) => message.kind === 'snapshotChunk' && message.chunk > 0)
+      s.join(standby.id, s.c.names)
+      await s.sleep(1_000)
+      const during = reads.answered
+      await s.sleep(300)
+      check(reads.answered > during, 'F4', () => 'a standby serves no stale reads while it copies a snapshot')
+      stop()
+      await s.until(() => hasCaughtUp(s, standby))
+      await s.client('later').puts('r0', 200)
+      await s.until(() => hasCaughtUp(s, standby) && standby.view!.base > standby.view!.nextIndex - 150)
+    },
+    { ...SHORT_LOG, nonVoting: 1, healMs: 15_000 },
+  ),
+  // The standby still reaches the old primary, which does not know that the group has continued without it.
+  scripted(
+    'standby-is-cut-off-together-with-the-primary',
+    async (s) => {
+      const island = [s.members[0]!.id, (await nonVotingStandby(s)).id]
+      const others = s.c.names.filter((name) => !island.includes(name))
+      for (const id of island) s.cut(id, others)
+      await s.until(() => s.c.oracle.registers.epoch > 1)
+      await s.client('writer').puts('k', 3)
+      await s.sleep(12_000)
+    },
+    { nonVoting: 1, healMs: 22_000 },
+  ),
+]
