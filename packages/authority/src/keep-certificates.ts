@@ -141,8 +141,8 @@ function checkReady(authority: Authority): void {
 }
 
 /**
- * Throws unless the caller is a current config server. A certificate with the role `config` is not enough, because a
- * standby config server has such a certificate too. The caller's id must therefore also be in the cluster's list of
+ * Throws unless the caller is a current config server. A certificate with the role `config` is not enough, because an
+ * idle config server has such a certificate too. The caller's id must therefore also be in the cluster's list of
  * config servers.
  */
 async function checkConfigServer(peer: CertificateName | undefined, cluster: ClusterClient): Promise<void> {

@@ -121,7 +121,7 @@ test('the CA is rotated in two steps', async () => {
   expect(replica.credentials.rootFingerprints).toEqual([newest])
 })
 
-test('a standby server follows the CA of the other server on its host', async () => {
+test('an idle config server follows the CA of the other server on its host', async () => {
   const cluster = await TestCluster.start()
   const { credentials, dataDir } = cluster.configServers[0]!
   const { replica } = await joined(cluster)

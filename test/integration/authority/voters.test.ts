@@ -99,9 +99,9 @@ test("a replica gets a certificate for its own host's config server that has mis
   const outdated = new Map<string, Credentials>()
   for (const id of ['c1', 'c2', 'c3', 'c4', 'c1002']) outdated.set(id, Credentials.open(await newServer(id))!)
   await rotate(undefined, ['c3'])
-  const standby = await secureTransport(outdated.get('c2')!).listen('127.0.0.1:0', (channel) => channel.cut())
-  onTestFinished(() => standby.close())
-  const servers = ['r1', 'r2', 'r3'].map((id) => ({ id, storeId: id, address: replicaBeside(standby.address) }))
+  const idle = await secureTransport(outdated.get('c2')!).listen('127.0.0.1:0', (channel) => channel.cut())
+  onTestFinished(() => idle.close())
+  const servers = ['r1', 'r2', 'r3'].map((id) => ({ id, storeId: id, address: replicaBeside(idle.address) }))
   cluster.register = { ...(await cluster.getGroup()).state, servers }
   const reissue = async (id: string, by: string) =>
     reissueOutdated(outdated.get(id)!, Credentials.open(await newServer(by))!, cluster.addresses)
@@ -118,7 +118,7 @@ test("a replica gets a certificate for its own host's config server that has mis
   expect(outdated.get('c2')).toMatchObject({ roots: first.credentials.roots, name: { role: 'config', id: 'c2' } })
 })
 
-test.each(['votes', 'is on standby'])(
+test.each(['votes', 'is idle'])(
   'the key of a replica alone gets no certificate for a config server that %s, whether that runs or not',
   async (role) => {
     const { cluster, newServer, rotate } = await start()

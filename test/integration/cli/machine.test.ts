@@ -72,7 +72,7 @@ test('later hosts stand by once there are three config servers and three members
   expect(nextStep(machine(4), whole, ['r1', 'r2', 'r3', 'r4'])).toBeUndefined()
 })
 
-test('a standby replaces a removed config server, and the removed one does not return', () => {
+test('an idle config server replaces a removed one, and the removed one does not return', () => {
   const left = state(['c1', 'c3'], ['r1', 'r2', 'r3'], ['r1', 'r2', 'r3', 'r4'], { formerConfigServers: ['c2'] })
   expect(needsConfigServer('c2', left)).toBe(false)
   expect(nextStep(machine(4, { settled: true }), left, [])).toMatchObject({ do: 'addConfigServer' })

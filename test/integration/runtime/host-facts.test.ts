@@ -89,7 +89,7 @@ test('a disk counts as full for as long as a quota refuses the next log segment'
 test.each([
   ['is down', 'c1', 503],
   ['is up', 'c2', 200],
-  ['is on standby', 'c4', 200],
+  ['is idle', 'c4', 200],
 ])('the readiness of a host follows its config server that %s', async (_, configServer, status) => {
   const server = { id: 'r1', role: 'replica', group: 'main', supervisor: { by: 'run', configServer } } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }

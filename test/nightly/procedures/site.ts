@@ -176,7 +176,7 @@ export class Site {
     // A host stops its config server some seconds after that server has lost its vote.
     const voters = await this.voters()
     for (const [{ address }] of this.hosts.filter((host) => !voters.includes(host)).map(serversOf))
-      await eventually('standby', async () => expect(await this.post(address, '/door', {})).toBe('ECONNREFUSED'))
+      await eventually('idle', async () => expect(await this.post(address, '/door', {})).toBe('ECONNREFUSED'))
   }
 
   async #replaceHost(): Promise<void> {
@@ -194,7 +194,7 @@ export class Site {
     this.oldServers.push(...serversOf(voter).map(({ credentials }) => identityOf(credentials)))
     const untilFollowed = (): Promise<void> => eventually('common CA', () => expect(this.trustedCas()).toHaveLength(1))
     await succeeds(voter, 'certs', 'rotate-ca')
-    // A standby config server of 0.7.0 does not recover if it misses the first step.
+    // An idle config server of 0.7.0 does not recover if it misses the first step.
     if (this.#command !== COMMAND) await untilFollowed()
     await succeeds(voter, 'certs', 'rotate-ca', '--drop-old')
     await untilFollowed()

@@ -176,9 +176,9 @@ export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    name: 'a server on standby loses its id',
+    name: 'an idle config server loses its id',
     rule: 'P9',
-    edits: [{ file: 'configsvc/dist/core/config-server-changes.js', find: 'p.standby ?', replace: 'false ?' }],
+    edits: [{ file: 'configsvc/dist/core/config-server-changes.js', find: 'p.keepsId ?', replace: 'false ?' }],
     scenario: 'five-shrink-to-one-and-grow-again',
     seeds: 1,
   },

@@ -1,4 +1,4 @@
-// Mutants of standbys and their probation (PROTOCOL 2.8, S5).
+// Mutants of probation (PROTOCOL 2.8, S5).
 import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
@@ -13,7 +13,7 @@ export const PROBATION_MUTANTS: readonly MutantDefinition[] = [
     'true',
   ),
   mutant(
-    'a standby waits like an empty spare',
+    'a server on probation waits like an empty spare',
     'S5',
     'member-dies-while-another-is-on-probation',
     `${CORE}/group/planner.js`,
@@ -21,7 +21,7 @@ export const PROBATION_MUTANTS: readonly MutantDefinition[] = [
     'true',
   ),
   mutant(
-    'a standby does not follow the log',
+    'a server on probation does not follow the log',
     'S5',
     'member-dies-while-another-is-on-probation',
     'replica/dist/core/parts/epochs/learn.js',
@@ -29,11 +29,11 @@ export const PROBATION_MUTANTS: readonly MutantDefinition[] = [
     'm.standby || this.#bringLog(m.source.id)',
   ),
   mutant(
-    'a standby acknowledges no records',
+    'a server on probation acknowledges no records',
     'S5',
     'backup-has-a-thin-link',
     'replica/dist/core/parts/transfer/source.js',
-    'q.isStandby === true',
+    'q.isFollower === true',
     'false',
   ),
   mutant(

@@ -122,7 +122,7 @@ export const LAG_SCENARIOS: readonly Scenario[] = [
       await s.sleep(600)
       writer.checkLongest(from, 100)
       const hasFollowed = writer.history.at(-1)!.catchUp.every(({ how }) => how !== 'full')
-      check(hasFollowed, 'I18', () => 'the standby had to copy the whole state')
+      check(hasFollowed, 'I18', () => 'the server on probation had to copy the whole state')
     },
     { idles: true, endsHeard: true, snapshotEveryBytes: 8_000, minLogBytesKept: 8_000 },
   ),

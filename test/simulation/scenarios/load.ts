@@ -27,7 +27,7 @@ export const LOAD_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1 },
   ),
-  // Probes are small, so only the log shows that the standby's link is still thin. A zone would excuse this delay.
+  // Probes are small, so only the log shows that the removed member's link is still thin. A zone would excuse this delay.
   untilDone(
     'backup-has-a-thin-link',
     async (s) => {

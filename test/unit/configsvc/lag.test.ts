@@ -16,13 +16,13 @@ interface Replica {
   machineMs?: number
   load?: string[]
   zone?: string
-  isStandby?: boolean
+  isOnProbation?: boolean
 }
 
 /** Returns the lagging replicas with their causes. The first replica is the primary, r1. */
 function lagging(replicas: Replica[], slowMs = 50): string {
   const servers = replicas.map((each, i) => ({ id: `r${i + 1}`, ms: 1, diskMs: 1, stallMs: 0, load: [], ...each }))
-  const members = servers.flatMap(({ id, isStandby }) => (isStandby ? [] : id))
+  const members = servers.flatMap(({ id, isOnProbation }) => (isOnProbation ? [] : id))
   const chosen = { servers, members, wanted: servers.length, params: NEW_GROUP_PARAMS, timeouts: { slowMs } }
   const replica = (id: string) => servers.find((each) => each.id === id)!
   const freshReport = (_now: number, id: string) => {
@@ -52,7 +52,7 @@ test.each<[string, Replica[], string]>([
   ['a slow majority does not lag', [{}, {}, slow, slow, slow], ''],
   ['neither of two members is blamed for the link between them', [{}, slow], ''],
   ['one of two members is blamed for its own disk', [{}, { ...slow, diskMs: 190 }], 'r2 disk'],
-  ['a standby is judged like a backup', [{}, {}, { ...slow, isStandby: true }], 'r3 link'],
+  ['a server on probation is judged like a backup', [{}, {}, { ...slow, isOnProbation: true }], 'r3 link'],
   ['a slow disk is named', [{}, {}, { ...slow, diskMs: 190 }], 'r3 disk'],
   ['stalls are named', [{}, {}, { ...slow, stallMs: 190, diskMs: 190 }], 'r3 cpu'],
   ['stalls that all share are not named', [{ stallMs: 40 }, { stallMs: 40 }, { ...slow, stallMs: 45 }], 'r3 link'],

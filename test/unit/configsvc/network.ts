@@ -339,8 +339,8 @@ export class Network {
     return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to: [], size }, adminId, 20_000)
   }
 
-  putOnStandby(id: NodeId): AdminResult {
-    const [adminId, change] = [`standby-${id}-${this.now}`, { add: null, remove: id }]
+  withdrawVote(id: NodeId): AdminResult {
+    const [adminId, change] = [`withdraw-${id}-${this.now}`, { add: null, remove: id }]
     return this.#askAdmin(
       { kind: 'changeConfigServers', requestId: 1, adminId, change, standby: true },
       adminId,

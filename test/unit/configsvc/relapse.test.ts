@@ -28,7 +28,7 @@ test.each<[string, Offence[], number, number[]]>([
   expect(periods).toEqual(expected)
 })
 
-test('a slow standby that fails to join a stopped group must wait, so that another is tried', () => {
+test('a slow server on probation that fails to join a stopped group must wait, so that another is tried', () => {
   const probation = new Probation()
   probation.add(0, 'r3', 'slow')
   probation.add(100, 'r3', 'failed')

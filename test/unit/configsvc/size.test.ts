@@ -36,7 +36,7 @@ test('a group shrinks once the surplus votes are gone, and those servers may vot
   net.setSize(3)
   net.runFor(3_000)
   expect(net.main!.members).toEqual(FIVE)
-  for (const id of ['c5', 'c4']) expect(net.putOnStandby(id)).toMatchObject({ ok: true })
+  for (const id of ['c5', 'c4']) expect(net.withdrawVote(id)).toMatchObject({ ok: true })
   net.untilActive(THREE)
   expect(net.main).toMatchObject({ wanted: 3, formerConfigServers: [] })
   expect(net.change({ add: { id: 'c4', address: 'c4:1' }, remove: null })).toMatchObject({ ok: true })

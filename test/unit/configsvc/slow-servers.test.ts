@@ -97,7 +97,7 @@ test('a primary is not blamed for waiting for two backups that report stuck disk
   expect(net.main!.members).toEqual(['r1', 'r4'])
 })
 
-test('a standby that was removed as slow stays out while some of its waits are still long', () => {
+test('a member that was removed as slow stays out while some of its waits are still long', () => {
   const net = new Network({ configs: 1, replicas: 3 })
   net.untilActive(IDS)
   const waits = (id: string, ...roundTrips: NonNullable<Timing['roundTrips']>): void => {
@@ -114,7 +114,7 @@ test('a standby that was removed as slow stays out while some of its waits are s
   net.untilActive(IDS)
 })
 
-test('a group that is removed while it has a standby leaves no timer behind', () => {
+test('a group that is removed while it has a server on probation leaves no timer behind', () => {
   const net = new Network({ configs: 1, replicas: 3 })
   net.untilActive(IDS)
   const judge = {

@@ -557,7 +557,7 @@ describe('epochs', () => {
   it.each([
     [10, 1],
     [11, 0],
-  ])('under a config leader of protocol %i, a standby sends %i probes of its own', (version, count) => {
+  ])('under a config leader of protocol %i, a server on probation sends %i probes of its own', (version, count) => {
     const s = startCluster({ ids: ['a', 'b', 'c'], members: ['a', 'b'] })
     s.c.speaks.set('c1', version)
     s.config.send('c', {

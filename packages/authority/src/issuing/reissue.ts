@@ -1,4 +1,4 @@
-// Gives a new certificate to a server that has only one of a dropped CA, such as a standby config server that has missed
+// Gives a new certificate to a server that has only one of a dropped CA, such as an idle config server that has missed
 // both steps of a rotation. That certificate proves nothing, so the other server of the same host makes the request.
 // The key of that other server is not enough: the request is signed with the key that is shown at the outdated one's address.
 import { verify, type KeyObject } from 'node:crypto'
@@ -65,9 +65,9 @@ export async function answerReissue(
   const [configId, replicaId] = role === 'config' ? [id, peer.id] : [peer.id, id]
   const voter = state.configServers.find((each) => each.id === configId)
   const replica = state.servers.find((each) => each.id === replicaId)
-  // The register has no address of a config server on standby. A free choice of its id would evade `--without`.
-  const isOwnStandby = role === 'config' && id.slice(1) === peer.id.slice(1)
-  const isBeside = replica !== undefined && (voter === undefined ? isOwnStandby : sharesHost(voter, replica))
+  // The register has no address of an idle config server. A free choice of its id would evade `--without`.
+  const isOwnIdleServer = role === 'config' && id.slice(1) === peer.id.slice(1)
+  const isBeside = replica !== undefined && (voter === undefined ? isOwnIdleServer : sharesHost(voter, replica))
   if (!isBeside || !areIdsOfOneHost(configId, replicaId))
     throw new HttpError(403, `${peer.id} and ${id} are not the servers of one host`)
   const excluded = [id, peer.id].find((each) => authority.leavesOut(each))

@@ -90,7 +90,7 @@ export function resize(
       if (main.configServers.length <= size)
         return pendingStep(main, liveness, following, size, areHosts) ?? readRegisters(settings)
       const { id, address } = surplusVoter(main, down)
-      await change((adminId) => admin.putOnStandby(id, adminId))
+      await change((adminId) => admin.withdrawVote(id, adminId))
       onStep(`${id} at ${address} no longer votes; the URL of each application must name a host that does`)
       return `${id} was the last to give up its vote`
     }
@@ -166,7 +166,7 @@ async function refuseOlderVoters(admin: AdminClient, { configServers }: ConfigSt
   )
 }
 
-/** Only the hosts of `init` and `join` have config servers on standby. Other servers may use the same ports. */
+/** Only the hosts of `init` and `join` have idle config servers. Other servers may use the same ports. */
 async function areVotersHosts(settings: Settings, { configServers }: ConfigState): Promise<boolean> {
   const { answers, failures } = await askServers<Vitals>(configServers, '/process', await httpWayTo(settings))
   if (answers.length === 0) throw failures[0]!.error
@@ -190,8 +190,8 @@ function pendingStep(
     ({ id }) => groups[DEFAULT_GROUP]?.down.includes(id) !== true && !nonVoting.includes(id),
   )
   const voting = running.filter((replica) => voters.some((voter) => sharesHost(voter, replica))).map(({ id }) => id)
-  const standby = areHosts ? running.length - voting.length : 0
-  const reachable = Math.min(size, sizeFor(voters.length + standby))
+  const idle = areHosts ? running.length - voting.length : 0
+  const reachable = Math.min(size, sizeFor(voters.length + idle))
   if (voters.length < reachable) return `only ${voters.length} of ${reachable} hosts vote`
   for (const name of following) {
     const { members, wanted, up } = groups[name] ?? {}

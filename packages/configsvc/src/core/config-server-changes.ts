@@ -42,7 +42,7 @@ interface Pending {
   readonly adminId: string
   readonly change: ChangeRequest['change']
   /** P9: whether the removed server may be added again. */
-  readonly standby: boolean
+  readonly keepsId: boolean
   readonly askers: Asker[]
   /** When this leader began to bring the new server up to date. */
   learningSince: Millis | undefined
@@ -101,7 +101,7 @@ export class ConfigServerChanges {
     this.#pending = {
       adminId,
       change,
-      standby: standby === true,
+      keepsId: standby === true,
       askers: [asker],
       learningSince: undefined,
       proposing: false,
@@ -193,7 +193,7 @@ export class ConfigServerChanges {
   #remove(p: Pending, id: NodeId): void {
     const next = changed(this.#main, null, id)
     // The id stays with its store, whose promises keep it from repeating a ballot.
-    this.#propose(p, p.standby ? { ...next, formerConfigServers: this.#main.formerConfigServers } : next)
+    this.#propose(p, p.keepsId ? { ...next, formerConfigServers: this.#main.formerConfigServers } : next)
   }
 
   /**

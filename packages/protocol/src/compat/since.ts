@@ -170,7 +170,7 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     learnReply: without('missingHistory'),
     // An older config leader takes any message as a sign of life, and otherwise ignores this one.
     machineWaits: ({ group }) => ({ kind: 'relinquished', group, epoch: 0 }),
-    // An older replica catches up only when it joins. An older source keeps its log for a standby, within its limit.
+    // An older replica catches up only when it joins. An older source keeps its log during a probation, within its limit.
     learn: (message) => (message.standby === true ? undefined : message),
     fetchLog: without('standby'),
     // An older config leader judges by the measurements that it knows.

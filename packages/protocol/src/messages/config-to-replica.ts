@@ -49,7 +49,7 @@ const learn = z.strictObject({
   /** The currently running epoch, whose committed prefix is copied. */
   epoch: index,
   source: serverSchema,
-  /** The receiver only follows the log, to be ready for a later attempt (PROTOCOL 2.8, S5). Since protocol 10. */
+  /** The receiver is on probation: it only follows the log (PROTOCOL 2.8, S5). Since protocol 10. */
   standby: z.literal(true).optional(),
 })
 const enter = z.strictObject({

@@ -18,7 +18,7 @@ const fetchLog = z.strictObject({
   to: index,
   /** If true, the source sends only committed entries. A learner sets this while the epoch is still running. */
   committedOnly: z.boolean(),
-  /** The requester may follow for days, so the source does not keep its log for it. Since protocol 10. */
+  /** The requester may follow for days, as on probation, so the source keeps no log for it. Since protocol 10. */
   standby: z.literal(true).optional(),
   /** The requester takes the end of the log as a sign that it is current, and wants `logGrown` (F1). Since protocol 14. */
   follows: z.optional(z.literal(true)),

@@ -411,7 +411,7 @@ export const TRANSFER = {
   maxOffers: 8,
 } as const
 
-/** Standbys that an operator has asked for (PROTOCOL 2.9). */
+/** Standbys (PROTOCOL 2.9). */
 export const STANDBY = {
   /** The least time between two requests for the log, which bounds the work of the source. */
   pauseMs: 50,

@@ -7,8 +7,8 @@ export const PROBE_TIMEOUT_MS = 5_000
 
 /**
  * Returns the ids of the old cluster's config servers, which the new cluster must never accept. The list includes
- * standby config servers, which the cluster's configuration does not record: a host that joined as replica rN has the
- * standby config server cN.
+ * idle config servers, which the cluster's configuration does not record: a host that joined as replica rN has the
+ * idle config server cN.
  */
 export function retiredConfigServers({ configServers, formerConfigServers, servers }: ConfigState): NodeId[] {
   const reserves = servers.flatMap(({ id }) => (/^r\d+$/.test(id) ? [`c${id.slice(1)}`] : []))

@@ -23,23 +23,23 @@ export class HostCertificates {
   }
 
   /**
-   * A server with a certificate of a dropped CA is refused everywhere. `standbyAddress` is where the config server would
+   * A server with a certificate of a dropped CA is refused everywhere. `idleAddress` is where the config server would
    * listen, unless it runs.
    */
-  async replaceOutdated(voters: readonly string[], standbyAddress: string | undefined): Promise<void> {
+  async replaceOutdated(voters: readonly string[], idleAddress: string | undefined): Promise<void> {
     if (this.#config.roots === this.#replica.roots) return
     const { reissueOutdated } = await import('@coppice/authority/internal/helpers')
     const standIn = async (outdated: Credentials): Promise<Listener | undefined> => {
-      if (outdated !== this.#config || standbyAddress === undefined) return undefined
+      if (outdated !== this.#config || idleAddress === undefined) return undefined
       const { secureTransport } = await import('@coppice/runtime/server')
-      return secureTransport(outdated).listen(standbyAddress, refuse)
+      return secureTransport(outdated).listen(idleAddress, refuse)
     }
     if (await reissueOutdated(this.#config, this.#replica, voters, standIn))
       note('a certificate of a dropped CA has been replaced on this host')
   }
 
-  /** A config server on standby does not run, but must have a valid certificate when it is started. */
-  async renewStandby(voters: readonly string[]): Promise<void> {
+  /** An idle config server does not run, but must have a valid certificate when it is started. */
+  async renewIdle(voters: readonly string[]): Promise<void> {
     const { renewIdle } = await import('@coppice/authority')
     await renewIdle(this.#config, this.#replica, voters)
   }

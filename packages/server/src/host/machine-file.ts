@@ -9,7 +9,7 @@ export const serverSchema = z.strictObject({ id: nodeIdSchema, address: z.string
 const machineSchema = z.strictObject({
   format: z.literal(1),
   /**
-   * The host's config server. It runs only while it is one of the cluster's voters, and is on standby
+   * The host's config server. It runs only while it is one of the cluster's voters, and is idle
    * otherwise.
    */
   configServer: serverSchema,

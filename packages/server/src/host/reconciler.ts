@@ -127,9 +127,9 @@ export class HostReconciler {
       await this.#servers.stopConfigServer()
     }
     const { id } = this.#machine.configServer
-    await this.#withCertificates(`update the standby config server ${id}`, async (certificates, voters) => {
+    await this.#withCertificates(`update the idle config server ${id}`, async (certificates, voters) => {
       try {
-        await certificates.renewStandby(voters)
+        await certificates.renewIdle(voters)
       } finally {
         if (!needed) await certificates.giveUpCa(voters)
       }
@@ -142,7 +142,7 @@ export class HostReconciler {
     const version = this.#servers.configVersion
     if (version !== undefined && version === this.#certifiedAt) return true
     const isDone = await this.#withCertificates('replace a certificate of a dropped CA', (certificates, voters) =>
-      certificates.replaceOutdated(voters, this.#servers.standbyAddress(this.#machine)),
+      certificates.replaceOutdated(voters, this.#servers.idleAddress(this.#machine)),
     )
     if (isDone) this.#certifiedAt = version
     return isDone

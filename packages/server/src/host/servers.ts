@@ -35,7 +35,7 @@ export class MachineServers {
   }
 
   /** The address that the config server would bind, or undefined if it runs. */
-  standbyAddress(machine: Machine): string | undefined {
+  idleAddress(machine: Machine): string | undefined {
     return this.runsConfigServer ? undefined : addressesOf(configServerOptions(machine, this.#settings)).listen
   }
 

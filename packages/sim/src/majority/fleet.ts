@@ -152,7 +152,7 @@ export class Fleet {
   async resize(size: ClusterSize): Promise<void> {
     await this.#change((admin, id) => admin.setSize(size, id))
     for (const host of this.voters.slice(size).toReversed()) {
-      await this.#change((admin, id) => admin.putOnStandby(host.config.id, id))
+      await this.#change((admin, id) => admin.withdrawVote(host.config.id, id))
       host.setVoter(false)
     }
     for (const host of this.hosts.filter(({ isVoter }) => !isVoter)) {

@@ -139,7 +139,7 @@ export function sickMember(
     await s.sleep(3_000)
     check(writer.history.length === 2, 'I16', () => `${sick.id} was taken back while it was sick`)
     cure()
-    // Two random long delays look like packet loss, for which a standby rightly stays out longer (S5).
+    // Two random long delays look like packet loss, for which a server on probation rightly stays out longer (S5).
     steady(s)
     check(await s.until(() => s.members.includes(sick), 9_000), 'I18', () => `${sick.id} is cured, but stays out`)
     writer.checkEpochs(sick.id)

@@ -312,13 +312,21 @@ export class AdminClient {
    * `changeConfigServers`.
    * @internal
    */
-  async putOnStandby(id: NodeId, adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
+  async withdrawVote(id: NodeId, adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
     const change = { add: null, remove: id }
     return this.#ofLeader(
-      'putOnStandby',
+      'withdrawVote',
       (requestId) => ({ kind: 'changeConfigServers', requestId, adminId, change, standby: true }),
       options,
     )
+  }
+
+  /**
+   * @deprecated Use `withdrawVote`.
+   * @internal
+   */
+  putOnStandby(id: NodeId, adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
+    return this.withdrawVote(id, adminId, options)
   }
 
   /**

@@ -200,7 +200,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   const { replaceAuthority } = await import('@coppice/authority')
   const { state } = await groupOf(settings)
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
-  // An unknown id causes only a warning, because a standby config server has a certificate although the config service
+  // An unknown id causes only a warning, because an idle config server has a certificate although the config service
   // does not list that server.
   for (const id of without ?? [])
     if (!known.includes(id)) note(`${id} is not a registered server; it is excluded from the new CA anyway`)

@@ -1,5 +1,5 @@
-// Applies the lag rule over time (PROTOCOL 2.8, S4, S5): a member leaves when it has used up its budget, and a standby
-// returns after a clean period. A healthy group sends nothing extra.
+// Applies the lag rule over time (PROTOCOL 2.8, S4, S5): a member leaves when it has used up its budget, and a server
+// on probation returns after a clean period. A healthy group sends nothing extra.
 import { MAX_PROBED, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
 import { entryOf } from '../attempt/attempt.js'
@@ -12,7 +12,7 @@ import { Probation, type Offence } from './probation.js'
 
 export class SlowServers {
   readonly probation = new Probation()
-  /** The members that have used up their budgets, and the standbys that are kept out as slow. */
+  /** The members that have used up their budgets, and the servers on probation that are kept out as slow. */
   servers: readonly SlowServer[] = []
   /** Whether the primary reports that writes are delayed. */
   isFelt = false
@@ -51,14 +51,14 @@ export class SlowServers {
     ]
     this.#comparedAt = now
     this.probation.observeOutages(now, (id) => isInterrupted(detector, id))
-    const standbys = this.probation.watched.flatMap(({ id }) => (detector.alive(now, id) ? id : []))
+    const onProbation = this.probation.watched.flatMap(({ id }) => (detector.alive(now, id) ? id : []))
     const learn = { kind: 'learn', group, attempt: `standby-${epoch}`, epoch, standby: true } as const
-    for (const id of standbys)
+    for (const id of onProbation)
       if (!joining.includes(id)) this.#out.send(id, { ...learn, source: entryOf(chosen, primary) })
-    // Probes stand in for acknowledgements: among all members if no backup is known to be prompt, and for standbys.
+    // Probes stand in for acknowledgements: on probation, and among all members if no backup is known to be prompt.
     const isUnclear = this.isFelt && members.length > 2 && (answerMs(detector, primary, 'highMs') ?? Infinity) >= slowMs
-    if (!isUnclear && standbys.length === 0) return
-    const all = [...members, ...standbys].slice(0, MAX_PROBED)
+    if (!isUnclear && onProbation.length === 0) return
+    const all = [...members, ...onProbation].slice(0, MAX_PROBED)
     for (const id of isUnclear ? members : [primary])
       this.#out.send(id, { kind: 'measure', group, servers: id === primary ? all : members })
     this.wakeAt = now + LEARN_REPEAT_MS
@@ -98,7 +98,7 @@ export class SlowServers {
     })
   }
 
-  /** Advances the probation of a standby, and returns the server if it is slow. */
+  /** Advances the probation of a removed member, and returns the server if it is slow. */
   #observe({ id, offence }: { id: NodeId; offence: Offence }): SlowServer[] {
     const detector = this.#detector
     const { now, chosen } = detector.judge
@@ -110,10 +110,10 @@ export class SlowServers {
     // Reports disprove silence. The other faults need the primary's measurement, which releases before 0.4.0 lack.
     const needsProof = offence !== 'silent' && [id, chosen.members[0]!].every((each) => detector.report(each)?.timing)
     const [isAlive, isLagging] = [detector.alive(now, id), lags(detector, id)]
-    // A lagging primary delays all answers, which would hide the standby's own lag.
+    // A lagging primary delays all answers, which would hide this server's own lag.
     const limitMs = lags(detector, chosen.members[0]!) ? timeoutsOf(chosen).slowMs : Infinity
     const isClean = isAlive && !isLagging && (!needsProof || (answerMs(detector, id) ?? Infinity) < limitMs)
-    // A standby exchanges fewer packets than a member, so their loss may show only in its longest waits.
+    // A server on probation exchanges fewer packets than a member, so their loss may show only in its longest waits.
     this.probation.observe(now, id, isClean, offence !== 'slow' || !lags(detector, id, 'highMs'))
     if (!isAlive || this.probation.until(id) !== Infinity) return []
     return isLagging ? [describeLag(detector, id)] : this.servers.filter((server) => server.id === id)

@@ -130,7 +130,7 @@ function onConfigMessage(s: Needs, parts: Parts, from: Sender, m: ConfigToReplic
       parts.sealing.onSeal(from.id, m)
       return parts.install.overtaken()
     case 'learn':
-      // A config leader of 0.5.0 judges a standby by the standby's own round trips.
+      // A config leader of 0.5.0 judges a server on probation by that server's own round trips.
       if (m.standby === true && from.version <= PROGRESS_PROTOCOL) sendProbes(s, [m.source.id])
       return parts.learning.onLearn(from.id, m)
     case 'enter':

@@ -1,6 +1,6 @@
 // LEARN (PROTOCOL 2.2): a future member copies the committed log of the running epoch before writes are paused, so that
 // ENTER has little to transfer. The config leader sends LEARN repeatedly, and the replica catches up further each time.
-// A removed member does the same as a standby (S5), but copies no snapshot, because it may be too sick ever to finish.
+// A removed member does the same on probation (S5), but copies no snapshot, because it may be too sick ever to finish.
 import { lastOf, SHORT_ROUND_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Index, Lineage, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Fetch } from '../transfer/fetch.js'
@@ -29,7 +29,7 @@ export class Learning {
   readonly #fetch: Fetch
   readonly #membership: Membership
   readonly #install: Install
-  #isStandby = false
+  #isOnProbation = false
   #attempt = ''
   #state: LearnReply['state'] = 'learning'
   #reason = ''
@@ -48,7 +48,7 @@ export class Learning {
 
   onLearn(from: NodeId, m: LearnMessage): void {
     const s = this.#s
-    // A standby that an operator has asked for follows the log by itself (F1).
+    // A standby follows the log by itself (F1).
     if (m.standby === true && s.role.follows) return
     if (m.standby !== true) this.askedAt = s.step.now
     if (m.attempt !== this.#attempt) {
@@ -57,13 +57,13 @@ export class Learning {
       this.#reason = ''
       // This core may have been built from a snapshot that was fetched in this attempt.
       const installed = s.recovered.snapshotId.startsWith(`${this.#name}.`)
-      // The bytes that a standby has copied count towards the attempt in which it joins.
-      if (!this.#isStandby) {
+      // The bytes that were copied on probation count towards the attempt in which it joins.
+      if (!this.#isOnProbation) {
         this.#how = installed ? 'full' : 'none'
         this.#bytes = installed ? s.log.snapshotBytes : 0
       }
-      if (this.#isStandby || m.standby === true) this.stop()
-      this.#isStandby = m.standby === true
+      if (this.#isOnProbation || m.standby === true) this.stop()
+      this.#isOnProbation = m.standby === true
     }
     // A member of the named epoch, or of a later one, does not learn, because it gets its log from its primary.
     if (s.role.meta.epoch >= m.epoch)
@@ -107,7 +107,7 @@ export class Learning {
     const begunAt = s.step.now
     this.#fetch.begin({
       what: 'log',
-      standby: this.#isStandby,
+      mayLoseLog: this.#isOnProbation,
       sources: [source],
       to: Infinity,
       committedOnly: true,
@@ -132,12 +132,12 @@ export class Learning {
         }
       },
     })
-    if (this.#bytes === 0 && !this.#isStandby)
+    if (this.#bytes === 0 && !this.#isOnProbation)
       s.step.event('transferBegun', { how: 'learn', from: s.log.nextIndex, source })
   }
 
   #bringSnapshot(source: NodeId): void {
-    if (this.#isStandby) return void (this.#state = 'failed')
+    if (this.#isOnProbation) return void (this.#state = 'failed')
     this.#running = true
     this.#source = source
     this.#how = 'full'
@@ -210,7 +210,7 @@ export class Learning {
   }
 
   #answer(to: NodeId, m: LearnMessage, state: LearnReply['state'], reason: string): void {
-    if (this.#isStandby) return
+    if (this.#isOnProbation) return
     const { group } = this.#s.role.meta
     const { attempt } = m
     const running = this.#running ? this.#fetch.bytes : 0

@@ -114,7 +114,7 @@ export class Standby implements Task {
     const begunAt = this.#begunAt
     this.#begin({
       what: 'log',
-      standby: !this.#needsLogKept,
+      mayLoseLog: !this.#needsLogKept,
       follows: true,
       name: '',
       rebuild: false,

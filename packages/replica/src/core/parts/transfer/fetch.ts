@@ -62,8 +62,8 @@ export interface Goal {
   readonly to: Index
   readonly committedOnly: boolean
   /** True if the source should not keep its log for this replica. */
-  readonly standby?: boolean
-  /** True for the rounds of a standby that an operator has asked for (F1). */
+  readonly mayLoseLog?: boolean
+  /** True for the rounds of a standby (F1). */
   readonly follows?: boolean
   /**
    * The epochs and start indexes that all fetched data must match. Undefined while the replica is copying from a
@@ -495,7 +495,7 @@ export class Fetch implements Task {
         fromEpoch: s.role.epochAt(from - 1),
         to: end,
         committedOnly,
-        ...(goal.standby === true ? { standby: true } : {}),
+        ...(goal.mayLoseLog === true ? { standby: true } : {}),
         ...(goal.follows === true ? { follows: true } : {}),
       })
     } else if (this.#incoming === undefined) {

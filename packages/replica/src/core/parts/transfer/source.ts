@@ -51,7 +51,8 @@ interface Question {
   readonly peer: NodeId
   readonly token: number
   readonly limit: Index
-  readonly isStandby?: boolean
+  /** Set for a server on probation or a standby, for which no commit waits. */
+  readonly isFollower?: boolean
   /** Set if a standby must not take the end of this log for the end of the group's. */
   readonly isUnsure?: boolean
   readonly wireVersion?: number
@@ -130,7 +131,7 @@ export class TransferSource {
       })
       return
     }
-    const token = this.#ask({ peer: from.id, token: m.token, limit, isStandby: m.standby === true, isUnsure })
+    const token = this.#ask({ peer: from.id, token: m.token, limit, isFollower: m.standby === true, isUnsure })
     if (token !== 0) s.step.effects.push({ kind: 'readLog', token, from: m.from, to: limit, maxBytes: LOG_PIECE_BYTES })
   }
 
@@ -208,7 +209,7 @@ export class TransferSource {
     const end = next >= q.limit && q.isUnsure !== true
     this.#pace.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end, records }, () => {
       // S5: the probe arrives behind the records, so its echo acknowledges them.
-      if (q.isStandby === true) sendProbes(this.#s, [q.peer])
+      if (q.isFollower === true) sendProbes(this.#s, [q.peer])
     })
   }
 
