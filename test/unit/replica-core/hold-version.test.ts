@@ -51,8 +51,9 @@ test('0.10.0 is later than 0.9.0, although it sorts before it as text', () => {
   expect(versionsOf('0.10.0').offered).toEqual(versionsOf().offered)
 })
 
-test('a hold at 0.8.0 withholds no format', () => {
-  expect(versionsOf('0.8.0').offered).toEqual(versionsOf().offered)
+test.each(['0.8.0', '0.9.0'] as const)('a hold at %s withholds only vkv/12', (hold) => {
+  expect(versionsOf(hold).offered).toEqual(versionsOf().offered.filter((name) => !name.startsWith('vkv/12')))
+  expect(versionsOf(hold).heldBack(['vkv/12'])).toContain(`vkv/12, which ${hold} cannot read`)
 })
 
 test('a format that no earlier release has needs the current release', () => {

@@ -118,6 +118,8 @@ test('each added custom type exists in all versions', () => {
     'vkv/10 own/1',
     'vkv/11',
     'vkv/11 own/1',
+    'vkv/12',
+    'vkv/12 own/1',
   ])
 })
 

@@ -4,7 +4,7 @@
 import { isTooOldFor, PROTOCOL_VERSION } from '@coppice/protocol'
 import { VERSIONS } from './operation-count.js'
 
-export const WIRE_VERSIONS = { first: PROTOCOL_VERSION, previous: 12 } as const
+export const WIRE_VERSIONS = { first: PROTOCOL_VERSION, previous: 14 } as const
 
 /** The log format that the first release can write. */
 export const OLD_LOG_FORMAT = 2

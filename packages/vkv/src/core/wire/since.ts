@@ -41,4 +41,4 @@ export const SINCE_KNOWN_AS = 11
 export const SINCE_PATTERNS = 11
 
 /** The newest version that this program has. */
-export const NEWEST_VERSION = 11
+export const NEWEST_VERSION = 12
