@@ -1,7 +1,7 @@
 // @coppice/embedded: a whole cluster inside a test's process. The reference directive below declares
 // `Symbol.asyncDispose` for users whose TypeScript settings do not include it.
 /// <reference lib="esnext.disposable" preserve="true" />
-export { CoppiceError } from '@coppice/protocol'
+export { CoppiceError, type Duration } from '@coppice/protocol'
 export type { EmbeddedCluster, EmbeddedConnectOptions, EmbeddedDbOptions } from './shell/cluster.js'
 export {
   EMBEDDED_ELECTION,

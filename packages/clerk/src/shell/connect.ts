@@ -71,7 +71,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       standby: options.standby,
     },
     {
-      clock: systemClock,
+      clock: dial?.clock ?? systemClock,
       random: systemRandom,
       diagnostics: diagnostics.of(configServers[0]),
       ...dialers,

@@ -11,9 +11,12 @@ import {
 import {
   CoppiceError,
   DEFAULT_GROUP,
+  MAX_TTL_MS,
+  parseDuration,
   whenAborted,
   type AbortSignalLike,
   type AdminResult,
+  type Duration,
   type Epoch,
   type ErrorCode,
   type NodeId,
@@ -43,7 +46,7 @@ const CLIENT = 'client'
  * The timeout of admin calls. It is long because a change of members may have to wait for a server that does not
  * answer, and may be retried after a failover.
  */
-const ANSWER = '30s'
+const ANSWER_MS = 30_000
 /** The name of the cluster's own admin client, which no partition affects. */
 const OPERATOR = 'operator'
 
@@ -65,6 +68,8 @@ export class EmbeddedCluster {
   /** Aborts the clients that are still connecting when the cluster is closed. */
   readonly #ending = new AbortController()
   #closing: Promise<void> | undefined
+  /** Calls of `advance` run one after the other. */
+  #advancing: Promise<unknown> = Promise.resolve()
 
   /** @internal */
   constructor(settings: Settings, network: Network, servers: readonly Server[]) {
@@ -164,6 +169,34 @@ export class EmbeddedCluster {
     return this.#change((admin) => admin.handover(to, randomId(), options))
   }
 
+  /**
+   * Moves the store's time forward, as if all clients had been frozen for that long. Before the call resolves, keys,
+   * locks, sessions and idempotency keys that are due have expired, and the timers of state machines have fired in
+   * order. Clients stay usable, and no failover follows. Fails with UNAVAILABLE if a group has no primary for 30 s.
+   */
+  async advance(duration: Duration): Promise<void> {
+    this.#refuseClosed()
+    const ms = parseDuration(duration)
+    if (ms === undefined || ms > MAX_TTL_MS) {
+      const message = `advance: ${JSON.stringify(duration)} is not a duration of up to ten years, such as 500 or '1h'`
+      throw wrong('INVALID_ARGUMENT', message)
+    }
+    const advanced = this.#advancing.then(() => this.#advance(Math.ceil(ms)))
+    this.#advancing = advanced.catch(() => undefined)
+    await advanced
+  }
+
+  async #advance(ms: number): Promise<void> {
+    const groups = this.#settings.groups.map(({ replicas }) => replicas.map((id) => this.#server(id)))
+    const clients = [...this.#clientNames]
+    for (const name of clients) this.#network.pause(name)
+    try {
+      await this.#network.time.skip(ms, groups, ANSWER_MS, () => this.#refuseClosed())
+    } finally {
+      for (const name of clients) this.#network.resume(name)
+    }
+  }
+
   /** The status of the first group, its replicas and the config servers, as they report it. */
   async status(options?: AdminCallOptions): Promise<EmbeddedStatus> {
     // Leave out the servers of additional groups, because they refuse requests for the first group.
@@ -235,7 +268,7 @@ export class EmbeddedCluster {
   /** Runs admin requests, which are aborted when the cluster is closed. */
   async #asking<T>(ask: (admin: AdminClient) => Promise<T>): Promise<T> {
     this.#refuseClosed()
-    const admin = connectAdmin(this.#configAddresses, { timeout: ANSWER }, this.#network.dialOf(OPERATOR))
+    const admin = connectAdmin(this.#configAddresses, { timeout: ANSWER_MS }, this.#network.dialOf(OPERATOR))
     this.#admins.add(admin)
     try {
       return await ask(admin)

@@ -5,6 +5,7 @@ import { setImmediate, type Channel, type Dial, type Listener, type Transport } 
 import { wsTransport } from '@coppice/runtime/server'
 import { Gate } from './gate.js'
 import { PipeEnd, type PipeNetwork } from './pipe.js'
+import { SkippedTime } from './time.js'
 
 type OnChannel = (channel: Channel, from: string) => void
 /** The remaining parameters of `listen`. */
@@ -20,6 +21,7 @@ export class Network implements PipeNetwork {
   #held = new Set<PipeEnd>()
   readonly #gates = new Map<string, Gate>()
   #scheduled = false
+  readonly time = new SkippedTime()
 
   /** Permanently assigns an address to a server. */
   name(name: string, address: string): void {
@@ -45,11 +47,12 @@ export class Network implements PipeNetwork {
   }
 
   dialOf(name: string): Dial {
-    return (address) => {
+    const dial: Dial = (address) => {
       const end = new PipeEnd(this, name, this.#nameByAddress.get(address) ?? address)
       end.connect(address)
       return end
     }
+    return Object.assign(dial, { clock: this.time.clientClock })
   }
 
   accept(from: PipeEnd, address: string): PipeEnd | undefined {

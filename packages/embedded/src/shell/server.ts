@@ -1,9 +1,10 @@
 // One server of the cluster as a test sees it: a process that is running, paused or crashed.
 import { CoppiceError, type NodeId } from '@coppice/protocol'
+import type { HostedReplica } from '@coppice/replica/server'
 import type { Network } from './network.js'
 
 /** The controls of a running replica or config server. */
-export interface Process {
+export interface Process extends Partial<Pick<HostedReplica, 'idleTime' | 'skipTime'>> {
   pause(): void
   resume(): void
   crash(): Promise<void>
@@ -42,6 +43,11 @@ export class Server {
     this.address = address
     this.#network = network
     this.#launch = launch
+  }
+
+  /** The server's process, unless it is paused or has crashed. */
+  get running(): Process | undefined {
+    return this.state === 'running' ? this.#process : undefined
   }
 
   start(): Promise<void> {

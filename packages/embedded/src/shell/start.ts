@@ -125,6 +125,7 @@ class Launcher {
       ...(storage === 'memory' ? MEMORY_LOG : {}),
       store: await this.#disks.openReplica(id, name),
       times: this.#disks.timesOf(id),
+      wallMs: this.network.time.wallMs,
       clockErrorMs: ONE_CLOCK_ERROR_MS,
       group: name,
       configServers: this.#named(configServers),

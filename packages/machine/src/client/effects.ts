@@ -285,7 +285,10 @@ export class EffectWorker {
   #pollAfter(ms: Millis): void {
     this.#cancelPoll()
     if (this.#isStopped) return
-    this.#cancelPoll = this.#clerk.clock.after(ms, () => this.#poll())
+    const { clock } = this.#clerk
+    // After a jump of the clock, the effect may be due earlier than the timer assumes.
+    const cancels = [clock.after(ms, this.#poll), clock.onJump?.(this.#poll)]
+    this.#cancelPoll = () => cancels.forEach((cancel) => cancel?.())
   }
 
   #start(id: string, effect: Omit<Taken['effects'][number], 'id'>): void {

@@ -246,6 +246,8 @@ export type ReplicaInput =
    * `wantsFinalSnapshot` is true.
    */
   | { readonly kind: 'stop' }
+  /** A test moves the log's time forward to `toMs`. Only an idle primary follows (see `ReplicaNode.idleTime`). */
+  | { readonly kind: 'skipTime'; readonly toMs: Millis }
   /** A backup needs a snapshot of the entries below `index`, so that it can leave them out. */
   | { readonly kind: 'snapshotWanted'; readonly index: Index }
   /**

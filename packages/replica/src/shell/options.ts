@@ -21,6 +21,7 @@ import type {
   Lookout,
   Route,
 } from '@coppice/monitoring'
+import type { IdleTime } from '../core/parts/writes/machine-time.js'
 import type { Channel, Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,
@@ -284,6 +285,8 @@ export interface HostReplicaOptions extends Omit<
   readonly store: ReplicaStorage
   /** The place where the log's time is recorded for the next process. Default: a file in `dataDir`. */
   readonly times?: TimeNotes | undefined
+  /** @internal The wall clock, for a test that skips time. */
+  readonly wallMs?: (() => number) | undefined
   /** The highest wire protocol version that the replica uses. Default: the newest. */
   readonly maxProtocolVersion?: number | undefined
   /** @deprecated Use `maxProtocolVersion`. */
@@ -307,7 +310,12 @@ export type ReplicaStopped = ServerStopped
 export type RunningReplica = RunningServer
 
 /** @internal A replica whose host can simulate the events of its process, such as a pause or a crash. */
-export type HostedReplica = HostedServer
+export interface HostedReplica extends HostedServer {
+  /** See `ReplicaNode.idleTime`. */
+  idleTime(): IdleTime | undefined
+  /** Reads the wall clock again. An idle primary also moves the log's time forward to `toMs`. */
+  skipTime(toMs: number): void
+}
 
 /** @deprecated Use `MakeRoutes`. */
 export type Shows = MakeRoutes

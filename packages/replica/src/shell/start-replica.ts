@@ -34,7 +34,8 @@ export async function startReplica(options: StartReplicaOptions): Promise<Runnin
  * @internal
  */
 export async function hostReplica(options: HostReplicaOptions): Promise<HostedReplica> {
-  return new ReplicaHost(withCurrentNames(options)).life.begin()
+  const host = new ReplicaHost(withCurrentNames(options))
+  return Object.assign(await host.life.begin(), host.timeControl)
 }
 
 /** Starts a replica whose process can also host additional groups. */

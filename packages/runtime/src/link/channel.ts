@@ -1,6 +1,6 @@
 // The layer below a link: one connection that carries whole frames in both directions, in order. Over TCP it is a
 // WebSocket (ws-channel.ts).
-import type { ServerList } from '@coppice/protocol'
+import type { Clock, ServerList } from '@coppice/protocol'
 import type { Connect } from '../http/client.js'
 import type { ChangingClientTrust } from '../tls/client-trust.js'
 import type { PortState } from '../websocket/probe-port.js'
@@ -94,6 +94,11 @@ export type Dial = {
    * @internal
    */
   readonly servers?: ServerList
+  /**
+   * The clock of the clients that use this dial, in a test that skips time.
+   * @internal
+   */
+  readonly clock?: Clock | undefined
 }
 
 /**

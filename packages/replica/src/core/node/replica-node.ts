@@ -8,6 +8,7 @@ import { onHealth, onProgress } from './dispatch/health.js'
 import { onServerMessage } from './dispatch/servers.js'
 import type { ReplicaEffect, ReplicaInput, ReplicaOptions, SnapshotHeader } from '../io.js'
 import { createParts, type Parts } from '../parts/parts.js'
+import type { IdleTime } from '../parts/writes/machine-time.js'
 import type { CommitTotals } from '../services/commit-waits.js'
 import { createServices, type Recovered, type Services } from '../services/services.js'
 import type { StateMachine } from '../state/state-machine.js'
@@ -101,6 +102,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   /** @deprecated Use `stats`. */
   get figures(): ReplicaStats {
     return this.stats
+  }
+
+  /** @internal Undefined unless this replica is the primary, and has committed and applied all its entries. */
+  get idleTime(): IdleTime | undefined {
+    return this.#parts.machineTime.idleTime
   }
 
   /** @internal */
@@ -257,6 +263,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return parts.attached.leave(input.withinMs ?? 0)
       case 'stop':
         return parts.snapshots.stop()
+      case 'skipTime':
+        return parts.machineTime.skipTo(input.toMs)
       case 'snapshotWanted':
         return parts.snapshots.demand('backup', input.index)
       case 'capture':

@@ -16,7 +16,7 @@ import type { FromThread, Health, ToThread } from './thread-messages.js'
 /** A core as its host uses it, in either thread. */
 export type HostedCore = DrivenCore<ReplicaInput, ReplicaEffect> &
   Pick<ReplicaNode, 'end' | 'wantsFinalSnapshot'> &
-  Partial<Pick<ReplicaNode, 'isMemberInContact' | 'activeEpoch' | 'rightsOfUser' | 'etcdLeases'>> &
+  Partial<Pick<ReplicaNode, 'isMemberInContact' | 'activeEpoch' | 'rightsOfUser' | 'etcdLeases' | 'idleTime'>> &
   CoreStats
 
 export interface CoreThreadOptions extends Pick<ThreadMember, 'machine' | 'pulsed'> {

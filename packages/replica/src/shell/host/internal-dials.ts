@@ -26,7 +26,7 @@ export function internalDials(
   }
   return {
     dial: Object.assign(dial, { servers }),
-    dialAsServer: Object.assign(dialAsServer, { servers }),
+    dialAsServer: Object.assign(dialAsServer, { servers, clock: transport.dial.clock }),
     dialWithTls: Object.assign(dialWithTls, { servers }),
   }
 }

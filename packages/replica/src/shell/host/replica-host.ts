@@ -45,7 +45,7 @@ import { Leadership } from './leadership.js'
 import { spaceOf, type MachineView } from '../monitor/host-monitor.js'
 import { executeJournal, loadCore } from './load-core.js'
 import { readAs } from './read-as.js'
-import type { SharedHost, GroupAccess, HostReplicaOptions } from '../options.js'
+import type { SharedHost, GroupAccess, HostedReplica, HostReplicaOptions } from '../options.js'
 import { whyNotReady } from './readiness.js'
 import { StallMeter } from '../monitor/stall-meter.js'
 import { VALUES_STORE_FORMAT } from '../store/lmdb/store-metadata.js'
@@ -295,6 +295,16 @@ export class ReplicaHost implements LivingServer {
 
   readonly configServers = (): string[] => [...new Set(this.#process.configServers.map(({ address }) => address))]
 
+  get timeControl(): Pick<HostedReplica, 'idleTime' | 'skipTime'> {
+    return {
+      idleTime: () => this.#core?.idleTime,
+      skipTime: (toMs) => {
+        this.#driver?.input(this.#health(0, 0))
+        this.#driver?.input({ kind: 'skipTime', toMs })
+      },
+    }
+  }
+
   get advertised(): string | undefined {
     return this.#process.reached
   }
@@ -531,7 +541,7 @@ export class ReplicaHost implements LivingServer {
     const cpu = cpuLoad()
     return {
       kind: 'health',
-      wallMs: wallMs(),
+      wallMs: (this.#options.wallMs ?? wallMs)(),
       wallAfter,
       doubtMs,
       sleptMs,

@@ -7,7 +7,16 @@ import { UPKEEP } from '../../tuning.js'
 import type { Proposer } from './proposer.js'
 import type { Trouble } from './trouble.js'
 
-type Needs = Pick<Services, 'due' | 'role' | 'state' | 'step' | 'time'>
+type Needs = Pick<Services, 'due' | 'log' | 'role' | 'state' | 'step' | 'time'>
+
+/** @internal The times of a primary that has committed and applied all its entries, in log time. */
+export interface IdleTime {
+  readonly nowMs: Millis
+  /** The time of the newest entry. */
+  readonly loggedMs: Millis
+  /** When the state machine needs its next tick, or Infinity. */
+  readonly dueMs: Millis
+}
 
 export class MachineTime implements Task {
   readonly #s: Needs
@@ -62,6 +71,25 @@ export class MachineTime implements Task {
 
   tick(): void {
     if (!this.awaitsCommit) this.#logTickIfDue()
+  }
+
+  get idleTime(): IdleTime | undefined {
+    const { due, log, role, state, time } = this.#s
+    const isBusy = due.any || role.commitIndex < log.nextIndex || this.#trouble.logAt < Infinity
+    if (isBusy || !this.#proposer.mayPropose) return undefined
+    return { nowMs: time.elapsedMs, loggedMs: log.elapsedMs, dueMs: state.machineDueAt }
+  }
+
+  /** Moves the log's time forward, and logs an entry so that the next primary continues from there. */
+  skipTo(toMs: Millis): void {
+    const { idleTime } = this
+    if (idleTime === undefined) return
+    const ms = Math.max(0, toMs - idleTime.nowMs)
+    this.#s.time.clock.skip(ms, this.#s.step.now)
+    this.#proposer.onTimeSkipped(ms)
+    this.#lastElapsed = -Infinity
+    this.#logTickIfDue()
+    this.#proposer.barrier()
   }
 
   #logTickIfDue(): void {

@@ -66,6 +66,11 @@ export class Proposer {
     if (s.versions.next !== undefined) this.#admitsFrom = s.step.now + s.role.params.failMs
   }
 
+  /** Skipped time is not time in which clerks could have reached this primary, so their sessions do not age by it. */
+  onTimeSkipped(ms: Millis): void {
+    this.#since = { ...this.#since, elapsedMs: this.#since.elapsedMs + ms }
+  }
+
   /** Ends the wait for the members' versions. */
   admitNow(): void {
     this.#admitsFrom = -Infinity

@@ -134,6 +134,13 @@ export class LogClock {
     this.told = this.#received
   }
 
+  /** Moves the log's time forward while this replica is the primary. Only a test may, because holders expire early. */
+  skip(ms: Millis, now: Millis): void {
+    this.#offset += ms
+    this.#follow({ epoch: this.epoch, elapsedMs: this.elapsed(now), at: now })
+    this.told = this.#received
+  }
+
   /** The log's time while this replica is the primary. */
   elapsed(now: Millis): Millis {
     return Math.floor(now + this.#offset)

@@ -1,0 +1,113 @@
+// `cluster.advance` moves the store's time forward, as if the clients had been frozen.
+import { startEmbedded, type EmbeddedOptions } from '@coppice/embedded'
+import { command, defineMachine, query } from '@coppice/machine'
+import { expect, onTestFinished, test } from 'vitest'
+
+const HOUR_MS = 3_600_000
+
+async function start(options?: EmbeddedOptions) {
+  // With this timing, a busy host causes no failover.
+  const cluster = await startEmbedded({ params: { failMs: 30_000 }, ...options })
+  onTestFinished(() => cluster.close())
+  return { cluster, db: await cluster.connect() }
+}
+
+test('keys and idempotency keys expire when their time has come, and no failover follows', async () => {
+  const { cluster, db } = await start()
+  const { epoch } = await cluster.status()
+  await db.kv.put('code', '4711', { ttl: '1h' })
+  await db.kv.putMany(Array.from({ length: 2_500 }, (_, i) => ({ key: `many/${i}`, value: '', ttl: '1h' })))
+  const count = () => db.kv.increment('count', 1, { idempotencyKey: 'once' })
+  await count()
+  const { earliest } = await db.time()
+
+  await cluster.advance('59m')
+  expect((await db.kv.getEntry('code'))?.ttlMs).toBeLessThanOrEqual(60_000)
+  expect((await db.time()).earliest - earliest).toBeGreaterThan(58 * 60_000)
+  await cluster.advance('1m')
+  expect(await db.kv.get('code')).toBeUndefined()
+  expect(await db.kv.count({ prefix: 'many/' })).toBe(0)
+  expect((await count()).value).toBe(1)
+  await cluster.advance('1d')
+  expect((await count()).value).toBe(2)
+  expect((await cluster.status()).epoch).toBe(epoch)
+})
+
+test('holders and caches know what they have lost, and waiters and registrations carry on', async () => {
+  const { cluster, db } = await start()
+  const other = await cluster.connect({ name: 'other' })
+  const [lock, long, session] = [await db.lock('short'), await db.lock('long', { ttl: '2h' }), await db.session()]
+  await db.kv.put('bound', 'x', { session })
+  await db.kv.put('cached', 'x', { ttl: '30m' })
+  await db.kv.register('service', 'up')
+  const cache = db.cached({ lease: '1m' })
+  expect(await cache.get('cached')).toBe('x')
+  let wasTold = false
+  lock.signal.addEventListener('abort', () => (wasTold = true))
+  const waiter = other.lock('short', { wait: Infinity })
+  await expect.poll(async () => (await db.locks({ prefix: 'short' }).next()).value?.waiters).toBe(1)
+
+  await cluster.advance('1h')
+  expect([wasTold, session.valid, long.valid]).toEqual([true, false, true])
+  expect([await cache.get('cached'), await db.kv.get('bound')]).toEqual([undefined, undefined])
+  await expect(lock.kv.put('late', 'x')).rejects.toMatchObject({ code: 'FENCED' })
+  await long.kv.put('in time', 'x')
+  expect((await waiter).taken).toBe('expired')
+  await expect.poll(() => db.kv.get('service')).toBe('up')
+})
+
+test('the time survives a failover, and can be advanced during one', async () => {
+  const { cluster, db } = await start({ params: {} })
+  await db.kv.put('code', '4711', { ttl: '3h' })
+  await cluster.advance('1h')
+  await cluster.crash((await cluster.status()).primary)
+  await Promise.all([cluster.advance('30m'), cluster.advance('30m')])
+  expect((await db.kv.getEntry('code'))?.ttlMs).toBeLessThanOrEqual(HOUR_MS)
+  expect((await db.kv.getEntry('code'))?.ttlMs).toBeGreaterThan(HOUR_MS - 60_000)
+})
+
+const reminders = defineMachine({
+  name: 'reminders',
+  version: 1,
+  initial: () => ({ times: [] as number[] }),
+  commands: {
+    remind: command((state: { times: number[] }, _: void, context) => {
+      state.times.push(context.now)
+      context.after('10m', 'remind')
+    }),
+    mail: command((_state: { times: number[] }, _: void, context) => context.emit('mail')),
+  },
+  queries: { times: query((state: { times: number[] }) => state.times) },
+})
+
+test('the timers of each group fire at their own times, including those that a timer sets', async () => {
+  const { cluster } = await start({ groups: { reminders } })
+  const calls = (await cluster.connect({ group: 'reminders' })).machine(reminders)
+  await calls.remind()
+  await cluster.advance('65m')
+  const times = await calls.times()
+  expect(times.map((time) => Math.round((time - times[0]!) / 60_000))).toEqual([0, 10, 20, 30, 40, 50, 60])
+})
+
+test('a worker retries an effect whose backoff has been skipped', async () => {
+  const { cluster, db } = await start({ machine: reminders })
+  const tries: number[] = []
+  const mail = (_: never, context: { tries: number }) => {
+    if (tries.push(context.tries) === 1) throw new Error('the mail server is down')
+  }
+  reminders.handleEffects(db, { mail }, { backoff: '5m' })
+  await db.machine(reminders).mail()
+  await expect.poll(() => tries).toEqual([0])
+  await db.machine(reminders).times()
+  await expect.poll(() => cluster.advance('5m').then(() => tries)).toEqual([0, 1])
+})
+
+test('advance rejects an invalid duration, and ends when the cluster is closed', async () => {
+  const { cluster } = await start({ replicas: 1 })
+  for (const duration of [-1, 'soon', Infinity, NaN])
+    await expect(cluster.advance(duration)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  await cluster.crash('r1')
+  const advancing = expect(cluster.advance('1h')).rejects.toMatchObject({ code: 'CLOSED' })
+  await cluster.close()
+  await advancing
+})
