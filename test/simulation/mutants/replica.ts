@@ -29,9 +29,9 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     rule: 'R8',
     edits: [
       {
-        file: `${CORE}/parts/writes/replication.js`,
-        find: 'least = Math.min(least, this.#chains[0].from);',
-        replace: ';',
+        file: `${CORE}/parts/writes/chains.js`,
+        find: 'Math.min(durable, this.#ranges[0].from)',
+        replace: 'durable',
       },
     ],
     scenario: 'failover-inside-a-chain',
@@ -56,10 +56,9 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/parts/writes/replication.js`,
-        find: 's.role.commitUpTo(least);',
+        find: 's.role.commitUpTo(this.#chains.wholeUpTo(least));',
         replace: `const all = [s.disk.durableIndex, ...this.#backups.map((b) => b.durable)].sort((x, y) => y - x);
-        least = all[Math.floor(all.length / 2)];
-        s.role.commitUpTo(least);`,
+        s.role.commitUpTo(all[Math.floor(all.length / 2)]);`,
       },
     ],
     scenario: 'one-slow-disk-then-failover',

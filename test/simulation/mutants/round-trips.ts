@@ -2,14 +2,14 @@
 import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
 
 const WRITES = 'replica/dist/core/parts/writes'
-const REPLICATION = `${WRITES}/replication.js`
+const PACING = `${WRITES}/pacing.js`
 
 export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
   mutant(
     'a record waits for the network',
     'R12',
     'puts-cross-zones-in-one-round-trip',
-    REPLICATION,
+    PACING,
     '&& isDiskIdle',
     '&& false',
   ),
@@ -17,7 +17,7 @@ export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
     'a record does not wait for the disk',
     'R12',
     'puts-share-records-while-the-disk-is-busy',
-    REPLICATION,
+    PACING,
     '&& isDiskIdle',
     '',
   ),
@@ -33,7 +33,7 @@ export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
     'the commit index waits for the next append',
     'C1',
     'puts-cross-regions-in-one-round-trip',
-    REPLICATION,
+    PACING,
     '!this.#acks.isSubscribed(id)',
     'false',
   ),
@@ -41,7 +41,7 @@ export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
     'a backup that counts acknowledgements also gets every commit message',
     'C3',
     'remote-backups-count-acknowledgements',
-    REPLICATION,
+    PACING,
     '!this.#acks.isSubscribed(id)',
     'true',
   ),

@@ -16,8 +16,8 @@ export const THIN_LINK_MUTANTS: readonly MutantDefinition[] = [
     'a record is resent within a round trip',
     'R6',
     'records-cross-long-thin-links-once',
-    'replica/dist/core/parts/writes/replication.js',
-    '2 * b.usualMs',
+    'replica/dist/core/parts/writes/backup-progress.js',
+    '2 * this.usualMs',
     '0',
   ),
   mutant(

@@ -6,7 +6,7 @@ import type { Tail, TailRecord } from '../../storage/log/log.js'
 
 type Needs = Pick<Services, 'counts' | 'disk' | 'log' | 'role' | 'step'>
 
-/** The fields of `Backup` in replication.ts that the statistics read. */
+/** The fields of `BackupProgress` that the statistics read. */
 interface Progress {
   readonly id: NodeId
   readonly durable: Index
