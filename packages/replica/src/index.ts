@@ -1,6 +1,9 @@
 // The interfaces that a replicated state machine implements, and the replica as a pure core. `/server` runs a replica
 // in this process.
+export * from './core/host-health.js'
 export * from './core/io.js'
+export * from './core/options.js'
+export * from './core/stored.js'
 export type { Counts } from './core/counts.js'
 export { isBulk } from './core/storage/disk-lanes.js'
 export * from './core/state/state-machine.js'

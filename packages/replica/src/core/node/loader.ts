@@ -1,7 +1,8 @@
 // Recovery: builds a core from the snapshot and the log after it (PROTOCOL 0, 7).
 import { assert, CHANGE_LOG_BYTES } from '@coppice/protocol'
 import type { BytesPort, Millis } from '@coppice/protocol'
-import type { KeptTime, Rebuilt, ReplicaMeta, ReplicaOptions, SnapshotHeader, UnfinishedSnapshot } from '../io.js'
+import type { KeptTime, ReplicaOptions } from '../options.js'
+import type { Rebuilt, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../stored.js'
 import { JournalIo } from '../journal/journal-io.js'
 import type { ValueStore } from '../journal/values/value-store.js'
 import { ReplicaNode } from './replica-node.js'

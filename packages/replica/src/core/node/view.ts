@@ -1,6 +1,6 @@
 // The view of a replica that the simulator's invariants use (PROTOCOL 8). Production code never reads it.
 import type { Epoch, Index, Millis, NodeId } from '@coppice/protocol'
-import type { ReplicaMeta } from '../io.js'
+import type { ReplicaMeta } from '../stored.js'
 import type { Journal } from '../journal/journal.js'
 import type { Lease } from '../parts/lease.js'
 import type { Services } from '../services/services.js'

@@ -3,7 +3,7 @@
 import { assert, Recent } from '@coppice/protocol'
 import type { Durations, Index, Millis } from '@coppice/protocol'
 import { isBulk } from '../storage/disk-lanes.js'
-import type { DiskWrite, ReplicaMeta } from '../io.js'
+import type { DiskWrite, ReplicaMeta } from '../stored.js'
 import type { Services } from './services.js'
 
 type Needs = Pick<Services, 'role' | 'step'>

@@ -2,7 +2,7 @@
 // named transitions below, which assert the invariants of PROTOCOL 2.
 import { assert, DEFAULT_PARAMS, epochAt } from '@coppice/protocol'
 import type { Configuration, Epoch, Index, Millis, NodeId, Params, Sender } from '@coppice/protocol'
-import type { ReplicaMeta } from '../io.js'
+import type { ReplicaMeta } from '../stored.js'
 import type { Log } from '../storage/log/log.js'
 
 type Role =

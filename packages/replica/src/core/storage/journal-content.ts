@@ -1,5 +1,5 @@
 // The journal's files in memory (PROTOCOL 7), for the simulator and for tests.
-import type { SnapshotHeader } from '../io.js'
+import type { SnapshotHeader } from '../stored.js'
 import { decodeMark, storedEnd } from '../journal/mark.js'
 import type { Position } from '../journal/record.js'
 import type { JournalRequest } from '../journal/requests.js'

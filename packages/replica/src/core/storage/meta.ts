@@ -1,7 +1,7 @@
 // The durable metadata of a new store (PROTOCOL 2).
 import { GENESIS_LINEAGE } from '@coppice/protocol'
 import type { GroupName, NodeId, StoreId } from '@coppice/protocol'
-import type { ReplicaMeta } from '../io.js'
+import type { ReplicaMeta } from '../stored.js'
 
 /** @internal Returns the metadata of a newly formatted store: epoch 0, the genesis entry, and no promise (P7). */
 export function formatMeta(o: { id: NodeId; group: GroupName; storeId: StoreId }): ReplicaMeta {

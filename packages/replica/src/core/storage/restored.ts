@@ -3,7 +3,7 @@
 // keep growing.
 import { GENESIS_LINEAGE, INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import type { BytesPort, ClusterId, Epoch, Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '../io.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '../stored.js'
 import type { StoredState } from './stored-state.js'
 import { StateImage } from './snapshot/state-image.js'
 

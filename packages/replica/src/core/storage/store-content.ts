@@ -3,7 +3,7 @@
 // record, throws an InvariantError.
 import { assert, GENESIS_NEXT } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, SnapshotOrigin, UnfinishedSnapshot } from '../io.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, SnapshotOrigin, UnfinishedSnapshot } from '../stored.js'
 
 /** @internal One record of the log as a store holds it. */
 export interface StoredRecord {

@@ -2,7 +2,7 @@
 // `coppice recover` prints the result, and the simulator compares the result with the committed log after every durable
 // write.
 import { lastOf, type Epoch, type Millis } from '@coppice/protocol'
-import type { ReplicaMeta } from '../io.js'
+import type { ReplicaMeta } from '../stored.js'
 
 /**
  * Describes which acknowledged writes one surviving store is guaranteed to hold.

@@ -2,7 +2,7 @@
 // so the snapshot must be newer than the history that is left out.
 import { GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, setTimeout } from '@coppice/runtime'
-import type { SnapshotHeader } from '../../core/io.js'
+import type { SnapshotHeader } from '../../core/stored.js'
 import type { ReplicaEnd } from '../../core/node/replica-node.js'
 
 /** @internal The key history that a backup holds. `uncompacted` is the part that etcd clients have not compacted. */

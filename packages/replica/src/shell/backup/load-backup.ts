@@ -1,7 +1,7 @@
 // Rebuilds the state of one group from a backup, in about as much memory as a server needs for it.
 import { MIN_LOG_BYTES_KEPT, type BackupHead } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import type { SnapshotHeader } from '../../core/io.js'
+import type { SnapshotHeader } from '../../core/stored.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { PIECE_PRELUDE } from '../../core/journal/pieces.js'
 import { UnknownVersionError } from '../../core/state/versions.js'

@@ -3,7 +3,7 @@
 import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, StoreId } from '@coppice/protocol'
 import { makeDirectory, monotonicMs, randomSeed, wallMs } from '@coppice/runtime'
 import { explainNoSpace } from '@coppice/runtime/server'
-import type { ReplicaMeta } from '../../core/io.js'
+import type { ReplicaMeta } from '../../core/stored.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { restoredTimeline } from '../../core/services/time/timeline.js'
 import { firstIndexAbove, firstIndexAfter, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'

@@ -1,8 +1,10 @@
 // The messages between a replica's host and the thread in which its core runs.
 import type { MessagePort } from 'node:worker_threads'
 import type { Millis } from '@coppice/protocol'
-import type { KeptTime, ReplicaEffect, ReplicaInput, ReplicaMeta, ReplicaOptions } from '../../core/io.js'
-import type { SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
+import type { ReplicaEffect, ReplicaInput } from '../../core/io.js'
+import type { KeptTime, ReplicaOptions } from '../../core/options.js'
+import type { ReplicaMeta } from '../../core/stored.js'
+import type { SnapshotHeader, UnfinishedSnapshot } from '../../core/stored.js'
 import type { ReplicaEnd, ReplicaNode } from '../../core/node/replica-node.js'
 import type { MakeMachine } from '../options.js'
 

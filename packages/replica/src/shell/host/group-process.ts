@@ -5,7 +5,7 @@ import type { Configuration, EventName, ListHistory, Millis, ServerAddress } fro
 import type { Lookout } from '@coppice/monitoring'
 import { reachableAddress, ServerWire, SuccessorCheck, wsTransport } from '@coppice/runtime/server'
 import type { GroupOnWire, HostWire, LogFields, ServerLife } from '@coppice/runtime/server'
-import type { ReplicaOptions } from '../../core/io.js'
+import type { ReplicaOptions } from '../../core/options.js'
 import { BackupPace } from '../backup/backup-pace.js'
 import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
 import type { HostReplicaOptions, SharedHost } from '../options.js'
@@ -27,8 +27,31 @@ export interface GroupParts {
   event(name: EventName, fields: LogFields): void
 }
 
-/** The process as one of its groups sees it. The optional members are the duties of the first group. */
-export interface GroupProcess {
+/** What one group does for the whole process. That is the first group, and the others have `NO_DUTIES`. */
+interface ProcessDuties {
+  readonly stranded: SuccessorCheck['stranded']
+  readonly guard: ServerWire<'replica'>['guard']
+  stop(): void
+  onConfiguration(configuration: Configuration): void
+  /** M4: `stored` must be durable, or a clone that crashes now would take its new list for an outdated one. */
+  onListStored(stored: readonly ServerAddress[]): void
+  /** Resolves when it is known whether a rebuilt cluster has replaced this one. */
+  onLinkRefused(fields: LogFields): Promise<unknown>
+  onStall(sleptMs: Millis): void
+}
+
+const NO_DUTIES: ProcessDuties = {
+  stranded: [],
+  guard: undefined,
+  stop() {},
+  onConfiguration() {},
+  onListStored() {},
+  async onLinkRefused() {},
+  onStall() {},
+}
+
+/** The process as one of its groups sees it. */
+export interface GroupProcess extends ProcessDuties {
   readonly wire: HostWire<'replica'>
   readonly machine: MachineView
   readonly backupPace: BackupPace
@@ -41,17 +64,8 @@ export interface GroupProcess {
   readonly quiescence: Pick<ReplicaOptions, 'idleAfterMs' | 'restAfterMs'>
   /** Whether the group's health checks follow those of the first group. */
   readonly isPulsed: boolean
-  readonly stranded?: SuccessorCheck['stranded']
-  readonly guard?: ServerWire<'replica'>['guard']
   /** Resolves to the bound address. */
   start(): Promise<string>
-  stop?(): void
-  onConfiguration?(configuration: Configuration): void
-  /** M4: `stored` must be durable, or a clone that crashes now would take its new list for an outdated one. */
-  onListStored?(stored: readonly ServerAddress[]): void
-  /** Resolves when it is known whether a rebuilt cluster has replaced this one. */
-  onLinkRefused?(fields: LogFields): Promise<unknown>
-  onStall?(sleptMs: Millis): void
 }
 
 export function processFor(group: GroupParts): GroupProcess {
@@ -62,6 +76,7 @@ export function processFor(group: GroupParts): GroupProcess {
 function joinProcess(shared: SharedHost, group: GroupParts): GroupProcess {
   const wire = shared.join(group.onWire)
   return {
+    ...NO_DUTIES,
     wire,
     shared,
     machine: shared.machine,

@@ -1,6 +1,6 @@
 // Writes the snapshot with which a replica's log continues after `coppice reset-cluster-id` (core/storage/rollback.ts).
 import { nodeBytes, nodeText, randomSeed } from '@coppice/runtime'
-import type { SnapshotHeader } from '../../core/io.js'
+import type { SnapshotHeader } from '../../core/stored.js'
 import { encodeSummaries } from '../../core/journal/summary.js'
 import { withSkip } from '../../core/services/time/timeline.js'
 import { restoredSnapshot } from '../../core/storage/restored.js'

@@ -5,7 +5,7 @@ import type { JournalRequest } from '../../core/journal/requests.js'
 import type { Block } from '../../core/journal/mark.js'
 import type { NamedGap, ValueDisk, ValueTable } from '../../core/journal/values/ports.js'
 import type { FileDamage, ScrubProgress } from '../../core/journal/scrub-ports.js'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/stored.js'
 import type { LostValue } from '../backup/blocks.js'
 
 /** @internal The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */

@@ -1,5 +1,5 @@
 // The first half of a cycle of reclaiming (PROTOCOL 7 V4): it reads from the disk which values are still needed.
-import type { SnapshotHeader } from '../../core/io.js'
+import type { SnapshotHeader } from '../../core/stored.js'
 import { decodeMark, type JournalMark } from '../../core/journal/mark.js'
 import { markNeededValues, type MarkingRead } from '../../core/journal/values/needed-values.js'
 import type { JournalFiles } from '../store/journal/journal-files.js'

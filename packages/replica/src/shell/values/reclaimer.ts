@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { monotonicMs } from '@coppice/runtime'
-import type { SnapshotHeader } from '../../core/io.js'
+import type { SnapshotHeader } from '../../core/stored.js'
 import { decodeMark, type JournalMark } from '../../core/journal/mark.js'
 import { JOURNAL } from '../../core/tuning.js'
 import type { JournalFiles } from '../store/journal/journal-files.js'

@@ -1,6 +1,6 @@
 // Writes one snapshot (PROTOCOL 5, 7): the state at one index, piece by piece, while entries continue to be applied.
 import type { Index, Millis } from '@coppice/protocol'
-import type { DiskWrite, SnapshotHeader } from '../../io.js'
+import type { DiskWrite, SnapshotHeader } from '../../stored.js'
 import { encodeSummaries } from '../../journal/summary.js'
 import { isPacked } from '../../journal/values/packing.js'
 import type { Services } from '../../services/services.js'

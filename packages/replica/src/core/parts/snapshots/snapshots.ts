@@ -2,7 +2,7 @@
 // its index is committed in the same epoch, so it never contains entries that may be discarded.
 import { SNAPSHOT_EVERY_BYTES } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
-import type { DiskWrite, SnapshotHeader } from '../../io.js'
+import type { DiskWrite, SnapshotHeader } from '../../stored.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { SNAPSHOT, SPACE } from '../../tuning.js'

@@ -2,7 +2,7 @@
 // is in flight at a time, and chunks may arrive in any order. Only missing chunks are requested again, with the same
 // request id, so that the source recognizes the retry.
 import { assert, RangeCounter, TRANSFER_WINDOW_BYTES, TRANSFER_WRITING_BYTES } from '@coppice/protocol'
-import type { SnapshotOrigin } from '../../io.js'
+import type { SnapshotOrigin } from '../../stored.js'
 import { TRANSFER } from '../../tuning.js'
 
 export class IncomingSnapshot {

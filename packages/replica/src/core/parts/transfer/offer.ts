@@ -1,7 +1,7 @@
 // A stored snapshot together with its history, as one sequence of chunks (PROTOCOL 5, 7). The stored chunks come first.
 // The others are made from the journal when they are requested.
 import { CHUNK_BYTES, firstWhere, Writer, type BytesPort } from '@coppice/protocol'
-import type { SnapshotHeader } from '../../io.js'
+import type { SnapshotHeader } from '../../stored.js'
 import type { Extent } from '../../journal/block-reader.js'
 import { encodeMark, markFrom, storedEnd, type Block, type JournalMark } from '../../journal/mark.js'
 import { PortableHistory } from '../../journal/portable.js'

@@ -12,7 +12,8 @@ import {
   VERSIONS_PROTOCOL,
 } from '@coppice/protocol'
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
-import type { ReplicaInput, SnapshotHeader } from '../../io.js'
+import type { ReplicaInput } from '../../io.js'
+import type { SnapshotHeader } from '../../stored.js'
 import { decodeMark, markFrom, storedEnd } from '../../journal/mark.js'
 import { isPacked } from '../../journal/values/packing.js'
 import type { BlockFetcher } from '../history/block-fetcher.js'

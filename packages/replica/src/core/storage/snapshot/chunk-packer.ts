@@ -1,7 +1,7 @@
 // Moves the large values of snapshot chunks that come from another replica or from a backup to the value files (PROTOCOL 7
 // V1), so that they never have to fit into memory.
 import { DecodeError, MAX_MESSAGE_BYTES, readsValueFiles, THIS_RELEASE, type BytesPort } from '@coppice/protocol'
-import type { ReplicaOptions } from '../../io.js'
+import type { ReplicaOptions } from '../../options.js'
 import { PIECE_MACHINE } from '../../journal/pieces.js'
 import { covering, rangeOf, type AddressRange } from '../../journal/scrub-ports.js'
 import { bytesIn, gapAt, gapsOf, isPacked, pack, unpackChunk } from '../../journal/values/packing.js'

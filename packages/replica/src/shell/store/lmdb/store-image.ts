@@ -1,7 +1,7 @@
 // The store's metadata as it will be once all queued writes are done. It turns the writes of an effect into lmdb puts,
 // in order, and asserts the core's contract: truncations at record boundaries, and snapshots with all their chunks.
 import { assert, CHUNK_BYTES, unreachable, type Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../../core/io.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../../core/stored.js'
 import { isPacked } from '../../../core/journal/values/packing.js'
 import { SpareBytes } from '../../../core/storage/snapshot/spare-bytes.js'
 import type { SegmentLog } from '../../log/segment-log.js'

@@ -5,7 +5,7 @@
 import { Reader, Writer, type Index } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { StartupError, type LmdbKey, type LmdbTable } from '@coppice/runtime/server'
-import type { ReplicaMeta } from '../../../core/io.js'
+import type { ReplicaMeta } from '../../../core/stored.js'
 import { checkManifest, type Manifest } from './manifest.js'
 import { sealJson, verifyChecksum, withChecksum } from './checksummed-bytes.js'
 import type { StoreTables } from './store-tables.js'

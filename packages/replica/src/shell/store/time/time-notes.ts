@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { Epoch, Millis, StoreId } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
 import { machineTime, msBetween, type Logger, type MachineTime } from '@coppice/runtime/server'
-import type { CommitPoint, KeptTime } from '../../../core/io.js'
+import type { CommitPoint, KeptTime } from '../../../core/options.js'
 import { verifyChecksum, withChecksum } from '../lmdb/checksummed-bytes.js'
 
 /** The file's name in a data directory. Older releases ignore it. */

@@ -1,0 +1,120 @@
+// What a replica serves over HTTP: the figures for health checks and metrics, backups, and the routes of its state machine.
+import { Lookout, type OwnStats, type ReplicaVitals } from '@coppice/monitoring'
+import { Durations } from '@coppice/protocol'
+import { wsTransport, type CallerCredentials } from '@coppice/runtime/server'
+import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
+import { refusalOfAll } from '../backup/authorization.js'
+import { backupOf } from '../backup/backup-of.js'
+import { machineCodeRoute } from '../backup/machine-code.js'
+import type { GroupAccess, HostReplicaOptions } from '../options.js'
+import { VALUES_STORE_FORMAT } from '../store/lmdb/store-metadata.js'
+import { rightsAt, type CallersAccess } from './callers-access.js'
+import type { CoreRunner } from './core-runner.js'
+import { isCutOffBy } from './cut-off.js'
+import type { GroupProcess } from './group-process.js'
+import type { internalDials } from './internal-dials.js'
+import { readAs } from './read-as.js'
+import { whyNotReady } from './readiness.js'
+
+/** The replica as its routes see it. The process and the runner need the lookout, and so are built after it. */
+export interface ObservedReplica {
+  readonly access: CallersAccess
+  readonly dials: ReturnType<typeof internalDials>
+  readonly configServers: () => string[]
+  readonly process: () => GroupProcess
+  readonly runner: () => CoreRunner | undefined
+  readonly boundAddress: () => string
+  readonly hasEnded: () => boolean
+  readonly warn: (message: string) => void
+}
+
+export function lookoutOf(options: HostReplicaOptions, replica: ObservedReplica): Lookout {
+  const { id, group, store, supervisor, routes, transport = wsTransport } = options
+  const { access, process, runner } = replica
+  const wire = () => process().wire
+  const core = () => runner()?.core
+  const refusalOf = (who: CallerCredentials) => refusalOfAll(who, wire())
+  const running = {
+    endNow: () => (replica.hasEnded() ? undefined : core()?.end),
+    headerFields: () => ({ clientTrust: transport.clientTrust?.current, timeline: runner()?.timeline?.spans }),
+    requestSnapshot: (index: number) => runner()?.input({ kind: 'snapshotWanted', index }),
+    warn: replica.warn,
+  }
+  const shared = {
+    authMode: () => wire().authMode,
+    configServers: replica.configServers,
+    whyNotReady: () => whyNotReady(wire(), id, group),
+    backup: async (who: CallerCredentials, wanted?: Parameters<typeof backupOf>[2]) =>
+      (await refusalOf(who)) ?? process().backupPace.paced(await backupOf(store, running, wanted)),
+  }
+  const groupAccess = (): GroupAccess =>
+    access.within(options, {
+      ...shared,
+      ...replica.dials,
+      epoch: () => core()?.activeEpoch ?? store.meta.epoch,
+      isUndone: (entriesAhead) => store.meta.isRolledBack === true && entriesAhead > MAX_FUTURE_ENTRIES,
+      isStandby: () => store.meta.standby !== undefined,
+      stats: () => core()?.stats,
+      entryAge: (index) => lookout.entryAge(index),
+      configuration: () => lookout.configuration(),
+      audit: (...entry) => lookout.recordCall(...entry),
+      isCutOff: () => isCutOffBy(wire().links),
+      isMemberInContact: () => core()?.isMemberInContact === true,
+      visit: (who, onAnswer) => wire().visit(who, onAnswer),
+      rightsOf: (who) => rightsAt(core(), who, wire().authMode),
+    })
+  const lookout: Lookout = new Lookout(
+    {
+      ...shared,
+      role: 'replica',
+      id,
+      group,
+      supervisor,
+      dataDir: options.dataDir,
+      tokens: { all: () => core()?.tokens ?? [], refusalOf },
+      clusterId: () => store.meta.clusterId,
+      door: shared.authMode,
+      figures: () => statsOf(replica),
+      foreignMetrics: () => access.metrics(),
+      certificate: () => wire().certificate,
+      links: () => wire().links,
+      boundAddress: replica.boundAddress,
+      stranded: () => process().stranded,
+      guard: () => process().guard,
+      replica: () => vitalsOf(options, replica),
+      ask: (who, question) => wire().ask(who, question),
+      connect: transport.connect,
+      routes: new Map([
+        ['/backup/code', machineCodeRoute(options.dataDir, refusalOf)],
+        ...(routes?.((who, query) => readAs(wire(), who, query), groupAccess()) ?? []),
+      ]),
+    },
+    options.sharedHost?.lookout,
+  )
+  return lookout
+}
+
+function statsOf({ access, runner }: ObservedReplica): OwnStats {
+  const { core, driver } = runner() ?? {}
+  const loopDelays = driver?.loopDelays.counted ?? new Durations().counted
+  const own = core?.stats
+  const clientCertificates = access.certificates.inUse()
+  return {
+    loopDelays,
+    ...(clientCertificates.length > 0 && { clientCertificates }),
+    ...(own && { replica: { ...own, watchers: own.watchers + access.watchers } }),
+  }
+}
+
+function vitalsOf(
+  { holdVersion, store }: HostReplicaOptions,
+  { access, process, runner }: ObservedReplica,
+): ReplicaVitals {
+  const core = runner()?.core
+  const counted = core?.counted ?? { watches: { count: 0, mostOfOne: 0 }, writes: [] }
+  const { diskMs } = process().machine
+  const formats = { format: core?.format, holdVersion }
+  const stored = store.journal?.values?.isInUse() === true && { storeFormat: `store/${VALUES_STORE_FORMAT}` }
+  const ofCallers = { limits: core?.stats.limits, refusedRenewal: access.refusedRenewal }
+  return { ...counted, ...ofCallers, ...formats, ...stored, ...(diskMs === undefined ? {} : { diskMs }) }
+}
