@@ -40,6 +40,7 @@ import { addStatus } from './commands/inspect/status.js'
 import { addTimeouts } from './commands/members/timeouts.js'
 import { addToken } from './commands/security/token.js'
 import { addImport } from './commands/kv/import.js'
+import { addQuota } from './commands/kv/quota.js'
 import { addTxn } from './commands/kv/txn.js'
 import { addSize } from './commands/members/size.js'
 import { addSkip } from './commands/members/skip.js'
@@ -56,7 +57,7 @@ const SECTIONS: Readonly<Record<string, readonly ((program: Command) => void)[]>
   'Set up and run hosts:': [addInit, addInvite, addJoin, addRun, addRestart, addHost, addServer, addImport],
   'Inspect a cluster:': [addEvents, addEpochs, addVerify, addAlerts],
   'Restore and recover:': [addRestore, addRecover, addRestored],
-  'Control access:': [addToken, addCerts, addSecure, addAudit],
+  'Control access:': [addToken, addQuota, addCerts, addSecure, addAudit],
   'Change members:': [addSize, addHandover, addReplica, addReconfigure, addConfigsvc, addAffinity, addTimeouts],
   'Groups and custom state machines:': [addGroup, addWork, addSkip],
   'Test and measure:': [addBench, addChaos, addSim, addCheckHistory],

@@ -43,6 +43,7 @@ export {
 } from './parsing/address.js'
 export * from './identity/cluster-id.js'
 export * from './identity/succession.js'
+export * from './parsing/byte-size.js'
 export * from './parsing/cluster-url.js'
 export * from './parsing/duration.js'
 export * from './parsing/secrets.js'

@@ -54,6 +54,7 @@ export type {
   WriteOptions,
   WrittenEntry,
 } from './client/kv/kv.js'
+export type { Quota, Quotas } from './client/quotas.js'
 export type { SessionInfo, SessionOptions } from './client/sessions/sessions.js'
 export { InvalidValueError, type InvalidValueOptions, type ValuePath } from './client/values/invalid-value.js'
 export type { DeletedRange } from './client/kv/writes/delete-range.js'

@@ -99,6 +99,8 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['token create orders', token('orders')],
   ['token create shop', token('shop')],
   ['token create prometheus', file('coppice.token', /^cop_/)],
+  ['quota set logs/', { leaves: ['coppice quota ls', /^logs\/ .* 1(\.0)? GiB/m] }],
+  ['quota rm logs/', { given: 'coppice quota set logs/ 1MiB', leaves: ['coppice quota ls', /^(?![^]*logs)/] }],
   ['certs ca', file('coppice-ca.pem', /BEGIN CERTIFICATE/)],
   ['certs names', { leaves: ['coppice certs names', /coppice\.example\.com/] }],
   ['certs client-ca', { prints: /has no CAs for users/ }],

@@ -1,6 +1,6 @@
 // What an undo does with each key: the plan is made of what the key was and is.
+import { parseSize } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { parseSize } from '../../../packages/cli/src/base/size.js'
 import { momentOption } from '../../../packages/cli/src/kv/moment.js'
 import { agoText, shownValue } from '../../../packages/cli/src/kv/show.js'
 import { stepFor } from '../../../packages/cli/src/kv/undo-plan.js'

@@ -4,6 +4,7 @@ import fc from '../seeded-fast-check.js'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
 import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/operations/purge-history.js'
+import { encodeListQuotas, encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.js'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
 import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import type { Allowed } from '@coppice/replica'
@@ -98,6 +99,8 @@ const mergeOf = (key: Uint8Array) => {
 }
 
 const PURGE: Case = { of: 'purge', needs: ['read', 'write', 'lock'], make: () => encodePurgeHistory(3) }
+/** quotas.test.ts has the rules for this operation. */
+const SET_QUOTA: Case = { of: 'quota', needs: [], make: (n) => encodeSetQuota(n('a'), 3) }
 const OPERATIONS: readonly Case[] = [
   { of: 'put', needs: ['write'], make: (n) => encodePut(n('a'), value) },
   {
@@ -238,6 +241,7 @@ const QUERIES: readonly Case[] = [
   },
   { of: 'entry', needs: ['read'], make: (n) => encodeEntry(n('a')) },
   { of: 'entries', needs: ['read'], make: (n) => encodeEntries([n('a'), n('b')]) },
+  { of: 'quotas', needs: ['read'], make: encodeListQuotas },
   { of: 'index of a time ago', needs: ['read'], make: () => encodeIndexAgo(7) },
   { of: 'count', needs: ['read'], make: (n) => encodeCount(TABLE_KEYS, { prefix: n('a') }) },
 ]
@@ -256,7 +260,7 @@ const kindsOf = (cases: readonly Case[]): number[] =>
   [...new Set(cases.map(({ make }) => make(inside)[0]!))].sort((a, b) => a - b)
 
 test('the tables of this test cover every operation and query of the store', () => {
-  expect(kindsOf([...OPERATIONS, PURGE])).toEqual(known((b) => machine.validateOperation(b, 0, b.length)))
+  expect(kindsOf([...OPERATIONS, PURGE, SET_QUOTA])).toEqual(known((b) => machine.validateOperation(b, 0, b.length)))
   expect(kindsOf(QUERIES)).toEqual(known((b) => machine.validateQuery(b, 0, b.length)))
 })
 

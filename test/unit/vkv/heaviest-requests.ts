@@ -8,6 +8,7 @@ import * as wire from '@coppice/vkv/internal'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
 import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/operations/purge-history.js'
+import { encodeListQuotas, encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.js'
 import { MAX_MANY, MAX_RANGE_LIMIT } from '../../../packages/vkv/src/core/wire/queries/queries.js'
 import { rounds } from '../../kit/index.mjs'
 import { bytes } from './machine-help.js'
@@ -52,6 +53,7 @@ const txnOf = (success: wire.Step[], comparisons: wire.Comparison[] = []): Uint8
 export function* heaviestRequests(): Batches {
   yield operations('etcd: enable', [etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_ENABLE })])
   const revision = yield* fill('that are read and deleted')
+  yield* quotas()
   yield* nativeReads(revision)
   yield* etcdReads(revision)
   yield* values()
@@ -214,6 +216,15 @@ function* caches(): Batches {
     etcdWrite([{ requestDeleteRange: { ...ALL, prevKv: true } }]),
   ])
   yield operations('cache: close', [wire.encodeCacheClose(holder)])
+}
+
+function* quotas(): Batches {
+  const prefixes = times(1_000, (i) => (i < 2 ? keyOf(0).subarray(0, i) : longKeyOf(i)))
+  yield operations(
+    'setQuota',
+    prefixes.map((prefix) => encodeSetQuota(prefix, 2 ** 50)),
+  )
+  yield queries('quotas', repeated(encodeListQuotas(), 16))
 }
 
 function* deletes(revision: number): Batches {

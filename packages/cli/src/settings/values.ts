@@ -1,8 +1,7 @@
 // The kinds of values that settings have. Each schema takes the text of a flag or variable, or a value of coppice.json.
-import { parseHostPort, positiveDuration } from '@coppice/protocol'
+import { parseHostPort, parseSize, positiveDuration } from '@coppice/protocol'
 import { z } from 'zod'
 import { note } from '../base/output.js'
-import { parseSize } from '../base/size.js'
 
 /** A schema from a parser that returns undefined for invalid input. */
 function parsedBy<T>(parse: (value: string | number) => T | undefined, message: string) {

@@ -9,11 +9,11 @@ const MiB = 1024 * KiB
  * @internal
  */
 export const MAX_TOKEN_PREFIX_CHARS = 4 * MiB
-/** @internal The maximum number of idempotency keys that a key-value store remembers at one time. */
+/** @internal The maximum number of idempotency keys that a key-value store remembers for one token. */
 export const MAX_IDEMPOTENCY_KEYS = 1_000_000
 /**
- * The maximum total size, in bytes, of the idempotency keys and their replies that a key-value store remembers at one
- * time.
+ * The maximum total size, in bytes, of the idempotency keys and their replies that a key-value store remembers for one
+ * token.
  * @internal
  */
 export const MAX_IDEMPOTENCY_BYTES = 256 * MiB
@@ -176,7 +176,7 @@ export const CHANGE_CHUNK_BYTES = 256 * KiB
  * @internal
  */
 export const DEEDS_KEPT = 16_384
-/** @internal The maximum number of watches on all connections of a replica. */
+/** @internal The maximum number of watches of one token at a replica. */
 export const MAX_WATCHES = 100_000
 /** @internal Changes to one watcher are sent in messages of about this size. */
 export const WATCH_BATCH_BYTES = 64 * KiB

@@ -105,6 +105,9 @@ export class WitnessedMachine implements StateMachine {
   allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
     return this.#machine.allowedWhenFull(buffer, start, end)
   }
+  quotaRefusal(buffer: Uint8Array, start: number, end: number): string | undefined {
+    return this.#machine.quotaRefusal(buffer, start, end)
+  }
   get size(): MachineSize {
     return this.#machine.size
   }

@@ -22,6 +22,7 @@ import { listLocks, type ListLocksOptions } from './locks/list-locks.js'
 import type { LockInfo } from './locks/lock-info.js'
 import { releaseLock, type ReleaseOptions } from './locks/take-over.js'
 import type { KvPorts } from './ports.js'
+import { Quotas } from './quotas.js'
 import type { Session } from './sessions/session.js'
 import { sessionsOf, type SessionInfo, type SessionOptions, type Sessions } from './sessions/sessions.js'
 import { Semaphore, type SemaphoreOptions } from './recipes/semaphore.js'
@@ -38,6 +39,8 @@ export class Db {
    * The store with strings for keys and values; `kv.bytes` and `kv.json()` are other views of it.
    */
   readonly kv: Kv
+  /** The limits on the space of prefixes. */
+  readonly quotas: Quotas
   /** The underlying exactly-once clerk. */
   readonly clerk: ClosableClerk
   /** @internal */
@@ -48,6 +51,7 @@ export class Db {
     this.clerk = clerk
     this.ports = ports
     this.kv = textKv(clerk, ports)
+    this.quotas = new Quotas(clerk, ports)
     this.#sessions = sessionsOf(clerk, ports)
   }
 

@@ -21,6 +21,7 @@ import { prefetchKeys } from './native/prefetch.js'
 import { Repeats } from './native/repeats.js'
 import { NAMES, OPERATIONS } from './operation-table.js'
 import { answerQuery } from './queries.js'
+import { quotaRefusal } from './quota-requests.js'
 import { BYTES_PER_TICK, endDue, ENDS_PER_TICK } from './store/expiry.js'
 import { returnsExpired } from './store/lifetimes/returns-expired.js'
 import { COPIED_BYTES_SHIFT, countWork, workDone } from './table/work.js'
@@ -110,7 +111,8 @@ export class KvMachine extends KvState implements StateMachine {
   }
 
   get dueAt(): Millis {
-    return this.#mustForgetLocks ? 0 : Math.min(this.store.expiries.dueAt, this.store.vkv9Grace.dueAt)
+    const { expiries, quotas, vkv9Grace } = this.store
+    return this.#mustForgetLocks || quotas.isCounting ? 0 : Math.min(expiries.dueAt, vkv9Grace.dueAt)
   }
 
   /** @internal */
@@ -163,6 +165,7 @@ export class KvMachine extends KvState implements StateMachine {
     const ends = yield* endDue(store, index, now, changes, maxBytes)
     this.#continuedEnds = ends > 0 && this.#continuedEnds + ends < ENDS_PER_TICK ? this.#continuedEnds + ends : 0
     if (this.#mustForgetLocks) yield* store.locks.abandoned.forgetOldest(index)
+    store.quotas.countSome()
   }
 
   read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Index {
@@ -192,6 +195,13 @@ export class KvMachine extends KvState implements StateMachine {
   /** @internal */
   takeWantedVersion(): string | undefined {
     return this.#wanted.take(this.store)
+  }
+
+  /** @internal */
+  quotaRefusal(buffer: Uint8Array, start: number, end: number): string | undefined {
+    const { quotas } = this.store
+    if (!quotas.isAnyFull || this.op.parse(buffer, start, end) !== undefined) return undefined
+    return quotaRefusal(quotas, this.op, buffer)
   }
 
   /** Produces an error message for 0.1.0 clients, which do not know mergeable values. */

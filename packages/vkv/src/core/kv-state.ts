@@ -211,6 +211,7 @@ export abstract class KvState extends KvRules {
       store.locks.loaded()
       store.etcd.lastChange = lastChange
       store.etcd.readSettings()
+      store.quotas.loaded()
       store.grace.loaded()
       store.vkv9Grace.loaded()
       this.#resumeHistory()

@@ -12,6 +12,7 @@ import { applyIncrement } from './native/apply-increment.js'
 import { applyTxn } from './native/apply-txn.js'
 import { applyWrite } from './native/apply-write.js'
 import type { Merges } from './native/merges/apply-merge.js'
+import { applySetQuota } from './quota-requests.js'
 import { endSession } from './store/expiry.js'
 import type { KeyStore } from './store/key-store.js'
 import * as cache from './wire/operations/cache-operations.js'
@@ -32,6 +33,7 @@ import {
 } from './wire/operations/operations.js'
 import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations/operations.js'
 import { OP_PURGE_HISTORY } from './wire/operations/purge-history.js'
+import { OP_SET_QUOTA } from './wire/quotas.js'
 import { QUERY_NAMES } from './wire/queries/query-names.js'
 import { WRITE_OK } from './wire/replies/replies.js'
 import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/operations/revoke-leases.js'
@@ -126,6 +128,7 @@ const ROWS: Readonly<Record<number, Operation>> = {
     denial: denials.purgeHistoryDenial,
     allowedWhenFull: always,
   },
+  [OP_SET_QUOTA]: { name: 'setQuota', apply: applySetQuota, denial: denials.setQuotaDenial, allowedWhenFull: always },
   [OP_ACQUIRE]: {
     name: 'acquire',
     readsTime: always,

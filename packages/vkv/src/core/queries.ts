@@ -12,6 +12,7 @@ import { readPast } from './native/past/past.js'
 import { readCount, readRange, type TtlMsOf } from './native/range.js'
 import { writeKeySession } from './native/key-session.js'
 import { readMany } from './native/read-many.js'
+import { listQuotas } from './quota-requests.js'
 import type { KeyStore } from './store/key-store.js'
 import type { Table } from './table/table.js'
 import { isEtcdQuery, parseEtcdRequest } from './wire/etcd/requests.js'
@@ -30,6 +31,7 @@ import {
   TABLE_KEYS,
   TABLE_LOCKS,
 } from './wire/queries/queries.js'
+import { QUERY_QUOTAS } from './wire/quotas.js'
 
 export function problemOfQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
   if (start < end && isEtcdQuery(buffer[start]!)) {
@@ -98,6 +100,9 @@ export function answerQuery(
     case QUERY_COUNT:
       readCount(tableOf(store, buffer[start + 1]!), buffer, start, out)
       // A count may depend on any insertion or deletion, up to the last applied entry.
+      return lastIndex
+    case QUERY_QUOTAS:
+      listQuotas(store.quotas, caller?.allowed, out)
       return lastIndex
     default: {
       const here = position ?? { nextIndex: lastIndex + 1, elapsedMs: store.elapsedMs }

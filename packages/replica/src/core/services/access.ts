@@ -99,6 +99,7 @@ export class Access {
       write: scopes.includes('write'),
       lock: scopes.includes('lock'),
       prefixes: prefixes.map((prefix) => utf8(prefix, this.#s.bytes)),
+      ...(scopes.includes('admin') && { admin: true }),
     }
     this.#allowed.set(token, allowed)
     return isAll(allowed) ? undefined : allowed

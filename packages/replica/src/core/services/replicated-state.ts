@@ -94,6 +94,11 @@ export class ReplicatedState {
     return (machine.refusalInWords ?? machine.legacyRejection)?.call(machine, buffer, start, end)
   }
 
+  /** Returns why a quota leaves no space for the operation, as of the last applied entry. */
+  quotaRefusal(buffer: Uint8Array, start: number, end: number): string | undefined {
+    return this.#machine.quotaRefusal?.(buffer, start, end)
+  }
+
   /** The time at which the state machine needs a tick, as of the last applied entry. */
   get machineDueAt(): Millis {
     return this.#machine.dueAt ?? Infinity

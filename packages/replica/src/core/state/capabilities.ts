@@ -185,6 +185,12 @@ export interface CapacityCapability {
    * operations are rejected while space is short.
    */
   allowedWhenFull?(buffer: Uint8Array, start: number, end: number): boolean
+  /**
+   * Returns an error message if a quota leaves no space for this valid operation. Only the primary asks, before the
+   * operation enters the log, so the result need not be the same on all replicas.
+   * @internal
+   */
+  quotaRefusal?(buffer: Uint8Array, start: number, end: number): string | undefined
 }
 
 /** Data that is stored in snapshots, but is not part of the replicated state. */

@@ -59,6 +59,8 @@ export interface Allowed {
    * name.
    */
   readonly prefixes: readonly Uint8Array[]
+  /** @internal Set if the token has the scope admin. */
+  readonly admin?: true
   /** @internal Set for a user, who has no scopes. */
   readonly ranges?: UserRanges
 }

@@ -1,7 +1,7 @@
 // Building blocks for authorization (PROTOCOL 10). The message of a denial states either the missing scope, or the key
 // or lock name that lies outside the token's prefixes.
 import type { Allowed, NotAllowed, UserRanges } from '@coppice/replica'
-import { compareBytes } from '../table/compare-bytes.js'
+import { beginsWith, compareBytes } from '../table/compare-bytes.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { keyBehindPrefix } from '../wire/queries/queries.js'
 import type { Span } from '../wire/etcd/model.js'
@@ -16,7 +16,7 @@ const SHOWN_PREFIXES = 3
 export function scopeDenial(
   allowed: Allowed,
   what: string,
-  ...scopes: readonly ('read' | 'write' | 'lock')[]
+  ...scopes: readonly ('read' | 'write' | 'lock' | 'admin')[]
 ): NotAllowed | undefined {
   if (scopes.some((scope) => allowed[scope])) return undefined
   return { why: 'scope', message: `${what} needs the scope ${scopes.join(' or ')}, which this token does not have` }
@@ -87,13 +87,8 @@ function outside(prefixes: readonly Uint8Array[], what: string): NotAllowed {
   return { why: 'prefix', message: `${what}: this token allows only names that begin with ${some}${more}` }
 }
 
-function beginsWith(b: Uint8Array, start: number, end: number, prefix: Uint8Array): boolean {
-  const prefixEnd = start + prefix.length
-  return prefixEnd <= end && compareBytes(b, start, prefixEnd, prefix, 0, prefix.length) === 0
-}
-
 /** Formats a name as text if it is valid UTF-8. `decodeURIComponent` is the only decoder available to core code. */
-function shown(name: Uint8Array): string {
+export function shown(name: Uint8Array): string {
   let end = Math.min(name.length, SHOWN_BYTES)
   // Do not cut in the middle of a character.
   while (end < name.length && (name[end]! & 0xc0) === 0x80 && end > 0) end--

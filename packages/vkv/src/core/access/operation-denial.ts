@@ -53,6 +53,10 @@ export function purgeHistoryDenial(_op: ParsedOperation, _b: Uint8Array, allowed
   )
 }
 
+export function setQuotaDenial(_op: ParsedOperation, _b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  return scopeDenial(allowed, 'changing a quota', 'admin')
+}
+
 export function revokeLeasesDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   let denial = scopeDenial(allowed, 'revoking leases', 'write')
   eachRevokedKey(b, op.keyStart, (start, end) => (denial ??= nameDenial(allowed, 'revoking leases on', b, start, end)))

@@ -28,6 +28,7 @@ import {
   TABLE_KEYS,
   TABLE_SESSIONS,
 } from '../wire/queries/queries.js'
+import { QUERY_QUOTAS } from '../wire/quotas.js'
 import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.js'
 import { guardsDenial } from './operation-denial.js'
 
@@ -57,6 +58,8 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
       return spanDenial('a range', b, TABLE_KEYS, start + 14, allowed)
     case QUERY_INDEX_AGO:
       return scopeDenial(allowed, 'reading the history', 'read')
+    case QUERY_QUOTAS:
+      return scopeDenial(allowed, 'the list of quotas', 'read', 'admin')
     default:
       return unknown(`query ${b[start]}`)
   }
@@ -64,6 +67,7 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
 
 /** Besides the requests of the etcd API, a user may make the queries of the dashboard's key browser. */
 function userDenial(b: Uint8Array, start: number, end: number, ranges: UserRanges): NotAllowed | undefined {
+  if (b[start] === QUERY_QUOTAS) return undefined
   if (b[start] === QUERY_ENTRY || b[start] === QUERY_VERSIONS) {
     const key = b.subarray(start + (b[start] === QUERY_ENTRY ? 4 : 11), end)
     return roleDenial(ranges, 'get', { start: key, end: key, single: true }, 'read')

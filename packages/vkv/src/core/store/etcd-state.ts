@@ -1,7 +1,7 @@
 // The replicated state behind the etcd API (vkv/7). It stays empty, and writes skip it, until the
 // first etcd operation enables it. From then on it follows the writes of both APIs.
 //
-//   settings:   u8 0 → u8 migrating · u53 compacted · u53 offset,  and the rows of grace.ts
+//   settings:   u8 0 → u8 migrating · u53 compacted · u53 offset,  and the rows of grace.ts and quotas.ts
 //   revisions:  key → u53 create revision · u53 version · [u53 mod revision of an imported key]
 //   leases:     u8 0 · lease ID → u53 session,  and  u8 1 · session → lease ID
 //

@@ -21,6 +21,7 @@ import { Lifetimes } from './lifetimes/lifetimes.js'
 import { SessionTable } from './lifetimes/session-table.js'
 import { LockTable } from './locks/lock-table.js'
 import { MergeTable } from './merge-table.js'
+import { Quotas } from './quotas.js'
 
 /** The searches of the history are freed after this long without a query, in ms. */
 const SEARCHES_KEPT_MS = 60_000
@@ -36,9 +37,10 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly merges: MergeTable
   /** The previous values of keys. */
   readonly history: KeyHistory
-  /** The table that `etcd`, `grace` and `vkv9Grace` share. */
+  /** The table that `etcd`, `quotas`, `grace` and `vkv9Grace` share. */
   readonly settings: Table
   readonly etcd: EtcdState
+  readonly quotas: Quotas
   readonly grace: Grace
   readonly vkv9Grace: LeaseGrace
   /** The tables of the first state machine version, in snapshot order. */
@@ -63,6 +65,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     if (journal?.values !== undefined) this.keys.storeValuesIn(journal.values)
     this.expiries = new ExpiryIndex(table())
     this.settings = table()
+    this.quotas = new Quotas(this.settings, this.keys)
     this.grace = new Grace(this.settings, this.expiries)
     this.sessions = new SessionTable(table(), table(), this.grace, (id) => this.etcd.leaseOf(id) !== 0n)
     this.locks = new LockTable(table(), table(), this.grace, (session) => this.sessions.has(session))

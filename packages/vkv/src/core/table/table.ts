@@ -38,6 +38,8 @@ export class Table {
   #deletedFloor: Index = 0
   /** The version of the last delete. */
   lastDelete: Index = 0
+  /** Called before the number of keys and the value of the key b[start, end) grow by these amounts, which may be negative. */
+  onResize: ((b: Uint8Array, start: number, end: number, keys: number, valueBytes: number) => void) | undefined
   readonly #listeners: ChangeListener[] = []
   /** All listeners combined into one function. */
   #onChange: ChangeListener | undefined
@@ -176,8 +178,10 @@ export class Table {
     valueEnd: number,
     stored?: ValueRef,
   ): void {
+    const oldBytes = handle === 0 ? 0 : this.#slab.valueLengthOf(handle)
+    this.onResize?.(key, keyStart, keyEnd, handle === 0 ? 1 : 0, valueEnd - valueStart - oldBytes)
     // The count includes the copy of the old value that the history takes.
-    const bytes = valueEnd - valueStart + (handle === 0 ? 0 : this.#slab.valueLengthOf(handle))
+    const bytes = valueEnd - valueStart + oldBytes
     countWork(CHANGE_WORK + (bytes >> COPIED_BYTES_SHIFT))
     const slab = this.#slab
     if (bytes >= this.#minStoredBytes) {
@@ -270,6 +274,13 @@ export class Table {
    */
   remove(handle: number, version: Index): void {
     countWork(CHANGE_WORK + (this.#slab.valueLengthOf(handle) >> COPIED_BYTES_SHIFT))
+    this.onResize?.(
+      this.pageOf(handle),
+      this.keyOffset(handle),
+      this.valueOffset(handle),
+      -1,
+      -this.valueLengthOf(handle),
+    )
     this.#release(handle)
     this.#mayKeep = true
     this.#onChange?.(handle)

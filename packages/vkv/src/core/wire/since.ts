@@ -39,6 +39,10 @@ export const SINCE_PURGE = 11
 export const SINCE_KNOWN_AS = 11
 /** A condition can compare a value with a pattern. */
 export const SINCE_PATTERNS = 11
+/** A prefix can have a quota. */
+export const SINCE_QUOTAS = 12
+/** Limits count for each token, and tokens that can write no common key have separate idempotency keys. */
+export const SINCE_TOKEN_LIMITS = 12
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 12

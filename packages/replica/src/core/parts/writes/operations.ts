@@ -98,7 +98,8 @@ export class Operations {
       let late = false
       let problem: string | undefined
       let refusal: Refusal | undefined
-      let isOverWindow = false
+      let lacksSpace = false
+      let overQuota: string | undefined
       /**
        * The offset of the operation that was admitted last, if the client might have to repeat it; otherwise 0. That
        * operation's reply must be checked before more operations are admitted.
@@ -114,8 +115,10 @@ export class Operations {
         if (problem !== undefined) break
         if (allowed !== undefined) refusal = refusalOf(s.rules, 'operation', buffer, at + 4, next, allowed)
         if (refusal !== undefined) break
-        isOverWindow = isFull && !this.#allowedWhenFull(buffer, at + 4, next)
-        if (isOverWindow) break
+        lacksSpace = isFull && !this.#allowedWhenFull(buffer, at + 4, next)
+        if (lacksSpace) break
+        overQuota = s.state.quotaRefusal(buffer, at + 4, next)
+        if (overQuota !== undefined) break
         late = stale && s.rules.readsTime?.(buffer, at + 4, next) === true
         if (late) break
         if (next > at + 4) operations[buffer[at + 4]!]!++
@@ -132,13 +135,15 @@ export class Operations {
       }
       if (problem !== undefined) {
         // A version switch is irreversible, so only two kinds of callers can trigger one: a caller that may write, and
-        // a caller whose token has the scope `lock` and allows this operation.
+        // a caller whose token has the scope `lock` or `admin` and allows this operation.
         const end = at + 4 + readU32(buffer, at)
         const needsNewer = s.rules.needsNewer?.(buffer, at + 4, end) === true
         const mayChange =
           allowed === undefined ||
           allowed.write ||
-          (needsNewer && allowed.lock && refusalOf(s.rules, 'operation', buffer, at + 4, end, allowed) === undefined)
+          (needsNewer &&
+            (allowed.lock || allowed.admin === true) &&
+            refusalOf(s.rules, 'operation', buffer, at + 4, end, allowed) === undefined)
         const wanted = needsNewer ? s.rules.versionsFor?.(buffer, at + 4, end) : undefined
         const held = needsNewer ? s.versions.heldBack(wanted) : undefined
         if (held !== undefined) return this.refuseSome(connection, m, id, 1, to, 'invalid', held)
@@ -147,7 +152,11 @@ export class Operations {
         return this.refuseSome(connection, m, id, 1, to, 'invalid', problem)
       }
       if (refusal !== undefined) return this.refuseSome(connection, m, id, 1, to, 'denied', refusal.message)
-      if (isOverWindow) return this.#refuseFull(connection, m, at, id, to)
+      if (lacksSpace) return this.#refuseFull(connection, m, at, id, to)
+      if (overQuota !== undefined) {
+        const count = this.#countWhile(m, at, to - id, (...op) => s.state.quotaRefusal(...op) === overQuota)
+        return this.refuseSome(connection, m, id, count, to, 'noSpace', overQuota)
+      }
       // Start a new record. This operation needs a log time no earlier than its arrival, but the current record has the
       // time at which it was opened.
       if (late) this.#replication.close()
@@ -207,20 +216,29 @@ export class Operations {
   #refuseFull(connection: ConnectionId, m: RequestsMessage, at: number, id: RequestId, to: RequestId): void {
     const s = this.#s
     const { ofGroup, shortage } = s.space
-    const { buffer } = m.ops
     if (ofGroup === undefined) {
       const message = `${s.options.id} ${shortage}`
       return s.step.reply(connection, refusedMessage(s, 'requests', m.clerkId, id, to - id, 'overloaded', message))
     }
+    const count = this.#countWhile(m, at, to - id, (...op) => !this.#allowedWhenFull(...op))
+    this.refuseSome(connection, m, id, count, to, 'noSpace', ofGroup)
+  }
+
+  /** Returns how many consecutive operations from the offset `at` on pass the test, up to `most`. */
+  #countWhile(
+    { ops: { buffer } }: RequestsMessage,
+    at: number,
+    most: number,
+    test: (buffer: Uint8Array, start: number, end: number) => boolean,
+  ): number {
     let count = 0
-    for (let next = at; id + count < to; count++) {
+    for (let next = at; count < most; count++) {
       const start = next + 4
       next = start + readU32(buffer, next)
       // Stop at an invalid operation, which is rejected as invalid when the clerk sends it again.
-      if (s.rules.validateOperation(buffer, start, next) !== undefined || this.#allowedWhenFull(buffer, start, next))
-        break
+      if (this.#s.rules.validateOperation(buffer, start, next) !== undefined || !test(buffer, start, next)) break
     }
-    this.refuseSome(connection, m, id, count, to, 'noSpace', ofGroup)
+    return count
   }
 
   /**

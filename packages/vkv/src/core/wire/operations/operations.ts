@@ -19,6 +19,7 @@ import { OP_MERGE, ParsedMerge } from './merge-operations.js'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
 import { latin1Of, parsePermit } from './permit-names.js'
 import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.js'
+import { OP_SET_QUOTA, setQuotaProblem } from '../quotas.js'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
 import { isSessionOperation, OP_OPEN_STICKY_SESSION, parseSessionOperation } from './session-operations.js'
 import {
@@ -30,6 +31,7 @@ import {
   SINCE_PATTERNS,
   SINCE_PERMITS,
   SINCE_PURGE,
+  SINCE_QUOTAS,
   SINCE_STICKY_SESSIONS,
 } from '../since.js'
 import { KEPT_TTL } from './step-cursor.js'
@@ -376,6 +378,11 @@ export class ParsedOperation extends ParsedWrite {
         this.since = SINCE_PURGE
         this.keyStart = start
         return purgeHistoryProblem(b, start, end)
+      case OP_SET_QUOTA:
+        this.since = SINCE_QUOTAS
+        this.keyStart = start
+        this.keyEnd = end
+        return setQuotaProblem(b, start, end)
       case OP_DELETE_RANGE:
         this.since = SINCE_DELETED_RANGES
         return this.deleteRange.parse(b, start, end)

@@ -8,6 +8,7 @@
 import { EMPTY_BYTES, MAX_KEY_BYTES, readU32, Writer } from '@coppice/protocol'
 import { compareBytes } from '../../table/compare-bytes.js'
 import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.js'
+import { QUERY_QUOTAS } from '../quotas.js'
 import { wholeNumber } from '../whole-number.js'
 
 export const QUERY_GET = 1
@@ -242,6 +243,8 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
       return rangeProblem(b, start, end)
     case QUERY_COUNT:
       return countProblem(b, start, end)
+    case QUERY_QUOTAS:
+      return trailing('quotas', start + 1, end)
     default:
       return `unknown query ${b[start]}`
   }

@@ -2,6 +2,7 @@
 import type { OperationNames } from '@coppice/replica'
 import * as etcd from '../etcd/requests.js'
 import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from './past-queries.js'
+import { QUERY_QUOTAS } from '../quotas.js'
 import {
   QUERY_COUNT,
   QUERY_ENTRIES,
@@ -28,6 +29,7 @@ export const QUERY_NAMES: OperationNames = {
   [QUERY_CHANGED]: 'changed',
   [QUERY_VERSIONS]: 'history',
   [QUERY_INDEX_AGO]: 'indexAgo',
+  [QUERY_QUOTAS]: 'quotas',
   [etcd.QUERY_ETCD_TXN]: 'etcdRange',
   [etcd.QUERY_ETCD_PAGE]: 'etcdRange',
   [etcd.QUERY_ETCD_EVENTS]: 'etcdEvents',

@@ -1,0 +1,116 @@
+// Sets, lists and removes the quotas of prefixes.
+import { observed, type ClerkLike } from '@coppice/clerk/core'
+import { CoppiceError, parseSize, saysUnsupported } from '@coppice/protocol'
+import { decodeQuotas, encodeListQuotas, encodeSetQuota } from '../core/wire/quotas.js'
+import { MAX_QUOTAS, QUOTA_CHANGED, QUOTA_DENIED, QUOTA_TOO_MANY } from '../core/wire/quotas.js'
+import { Budget, type Options } from './calls/budget.js'
+import { checkOptions, KNOWN } from './calls/known-options.js'
+import { submitOperation } from './kv/writes/write-call.js'
+import type { KvPorts } from './ports.js'
+import { checkKey, invalid, nameText, textBytes } from './values/codecs.js'
+
+/** The limit of a prefix, and its usage. */
+export interface Quota {
+  /** The empty prefix stands for the whole group. */
+  readonly prefix: string
+  /** The limit in bytes. */
+  readonly limit: number
+  /** The bytes in use. Each key with the prefix counts its name, its value and 100 bytes. */
+  readonly used: number
+}
+
+/**
+ * The quotas of a group. While a prefix is at its quota, a request that puts a key under it fails with NO_SPACE. On a
+ * secured cluster, a change needs the scope `admin`.
+ */
+export class Quotas {
+  readonly #clerk: ClerkLike
+  readonly #ports: KvPorts
+
+  /** @internal */
+  constructor(clerk: ClerkLike, ports: KvPorts) {
+    this.#clerk = clerk
+    this.#ports = ports
+  }
+
+  /**
+   * Sets or changes the quota of a prefix. `limit` is a number of bytes, or a string such as '512MiB' or '1GiB'. The
+   * call resolves when the existing keys have been counted. It deletes none of them, even if they exceed the limit.
+   */
+  set(prefix: string, limit: number | string, options?: Options): Promise<void> {
+    return this.#call('quotas.set', prefix, options, async (budget, what) => {
+      const bytes = parseSize(limit) ?? 0
+      if (bytes < 1 || !Number.isSafeInteger(bytes))
+        throw invalid(`${what}: the limit must be a size above 0, such as 4096 or '1GiB', not ${String(limit)}`)
+      await this.#change(prefix, bytes, budget, what)
+      await this.#list(budget, what, 'primary').catch((error: unknown) => {
+        throw error instanceof CoppiceError ? new CoppiceError(error.message, { ...error, outcome: 'applied' }) : error
+      })
+    })
+  }
+
+  /** Removes the quota of a prefix. Returns whether it had one. */
+  delete(prefix: string, options?: Options): Promise<boolean> {
+    return this.#call('quotas.delete', prefix, options, (budget, what) => this.#change(prefix, 0, budget, what))
+  }
+
+  /** Lists the quotas in the order of their prefixes. A token with prefixes gets those that concern its keys. */
+  list(options?: Options): Promise<Quota[]> {
+    return this.#call('quotas.list', '', options, (budget, what) => this.#list(budget, what))
+  }
+
+  async #change(prefix: string, limit: number, budget: Budget, what: string): Promise<boolean> {
+    const { text } = this.#ports
+    const name = textBytes(prefix, `${what}: prefix`, text)
+    if (name.length > 0) checkKey(name, `${what}: prefix`, text)
+    const decode = (reply: Uint8Array) => ({ kind: 'answered', status: reply[0] }) as const
+    const { status } = await submitOperation(this.#clerk, encodeSetQuota(name, limit), budget, what, decode).catch(
+      (error: unknown) => {
+        throw isUnknownToServer(error) ? invalid(`${what}: quotas need servers of release 0.10.0 or later`) : error
+      },
+    )
+    const refusal = (code: 'UNAUTHORIZED' | 'LIMIT_REACHED', why: string): CoppiceError =>
+      new CoppiceError(`${what}: ${why}`, { code, outcome: 'not-applied', ...budget.tried })
+    if (status === QUOTA_DENIED)
+      throw refusal('UNAUTHORIZED', 'changing a quota needs the scope admin, which this token does not have')
+    if (status === QUOTA_TOO_MANY) throw refusal('LIMIT_REACHED', `the group has ${MAX_QUOTAS} quotas already`)
+    return status === QUOTA_CHANGED
+  }
+
+  async #list(budget: Budget, what: string, from?: 'primary'): Promise<Quota[]> {
+    for (;;) {
+      const quotas = await this.#clerk.readAnswer(encodeListQuotas(), { ...budget.next(what), from }).then(
+        ({ bytes }) => decodeQuotas(bytes),
+        (error: unknown) => {
+          if (isUnknownToServer(error)) return []
+          throw error
+        },
+      )
+      // Each query advances the count, so the next one need not wait.
+      if (quotas.some(({ isCounting }) => isCounting)) continue
+      return quotas.map(({ prefix, limit, used }) => ({ prefix: this.#ports.text.decode(prefix), limit, used }))
+    }
+  }
+
+  #call<T>(
+    what: string,
+    prefix: unknown,
+    options: Options | undefined,
+    run: (budget: Budget, what: string) => Promise<T>,
+  ): Promise<T> {
+    return observed(
+      this.#clerk,
+      what,
+      () => nameText(prefix, this.#ports.text),
+      async () => {
+        checkOptions(options, KNOWN.call, what)
+        return run(new Budget(this.#clerk, this.#ports, options), what)
+      },
+    )
+  }
+}
+
+/** Released servers give the refusal of an unknown operation or query no code of its own. */
+function isUnknownToServer(error: unknown): boolean {
+  return error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT' && saysUnsupported(error.message)
+}

@@ -1,0 +1,183 @@
+// The quotas of prefixes (vkv/12; PROTOCOL 5 R4). Only the limits are replicated. Each replica counts the usage for
+// itself, and only the primary's admission acts on it, so a wrong count cannot make replicas diverge.
+//
+//   u8 QUOTA · prefix → u53 limit        stored in the `settings` table
+import { firstWhere, readU53, writeU53, type Index } from '@coppice/protocol'
+import { beginsWith, compareBytes } from '../table/compare-bytes.js'
+import type { Table } from '../table/table.js'
+import { countWork, VISIT_WORK } from '../table/work.js'
+import { compareKeys } from '../wire/etcd/model.js'
+import { countedBytes, MAX_QUOTAS, type ListedQuota } from '../wire/quotas.js'
+import { QUOTA_CHANGED, QUOTA_NOT_FOUND, QUOTA_TOO_MANY } from '../wire/quotas.js'
+
+const QUOTA = Uint8Array.of(1)
+/** The number of existing keys that one log entry or one query counts for new quotas. */
+export const COUNTED_KEYS_PER_STEP = 8_192
+
+class Quota implements ListedQuota {
+  readonly prefix: Uint8Array
+  limit: number
+  /** Invariant: the counted bytes of all keys with the prefix that sort before `uncountedFrom`. */
+  used = 0
+  /** Undefined once all keys are counted. */
+  uncountedFrom: Uint8Array | undefined
+  /** The quota with the longest prefix that this one's prefix begins with. */
+  outer: Quota | undefined = undefined
+
+  constructor(prefix: Uint8Array, limit: number) {
+    this.prefix = prefix
+    this.limit = limit
+    this.uncountedFrom = prefix
+  }
+
+  get isCounting(): boolean {
+    return this.uncountedFrom !== undefined
+  }
+}
+
+export class Quotas {
+  readonly #settings: Table
+  readonly #keys: Table
+  /** Sorted by prefix. */
+  readonly #all: Quota[] = []
+  /** The quotas whose existing keys have yet to be counted. */
+  readonly #counting = new Set<Quota>()
+  /** The quotas whose usage has reached their limit. */
+  readonly #full = new Set<Quota>()
+
+  constructor(settings: Table, keys: Table) {
+    this.#settings = settings
+    this.#keys = keys
+  }
+
+  get all(): readonly ListedQuota[] {
+    return this.#all
+  }
+
+  /** Whether `countSome` has work left. */
+  get isCounting(): boolean {
+    return this.#counting.size > 0
+  }
+
+  get isAnyFull(): boolean {
+    return this.#full.size > 0
+  }
+
+  /** Sets the quota of a prefix, or removes it if `limit` is 0. Returns the status of the reply. */
+  set(index: Index, prefix: Uint8Array, limit: number): number {
+    const name = Uint8Array.of(...QUOTA, ...prefix)
+    const handle = this.#settings.find(name, 0, name.length)
+    if (handle === 0 && limit === 0) return QUOTA_NOT_FOUND
+    if (handle === 0 && this.#all.length >= MAX_QUOTAS) return QUOTA_TOO_MANY
+    const at = firstWhere(this.#all, (each) => compareKeys(each.prefix, prefix) >= 0)
+    if (handle === 0) this.#add(at, name, limit)
+    const quota = this.#all[at]!
+    if (limit === 0) {
+      this.#settings.remove(handle, index)
+      this.#all.splice(at, 1)
+      this.#counting.delete(quota)
+      this.#full.delete(quota)
+    } else {
+      const value = new Uint8Array(8)
+      writeU53(value, 0, limit)
+      this.#settings.put(handle, index, name, 0, name.length, value, 0, value.length)
+      quota.limit = limit
+      this.#checkFull(quota)
+    }
+    this.#link()
+    this.countSome()
+    return QUOTA_CHANGED
+  }
+
+  /** Reads the limits and counts their usage, after a snapshot has been loaded. */
+  loaded(): void {
+    const settings = this.#settings
+    settings.scan(QUOTA, 0, QUOTA.length, false, (handle) => {
+      const isQuota = settings.hasPrefix(handle, QUOTA, 0, QUOTA.length)
+      if (isQuota) this.#add(this.#all.length, settings.keyOf(handle), readU53(settings.valueOf(handle), 0))
+      return isQuota
+    })
+    this.#link()
+    while (this.isCounting) this.countSome()
+  }
+
+  /** Counts a bounded number of the keys that existed before their quotas. Writes may happen between two calls. */
+  countSome(): void {
+    const keys = this.#keys
+    let left = COUNTED_KEYS_PER_STEP
+    for (const quota of this.#counting) {
+      const { prefix } = quota
+      const from = quota.uncountedFrom!
+      quota.uncountedFrom = undefined
+      keys.scan(from, 0, from.length, false, (handle) => {
+        if (!keys.hasPrefix(handle, prefix, 0, prefix.length)) return false
+        if (left-- === 0) quota.uncountedFrom = keys.keyOf(handle)
+        else quota.used += countedBytes(keys.keyLengthOf(handle), keys.valueLengthOf(handle))
+        return left >= 0
+      })
+      this.#checkFull(quota)
+      if (quota.isCounting) return
+      this.#counting.delete(quota)
+    }
+  }
+
+  /** Returns the innermost full quota whose prefix the key b[start, end) has. */
+  fullOneOf(b: Uint8Array, start: number, end: number): ListedQuota | undefined {
+    let quota = this.#innermostOf(b, start, end)
+    while (quota !== undefined && quota.used < quota.limit) quota = quota.outer
+    return quota
+  }
+
+  #add(at: number, rowName: Uint8Array, limit: number): void {
+    const quota = new Quota(rowName.subarray(QUOTA.length), limit)
+    this.#all.splice(at, 0, quota)
+    this.#counting.add(quota)
+  }
+
+  /** Renews what follows from the list of quotas. Without quotas, writes pay nothing for them. */
+  #link(): void {
+    let before: Quota | undefined
+    countWork(this.#all.length * VISIT_WORK)
+    for (const quota of this.#all) {
+      quota.outer = enclosing(before, quota.prefix, 0, quota.prefix.length)
+      before = quota
+    }
+    this.#keys.onResize = before === undefined ? undefined : this.#onResize
+  }
+
+  readonly #onResize = (b: Uint8Array, start: number, end: number, keys: number, valueBytes: number): void => {
+    const bytes = keys * countedBytes(end - start, 0) + valueBytes
+    if (bytes === 0) return
+    for (let quota = this.#innermostOf(b, start, end); quota !== undefined; quota = quota.outer) {
+      const from = quota.uncountedFrom
+      if (from !== undefined && compareBytes(b, start, end, from, 0, from.length) >= 0) continue
+      const wasFull = quota.used >= quota.limit
+      quota.used += bytes
+      if (wasFull !== quota.used >= quota.limit) this.#checkFull(quota)
+    }
+  }
+
+  #checkFull(quota: Quota): void {
+    if (quota.used >= quota.limit) this.#full.add(quota)
+    else this.#full.delete(quota)
+  }
+
+  /** Every prefix of the key is also a prefix of the last quota that does not sort after the key. */
+  #innermostOf(b: Uint8Array, start: number, end: number): Quota | undefined {
+    const all = this.#all
+    let low = 0
+    for (let high = all.length; low < high;) {
+      const middle = (low + high) >> 1
+      const { prefix } = all[middle]!
+      if (compareBytes(prefix, 0, prefix.length, b, start, end) <= 0) low = middle + 1
+      else high = middle
+    }
+    return low === 0 ? undefined : enclosing(all[low - 1], b, start, end)
+  }
+}
+
+/** Returns the first of `quota` and its outer quotas whose prefix b[start, end) has. */
+function enclosing(quota: Quota | undefined, b: Uint8Array, start: number, end: number): Quota | undefined {
+  while (quota !== undefined && !beginsWith(b, start, end, quota.prefix)) quota = quota.outer
+  return quota
+}

@@ -1,0 +1,216 @@
+// Quotas in the state machine, compared with a model that keeps the limits in a map and adds up the keys that exist.
+import type { Allowed } from '@coppice/replica'
+import { decodeRangeReply, encodeCondPut, encodeDelete, encodePut, encodeRange, TABLE_KEYS } from '@coppice/vkv/core'
+import * as etcd from '@coppice/vkv/etcd'
+import * as wire from '@coppice/vkv/internal'
+import { Writer } from '@coppice/protocol'
+import { expect, test } from 'vitest'
+import { COUNTED_KEYS_PER_STEP } from '../../../packages/vkv/src/core/store/quotas.js'
+import { encodeOnce } from '../../../packages/vkv/src/core/wire/operations/idempotency.js'
+import * as quotas from '../../../packages/vkv/src/core/wire/quotas.js'
+import { rounds } from '../../kit/index.mjs'
+import fc from '../seeded-fast-check.js'
+import { bytes, DrivenMachine, text } from './machine-help.js'
+
+const setQuota = (prefix: string, limit: number): Uint8Array => quotas.encodeSetQuota(bytes(prefix), limit)
+const refusalOf = (m: DrivenMachine, b: Uint8Array): string | undefined => m.machine.quotaRefusal(b, 0, b.length)
+
+function listed(m: DrivenMachine): { prefix: string; limit: number; used: number; isCounting: boolean }[] {
+  const { reply } = m.read(quotas.encodeListQuotas())
+  return quotas.decodeQuotas(reply).map((quota) => ({ ...quota, prefix: text(quota.prefix)! }))
+}
+
+/** The usage of a prefix, from a plain list of its keys. */
+function usageOf(m: DrivenMachine, prefix: string): number {
+  let used = 0
+  for (let after: Uint8Array | undefined, more = true; more;) {
+    const query = encodeRange({ table: TABLE_KEYS, prefix: bytes(prefix), after, limit: 1_000 })
+    const page = decodeRangeReply(m.read(query).reply)
+    for (const { key, value } of page.entries) used += key.length + value.length + 100
+    after = page.entries.at(-1)?.key
+    more = page.more
+  }
+  return used
+}
+
+/** An operation, and the keys that it may put. `session` is the newest session. */
+interface Request {
+  readonly puts: readonly string[]
+  encode(session: number): Uint8Array
+}
+const request = (puts: readonly string[], encode: Request['encode']): Request => ({ puts, encode })
+
+const key = fc.constantFrom('a', 'a/', 'a/1', 'a/2', 'a/b/1', 'a/b/2', 'a/c', 'ab', 'b/1', 'b/é', 'c')
+const prefix = fc.constantFrom('', 'a', 'a/', 'a/1', 'a/b/', 'a/bb', 'b/', 'b/é', 'd')
+const value = fc.constantFrom(0, 1, 40, 300, 5_000).map((length) => bytes('7'.repeat(length)))
+const writes = fc.array(fc.tuple(key, fc.option(value, { nil: undefined })), { maxLength: 3 })
+type Writes = readonly (readonly [key: string, value: Uint8Array | undefined])[]
+const putsOf = (all: Writes): string[] => all.flatMap(([name, next]) => (next === undefined ? [] : name))
+
+const stepsOf = (all: Writes): wire.Step[] =>
+  all.map(([name, next]) =>
+    next === undefined
+      ? { kind: wire.STEP_DELETE, key: bytes(name) }
+      : { kind: wire.STEP_PUT_LASTING, key: bytes(name), value: next, ttlMs: next.length, session: 0 },
+  )
+const etcdStepsOf = (all: Writes, lease: bigint): etcd.RequestOp[] =>
+  all.map(([name, next]) => {
+    const common = { key: bytes(name), prevKv: false }
+    if (next === undefined) return { requestDeleteRange: { ...common, rangeEnd: bytes(`${name}~`) } }
+    return { requestPut: { ...common, value: next, lease, ignoreValue: false, ignoreLease: false } }
+  })
+
+const anyRequest: fc.Arbitrary<Request> = fc.oneof(
+  fc.tuple(key, value).map(([k, v]) => request([k], () => encodePut(bytes(k), v))),
+  fc.tuple(key, value).map(([k, v]) => request([k], () => encodePut(bytes(k), v, {}, { ttlMs: 500 }))),
+  fc.tuple(key, value).map(([k, v]) => request([k], (session) => encodePut(bytes(k), v, {}, { session }))),
+  fc
+    .tuple(key, value)
+    .map(([k, v]) => request([k], () => encodeOnce({ key: bytes(k), keepMs: 500 }, encodePut(bytes(k), v)))),
+  key.map((k) => request([], () => encodeDelete(bytes(k)))),
+  key.map((k) => request([k], () => wire.encodeIncrement(bytes(k), 999, 0, []))),
+  fc.tuple(key, value).map(([k, v]) => request([k], () => encodeCondPut(bytes(k), undefined, v))),
+  fc.tuple(key, value).map(([k, v]) => request([], () => encodeCondPut(bytes(k), v, undefined))),
+  key.map((k) => request([], () => wire.encodeDeleteRange({ prefix: bytes(k) }, 0))),
+  fc.tuple(key, writes, writes).map(([k, success, failure]) =>
+    request(putsOf([...success, ...failure]), () => {
+      const comparisons = [{ relation: wire.EXISTS, key: bytes(k) }] as const
+      return wire.encodeTxn({ guards: [], comparisons, success: stepsOf(success), failure: stepsOf(failure) })
+    }),
+  ),
+  fc.tuple(key, fc.nat(99)).map(([k, n]) => {
+    const edit = { key: bytes(k), type: bytes('set'), typeVersion: 1, rule: bytes(''), lca: { version: 0 } }
+    return request([k], () => wire.encodeMerge([{ ...edit, incoming: { value: bytes(`["${n}"]`) } }], []))
+  }),
+  fc.tuple(writes, writes, fc.constantFrom(0n, 1n)).map(([outer, inner, lease]) =>
+    request(putsOf([...outer, ...inner]), () => {
+      const requestTxn = { compare: [], success: etcdStepsOf(inner, lease), failure: [] }
+      const success = [...etcdStepsOf(outer, lease), ...(inner.length > 0 ? [{ requestTxn }] : [])]
+      return etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: { compare: [], success, failure: [] } })
+    }),
+  ),
+  fc.constantFrom(
+    request([], () => etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds: 2 })),
+    request([], () => etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_REVOKE, id: 1n })),
+    request([], (session) => wire.encodeEndSession(session, wire.END_CLOSED)),
+    request([], (session) => wire.encodeKeepAlive([session])),
+    request([], () => wire.encodeAcquire(bytes('a/1'), bytes('owner'), 500, 0)),
+  ),
+)
+const anyStep = fc.oneof(
+  { weight: 12, arbitrary: anyRequest },
+  { weight: 3, arbitrary: fc.record({ prefix, limit: fc.constantFrom(0, 1, 104, 400, 6_000, 2 ** 40) }) },
+  { weight: 2, arbitrary: fc.constantFrom('time passes' as const, 'snapshot' as const, 'session' as const) },
+)
+
+test('usage and refusals agree with the model after any history', () => {
+  const seen = { refused: 0, admittedBesideFull: 0 }
+  const property = fc.property(fc.array(anyStep, { minLength: 30, maxLength: 80 }), (steps) => {
+    let m = new DrivenMachine([])
+    const open = (): number => wire.decodeOpenReply(m.apply(wire.encodeOpenSession(1_500, bytes('s'))))!
+    let session = open()
+    const limits = new Map<string, number>()
+    for (const step of steps) {
+      if (step === 'time passes') m.passTo(m.now + 800)
+      else if (step === 'snapshot') m = m.reloaded()
+      else if (step === 'session') session = open()
+      else if ('limit' in step) {
+        const isKnown = step.limit > 0 || limits.delete(step.prefix)
+        if (step.limit > 0) limits.set(step.prefix, step.limit)
+        expect(m.apply(setQuota(step.prefix, step.limit))[0] === quotas.QUOTA_CHANGED).toBe(isKnown)
+      } else {
+        const operation = step.encode(session)
+        if (m.machine.validateOperation(operation, 0, operation.length) !== undefined) continue
+        const full = [...limits].filter(([name, limit]) => usageOf(m, name) >= limit)
+        const isRefused = full.some(([name]) => step.puts.some((each) => each.startsWith(name)))
+        expect(refusalOf(m, operation) !== undefined).toBe(isRefused)
+        if (isRefused) seen.refused++
+        else m.apply(operation)
+        if (!isRefused && full.length > 0 && step.puts.length > 0) seen.admittedBesideFull++
+      }
+      const expected = [...limits.keys()].toSorted().map((name) => {
+        return { prefix: name, limit: limits.get(name), used: usageOf(m, name), isCounting: false }
+      })
+      expect(listed(m)).toEqual(expected)
+    }
+  })
+  fc.assert(property, { numRuns: rounds(60, 5_000) })
+  expect(Math.min(seen.refused, seen.admittedBesideFull)).toBeGreaterThan(50)
+})
+
+test('a new quota counts existing keys in bounded steps, and misses no write between them', () => {
+  const m = new DrivenMachine([], 0)
+  const count = 4 * COUNTED_KEYS_PER_STEP
+  const keyOf = (i: number): Uint8Array => bytes(`k/${String(i).padStart(6, '0')}`)
+  for (let i = 0; i < count; i++) m.apply(encodePut(keyOf(i), bytes('v')))
+  const before = wire.workDone()
+  m.apply(setQuota('k/', 2 ** 21))
+  expect(wire.workDone() - before).toBeLessThan(2 * COUNTED_KEYS_PER_STEP)
+  m.apply(setQuota('', 2 ** 40))
+  const [loaded, asked] = [m.reloaded(), m.reloaded()]
+  let ticks = 0
+  for (; m.machine.dueAt === 0; ticks++) {
+    // These keys lie on both sides of each step's end, and exactly on it.
+    for (let i = 0; i <= count; i += COUNTED_KEYS_PER_STEP / 2)
+      for (const each of [m, loaded]) {
+        each.apply(ticks % 2 === 0 ? encodePut(keyOf(i), bytes('v'.repeat(ticks))) : encodeDelete(keyOf(i)))
+        each.apply(encodePut(bytes(`${text(keyOf(i))}/${ticks}`), bytes('new')))
+      }
+    for (const each of [m, loaded]) each.tick()
+  }
+  expect(ticks).toBeGreaterThan(4)
+  expect(listed(m).map(({ used }) => used)).toEqual([usageOf(m, ''), usageOf(m, 'k/')])
+  expect([listed(loaded), loaded.machine.hash()]).toEqual([listed(m), m.machine.hash()])
+  expect(refusalOf(m, encodePut(keyOf(0), bytes('v')))).toBeDefined()
+
+  // A backup whose primary logs no more ticks ends its count through queries.
+  asked.apply(setQuota('k', 1))
+  while (listed(asked).some(({ isCounting }) => isCounting));
+  expect(listed(asked)[1]).toMatchObject({ prefix: 'k', used: usageOf(asked, 'k') })
+})
+
+test('a refusal names the innermost full prefix and its figures', () => {
+  const m = new DrivenMachine([])
+  m.apply(encodePut(bytes('logs/1'), bytes('four')))
+  for (const name of ['', 'logs/']) m.apply(setQuota(name, 110))
+  expect(refusalOf(m, encodePut(bytes('logs/2'), bytes('')))).toMatch(/^the prefix "logs\/" uses 110 bytes.* is 110;/)
+  expect(refusalOf(m, encodePut(bytes('shop/1'), bytes('')))).toMatch(/^the group uses 110 bytes/)
+})
+
+test('a group has a limited number of quotas, which can still be changed at that limit', () => {
+  const m = new DrivenMachine([])
+  for (let i = 0; i < quotas.MAX_QUOTAS; i++) m.apply(setQuota(`${i}/`, 1))
+  const statuses = [setQuota('more/', 1), setQuota('0/', 2), setQuota('1/', 0), setQuota('more/', 1)].map(
+    (operation) => m.apply(operation)[0],
+  )
+  expect(statuses).toEqual([quotas.QUOTA_TOO_MANY, ...Array(3).fill(quotas.QUOTA_CHANGED)])
+})
+
+test('only an administrator changes a quota', () => {
+  const m = new DrivenMachine([])
+  const b = setQuota('logs/', 1)
+  const nothing = { read: false, write: false, lock: false, prefixes: [] }
+  const whyNot = (allowed: Allowed) => m.machine.denialOf('operation', b, 0, b.length, allowed)?.why
+  expect([whyNot({ ...nothing, read: true, write: true }), whyNot({ ...nothing, admin: true })]).toEqual([
+    'scope',
+    undefined,
+  ])
+  expect(m.apply(b, { serial: 1, scopes: ['read', 'write', 'lock'] })[0]).toBe(quotas.QUOTA_DENIED)
+  expect(listed(m)).toEqual([])
+  expect(m.apply(b, { serial: 2, scopes: ['admin'] })[0]).toBe(quotas.QUOTA_CHANGED)
+})
+
+test('a token or a user sees only the quotas that concern its keys', () => {
+  const m = new DrivenMachine([])
+  for (const name of ['', 'logs/', 'shop/', 'shop/a/', 'shop/b/']) m.apply(setQuota(name, 1))
+  const seenBy = (rights: Pick<Allowed, 'prefixes' | 'ranges'>): unknown[] => {
+    const out = new Writer()
+    const allowed = { read: true, write: false, lock: false, ...rights }
+    m.machine.slicing.read(quotas.encodeListQuotas(), 0, 1, out, { nextIndex: 9, elapsedMs: 0 }, { token: 1, allowed })
+    return quotas.decodeQuotas(out.view()).map((quota) => text(quota.prefix))
+  }
+  expect(seenBy({ prefixes: [bytes('shop/')] })).toEqual(['', 'shop/', 'shop/a/', 'shop/b/'])
+  expect(seenBy({ prefixes: [bytes('shop/a/1')] })).toEqual(['', 'shop/', 'shop/a/'])
+  const read = [{ start: bytes('m'), end: bytes('shop/b/') }]
+  expect(seenBy({ prefixes: [], ranges: { read, write: [] } })).toEqual(['', 'shop/', 'shop/a/'])
+})
