@@ -24,12 +24,8 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 
 /** The names that the next release adds to public entry points, and must then keep. Helpers belong in `internal` ones. */
 const ADDED = [
-  // The rules for standbys, which servers and the command share.
-  'MAX_STANDBY_LAG_MS STANDBY_PROTOCOL standbyRefusal',
-  // Both kinds of servers wait on a full disk, and open stopped stores for reading.
-  'SpaceWait explainNoSpace lockForReading',
-  // The pure core of the key-value store searches the journal with this.
-  'probeOfNames',
+  // One line for each purpose, below a comment that names it.
+  '',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -67,7 +63,9 @@ describe.each(RELEASES)('the surface of %s', (release) => {
     expect(released.length).toBeGreaterThan(250)
     expect(released.filter((name) => !today.has(name))).toEqual([])
     if (release !== RELEASES.at(-1)) return
-    const added = [...today].filter((name) => !released.includes(name)).map((name) => words(name).at(-1))
+    const isReleased = (name: string) =>
+      released.includes(name) || released.includes(name.replace('@coppice/monitoring', '@coppice/lookout'))
+    const added = [...today].filter((name) => !isReleased(name)).map((name) => words(name).at(-1))
     expect(new Set(added)).toEqual(new Set(words(ADDED)))
   })
 

@@ -17,6 +17,7 @@ export const COMMITS = {
   '0.6.0': '60e3e6e6',
   '0.7.0': '4030a9ac',
   '0.8.0': 'b2b1cec4',
+  '0.9.0': '253fab4a',
 }
 
 /** The released versions, oldest first. Each has a directory here. */

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { unpackPackages } from '../../released/archive.mjs'
 import { DirectStore } from '../../unit/mergeable/direct-store.js'
 
-const RELEASES = ['0.2.0', '0.3.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const
+const RELEASES = ['0.2.0', '0.3.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const
 type Release = (typeof RELEASES)[number] | 'present'
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-copies-'))
 const libraries = { present } as Record<Release, typeof present>
@@ -86,6 +86,8 @@ test.each([
   ['present', '0.7.0'],
   ['0.8.0', 'present'],
   ['present', '0.8.0'],
+  ['0.9.0', 'present'],
+  ['present', '0.9.0'],
 ] as const)('unsent edits that %s has saved open, and merge with a store that %s has migrated', async (bens, adas) => {
   const { v1, v2 } = await withUnsentEdits(bens, adas)
   expect(await v1('present', 'ben', (copy) => [copy.view, copy.isEdited])).toEqual([{ milk: 3 }, true])
@@ -101,7 +103,7 @@ test.each(['0.3.0', 'present'] as const)(
   },
 )
 
-test.each(['0.3.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const)(
+test.each(['0.3.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const)(
   '%s opens and syncs a copy that the present code has migrated',
   async (release) => {
     const { v2 } = await withUnsentEdits('present', 'present')

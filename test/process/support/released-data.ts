@@ -50,23 +50,24 @@ const base64 = (string: string) => Buffer.from(string).toString('base64')
 
 /**
  * A restarted replica counts its outage from the clock readings in its file `time`. The stored session, lock and lease
- * would have expired long ago, so this makes the outage an hour long, whatever the date.
+ * would have expired long ago, so this makes the outage at most an hour long, whatever the date.
  */
 function shortenOutage(replicaDir: string): void {
   const file = join(replicaDir, 'time')
   const stored = Buffer.from(verifyChecksum(readFileSync(file))!).toString()
   const note = JSON.parse(stored)
-  Object.assign(note.clocks, { boot: 'an earlier boot', wallMs: Date.now() - 3_600_000 })
+  Object.assign(note.clocks, { boot: 'an earlier boot', wallMs: Math.max(note.clocks.wallMs, Date.now() - 3_600_000) })
   writeFileSync(file, withChecksum(Buffer.from(JSON.stringify(note).padEnd(stored.length))))
 }
 
 /** Runs the servers whose directories are in `dir` until the test ends. Returns the address of the config server, c1. */
-async function startServers(dir: string, ids: readonly string[]): Promise<string> {
+async function startServers(dir: string, ids: readonly string[], standby?: string): Promise<string> {
   const config = await freeAddress()
   for (const id of ids) {
     const [kind, address] = id === 'c1' ? (['config', config] as const) : (['replica', await freeAddress()] as const)
     const role = id === 'c1' ? ['configsvc', '--peers'] : ['replica', '--config']
     const flags = [...role, `c1=${config}`, '--id', id, '--listen', address, '--data', join(dir, id)]
+    if (id === standby) flags.push('--standby')
     const server = new ServerProcess({ id, kind, address, dataDir: join(dir, id) }, [COMMAND, 'server', ...flags])
     onTestFinished(() => server.kill())
     await server.start()
@@ -420,7 +421,8 @@ export function testDataOf(release: string): void {
     const forms = readdirSync(join(dir, 'r1/values')).map((name) => name.replaceAll(/\d+/g, 'N'))
     expect(new Set(forms)).toEqual(new Set(['N.values', 'N-N.values']))
     expect(facts.formats).toContain('store/4')
-    if (release !== '0.7.0') expect(readdirSync(join(dir, 'r1/log'))).toContain('reserve')
+    // Later archives leave out this file, whose random bytes do not compress.
+    if (release === '0.8.0') expect(readdirSync(join(dir, 'r1/log'))).toContain('reserve')
     shortenOutage(join(dir, 'r1'))
     await using client = await connect([await startServers(dir, ['c1', 'r1'])], { timeout: '60s' })
     await expect(client.lock('postponed', { wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
@@ -466,5 +468,33 @@ export function testDataOf(release: string): void {
     await dev.start(['--restore', file, '--config-servers', '1', '--replicas', '1', '--spares', '0'])
     expect((await dev.coppice(['kv', 'get', 'kept/4'])).out.trim()).toBe(''.padEnd(604, 'kept/4'))
     expect(await dev.coppice(['kv', 'get', 'kept/3'])).toMatchObject({ code: 3 })
+  })
+
+  if (release === '0.8.0') return
+
+  test('a group keeps its named members and both kinds of standby', async () => {
+    const config = await startServers(join(scratch, 'placement'), ['c1', 'r1', 'r2', 'r3', 'r4'], 'r4')
+    await using client = await connect([config], { timeout: '60s' })
+    expect(await client.kv.getMany(['before', 'after'])).toEqual(['on three members', 'on two members'])
+    await client.kv.put('later', 'on the standbys too')
+    const status = async () => JSON.parse((await runCommand(['status', '-o', 'json', '--config', config])).out)
+    const layout = async () => {
+      const { members, processes } = await status()
+      const standbys = processes.filter((each: object) => 'standbyLagMs' in each)
+      return { members: members.toSorted(), standbys: standbys.map(({ id }: { id: string }) => id) }
+    }
+    await expect.poll(layout, { timeout: 120_000 }).toEqual({ members: ['r2', 'r3'], standbys: ['r1', 'r4'] })
+    for (const { address } of (await status()).processes.filter((each: object) => 'standbyLagMs' in each)) {
+      await using reader = await connect([config], { standby: address, timeout: '60s' })
+      await expect.poll(() => reader.kv.get('later', { consistency: 'stale' })).toBe('on the standbys too')
+    }
+  })
+
+  test('a host that has joined as a standby still knows until when its copy is complete', async () => {
+    const planned = await runCommand(['recover', '--dry-run', '-o', 'json', '--data', join(scratch, 'sites/far')])
+    expect(JSON.parse(planned.out), planned.err).toMatchObject({
+      groups: [{ group: 'main', standing: 'standby', completeUntil: expect.stringMatching(/^\d{4}-/), index: 10 }],
+      missing: [],
+    })
   })
 }
