@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.js'
 import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.js'
+import { freshDir, openStore, recordOf } from './support.js'
 
 const MiB = 1024 * 1024
 const FULL_SIZE_NUMBER = 5
@@ -47,4 +48,21 @@ test('a segment has no holes if the disk cuts writes short', async () => {
 
 test('a disk that fills up in the middle of a segment is reported', async () => {
   await expect(prepare(Infinity, 3 * MiB)).rejects.toMatchObject({ code: 'ENOSPC' })
+})
+
+test('a store says that its log awaits space for as long as a new segment is refused', async () => {
+  const dir = freshDir()
+  const opened = await openStore(dir)
+  await opened.recovered()
+  opened.store.outlastFullDisk({ ballast: undefined, warn: () => undefined })
+  expect(opened.store.logAwaitsSpace).toBe(false)
+  await using sample = await open(join(dir, 'sample'), 'w')
+  const refusal = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+  const spy = vi.spyOn(Object.getPrototypeOf(sample), 'write').mockRejectedValue(refusal)
+  onTestFinished(() => spy.mockRestore())
+  const written = Promise.all([0, 1, 2, 3].map((index) => opened.write(recordOf(index, 1, MiB))))
+  await expect.poll(() => opened.store.logAwaitsSpace).toBe(true)
+  spy.mockRestore()
+  await written
+  expect(opened.store.logAwaitsSpace).toBe(false)
 })

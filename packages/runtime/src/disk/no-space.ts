@@ -35,6 +35,11 @@ export class SpaceWait {
     this.#warn = undefined
   }
 
+  /** Whether the last write to `path` was refused. */
+  isRefused(path: string): boolean {
+    return this.#refused.has(path)
+  }
+
   /** Repeats `write` for as long as `makeRoom` frees some space, and then rejects. */
   async attempt<T>(path: string, write: () => Promise<T>, makeRoom?: () => Promise<boolean>): Promise<T> {
     for (;;) {

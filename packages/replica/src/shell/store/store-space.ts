@@ -23,6 +23,10 @@ export class StoreSpace {
     this.#wait.end()
   }
 
+  isRefused(path: string): boolean {
+    return this.#wait.isRefused(path)
+  }
+
   /** Waits until the disk takes the write. */
   retry<T>(path: string, write: () => Promise<T>, freesSpace: FreesSpace): Promise<T> {
     return this.#wait.retry(path, write, () => this.#makeRoom(freesSpace))
