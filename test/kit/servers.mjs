@@ -59,12 +59,13 @@ async function untilHealthy(addresses, ca) {
  * @param {{ tls?: boolean, flags?: object, program?: string | undefined } & import('./cluster.mjs').Placement} [options]
  */
 export async function startEtcd(members = 1, options = {}) {
-  const { tls = false, parent = tmpdir(), forward, detached = false, program = 'etcd' } = options
+  const { tls = false, peerTls = false, parent = tmpdir(), forward, detached = false, program = 'etcd' } = options
   const dir = mkdtempSync(join(parent, 'etcd-'))
   const all = []
   for (let i = 0; i < members; i++)
     all.push({ name: `e${i}`, client: await freeAddress(), peer: await freeAddress(), health: await freeAddress() })
   for (const member of all) member.inner = forward ? await freeAddress() : member.peer
+  const peerScheme = peerTls ? 'https' : 'http'
   const start = ({ name, client, peer, inner, health }, more = {}) => {
     const flags = {
       name,
@@ -72,12 +73,13 @@ export async function startEtcd(members = 1, options = {}) {
       'listen-client-urls': `${tls ? 'https' : 'http'}://${client}`,
       'advertise-client-urls': `${tls ? 'https' : 'http'}://${client}`,
       'auto-tls': tls,
+      'peer-auto-tls': peerTls,
       'bcrypt-cost': 4,
       'quota-backend-bytes': 8 * 2 ** 30,
       'listen-metrics-urls': `http://${health}`,
-      'listen-peer-urls': `http://${inner}`,
-      'initial-advertise-peer-urls': `http://${peer}`,
-      'initial-cluster': all.map((each) => `${each.name}=http://${each.peer}`).join(),
+      'listen-peer-urls': `${peerScheme}://${inner}`,
+      'initial-advertise-peer-urls': `${peerScheme}://${peer}`,
+      'initial-cluster': all.map((each) => `${each.name}=${peerScheme}://${each.peer}`).join(),
     }
     const args = Object.entries({ ...flags, ...options.flags, ...more }).map(([flag, value]) => `--${flag}=${value}`)
     const child = spawn(program, args, { stdio: 'ignore', detached })
@@ -128,8 +130,16 @@ export async function startCoppiceServers() {
  * `port`: the replicas listen from port + 11 on. The default takes free ports.
  * `bin`: the script of the coppice command.
  * `settings`: environment variables for the servers.
+ * `restartAfter`: the delay before a killed server is restarted.
  */
-export async function startCoppice({ tls = false, port = 0, spares = 0, bin, settings = {} } = {}) {
+export async function startCoppice({
+  tls = false,
+  port = 0,
+  spares = 0,
+  bin,
+  settings = {},
+  restartAfter = '1s',
+} = {}) {
   const dev = new Dev(undefined, bin)
   const dir = dirname(dev.dataDir)
   const close = async () => {
@@ -138,7 +148,7 @@ export async function startCoppice({ tls = false, port = 0, spares = 0, bin, set
   }
   const command = (...args) => dev.succeed('--timeout', '60s', ...args)
   const start = (ms) =>
-    dev.start(['--port', String(port), '--spares', String(spares), '--restart-after', '1s'], settings, ms)
+    dev.start(['--port', String(port), '--spares', String(spares), '--restart-after', restartAfter], settings, ms)
   return closingOnError(close, async () => {
     await start()
     let certificate

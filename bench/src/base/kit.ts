@@ -21,7 +21,7 @@ interface Kit {
   startEtcd(
     this: void,
     members: number,
-    options: { parent: string; forward?: Forward | undefined; detached?: boolean },
+    options: { parent: string; forward?: Forward | undefined; detached?: boolean; tls?: boolean; peerTls?: boolean },
   ): Promise<{ addresses: string[]; pids: () => number[]; close: () => Promise<void> }>
   readonly Dev: new (
     dataDir: string,

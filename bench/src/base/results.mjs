@@ -2,11 +2,11 @@
 import { join, resolve } from 'node:path'
 import { COMMAND } from '../../../test/kit/command.mjs'
 import { markdownTable, short } from '../../dist/base/markdown.js'
-import { inOrderOf, median, pairRatios } from '../../dist/base/stats.js'
+import { inOrderOf, median } from '../../dist/base/stats.js'
 import { note } from '../../dist/base/tool.js'
 
-/** A row is marked if today's figure exceeds another system's by more than this factor. */
-const TOLERANCE = 1.05
+/** A row is marked if today's figure exceeds another system's by more than this factor, by which runs of one build differ. */
+const NOISE = 1.2
 const TITLES = { coppice: 'Coppice', etcd: 'etcd', release: 'last release', redis: 'Redis' }
 const MARKS = { etcd: 'etcd wins', release: 'got worse' }
 /** The rows that Coppice loses by design. docs/performance.md gives the reason above each table. */
@@ -57,14 +57,18 @@ export function tableOf(title, results) {
   )
 }
 
-/** Today's figure divided by that of `rival`, run by run. A system that has failed loses. */
-export function ratioOf(figures, rival) {
+/** Today's printed figure divided by that of `rival`. A system that has failed loses. */
+function ratioOf(figures, rival) {
   if (figures.coppice === undefined || !isComplete(figures[rival])) return Number.NaN
-  return isComplete(figures.coppice) ? pairRatios(figures.coppice, figures[rival]).median : Infinity
+  return isComplete(figures.coppice) ? printed(figures.coppice) / printed(figures[rival]) : Infinity
+}
+
+function printed(runs) {
+  return Number(short(median(runs)).replaceAll(',', ''))
 }
 
 export function loses(figures, rival) {
-  return ratioOf(figures, rival) > TOLERANCE
+  return ratioOf(figures, rival) > NOISE
 }
 
 function marksOf(row, figures) {

@@ -7,16 +7,16 @@ import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { ROOT } from '../base/coppice.js'
+import { kit } from '../base/kit.js'
 import { markdownTable } from '../base/markdown.js'
 import { findProgram, freePorts } from '../base/server-process.js'
 import { median } from '../base/stats.js'
 import { note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base/tool.js'
-import { etcdSide } from '../peers/etcd.js'
-import { usageOf } from './usage.js'
+import { ownMachineMiB, usageOf } from './usage.js'
 
 const HELP = `npm run bench -- idle [--settle 30] [--seconds 10] [--rounds 3] [--watch etcd|native] [--against BUILT_CHECKOUT]
 
-Starts three hosts with "init" and "join", "coppice dev", and three members of etcd if it is on the PATH. After
+Starts three hosts with "init" and "join", "coppice dev", and three members of etcd with TLS if it is on the PATH. After
 --settle seconds it measures all of them at once, and prints the median of the rounds. Linux only.
 --watch adds three more hosts, on which etcdctl or "coppice kv watch" keeps one watch open.`
 const START_UP_RUNS = 11
@@ -62,7 +62,11 @@ await runTool(async (atEnd) => {
   }
   const etcd = findProgram('etcd')
   if (etcd === undefined) note('etcd is not on the PATH and is skipped')
-  else clusters.push({ name: 'etcd', pids: (await etcdSide(atEnd, dir)).watched.map(({ pid }) => pid) })
+  else {
+    const { pids, close } = await (await kit()).startEtcd(3, { parent: dir, detached: true, tls: true, peerTls: true })
+    atEnd(close)
+    clusters.push({ name: 'etcd', pids: pids() })
+  }
   await sleep(numberOf('settle', options.settle, 0) * 1_000)
 
   const samples = [clusters.map(({ pids }) => usageOf(pids))]
@@ -71,7 +75,7 @@ await runTool(async (atEnd) => {
     samples.push(clusters.map(({ pids }) => usageOf(pids)))
   }
   if (watchers.some(({ exitCode }) => exitCode !== null)) throw new Error('a watch ended before the measurement did')
-  const rows = clusters.map(({ name }, i) => {
+  const rows = clusters.map(({ name, pids }, i) => {
     const perSecond = (field: 'cpuMs' | 'wakeUps'): number =>
       median(samples.slice(1).map((sample, round) => (sample[i]![field] - samples[round]![i]![field]) / seconds))
     const { processes, pssMiB } = samples.at(-1)![i]!
@@ -81,9 +85,11 @@ await runTool(async (atEnd) => {
       (perSecond('cpuMs') / 10).toFixed(1),
       perSecond('wakeUps').toFixed(0),
       pssMiB.toFixed(0),
+      median(pids.map(ownMachineMiB)).toFixed(0),
     ]
   })
-  process.stdout.write(`${markdownTable(['idle', 'processes', '% of a core', 'wake-ups/s', 'PSS, MiB'], rows)}\n\n`)
+  const headings = ['idle', 'processes', '% of a core', 'wake-ups/s', 'PSS, MiB', 'one on its own machine, MiB']
+  process.stdout.write(`${markdownTable(headings, rows)}\n\n`)
 
   const runs = Array.from({ length: START_UP_RUNS }, () => commands.map(([, args]) => durationOf(args)))
   const times = commands.map(([name], i) => [name, median(runs.map((run) => run[i]!)).toFixed(0)])

@@ -12,20 +12,31 @@ export interface Usage {
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 const threadsOf = (pid: number): string[] => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`)
+const field = (path: string, name: string): number =>
+  Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(read(path))![1])
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
 
 /** The usage of these processes and all their descendants since they started. */
 export function usageOf(roots: readonly number[]): Usage {
   const pids = withDescendants(roots)
   const threads = pids.flatMap(threadsOf)
-  const field = (path: string, name: string): number =>
-    Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(read(path))![1])
   return {
     processes: pids.length,
     cpuMs: sum(threads.map((thread) => parseInt(read(`${thread}/schedstat`), 10) / 1e6)),
     wakeUps: sum(threads.map((thread) => field(`${thread}/status`, 'voluntary_ctxt_switches'))),
     pssMiB: sum(pids.map((pid) => field(`/proc/${pid}/smaps_rollup`, 'Pss') / 1024)),
   }
+}
+
+/**
+ * The memory that a process and its descendants would need on a machine of their own: the anonymous memory of all, and the
+ * resident files of the one that has most. They run the same program, and so share those pages.
+ */
+export function ownMachineMiB(root: number): number {
+  const files = withDescendants([root]).map((pid) => `/proc/${pid}/status`)
+  return (
+    (sum(files.map((file) => field(file, 'RssAnon'))) + Math.max(...files.map((file) => field(file, 'RssFile')))) / 1024
+  )
 }
 
 function withDescendants(roots: readonly number[]): number[] {

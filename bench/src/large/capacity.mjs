@@ -60,6 +60,7 @@ export async function* measureCapacity(system, { keys, bytes, dir }) {
     yield peak('until then')
     await system.lead(leader)
     yield ['a scan of the new member, s', await secondsOf(compare)]
+    await system.historyCopied()
     const file = join(dir, 'backup')
     yield ['a backup, s', await secondsOf(() => system.backup(file))]
     await db.close()

@@ -44,7 +44,7 @@ export async function* measure(system, { keys, bytes, dir }) {
     yield ['the same at the device', ((await deviceBytes(dir)) - received) / clients.length / (half * bytes)]
   yield ['private memory of a member, MiB', perMember('status', 'RssAnon') / 1024]
   await system.killAll()
-  yield ['disk of a member, MiB', parseInt(await run('du', ['-sm', system.dir])) / clients.length]
+  yield ['disk of a member, MiB', (await mibOf(system.dir)) / clients.length]
   const reads = clients.map(read)
   const [restart] = await Promise.all([secondsOf(() => Promise.any(reads)), system.startAll(), ...reads])
   yield ['kill all, until the first read, s', restart]
@@ -59,6 +59,12 @@ export async function* measure(system, { keys, bytes, dir }) {
   yield* besidePuts('a wiped member is back', clients[leader], () =>
     system.wipe(wiped).then(() => read(clients[wiped])),
   )
+  await system.historyCopied()
+  yield ["its disk ÷ the leader's", (await mibOf(system.dirOf(wiped))) / (await mibOf(system.dirOf(leader)))]
+}
+
+async function mibOf(dir) {
+  return parseInt(await run('du', ['-sm', dir]))
 }
 
 async function* besidePuts(name, call, work) {

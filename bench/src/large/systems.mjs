@@ -1,7 +1,6 @@
 // The clusters that hold a large store. Members are numbered in the order of `addresses`.
 import { randomUUID } from 'node:crypto'
 import { existsSync, renameSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
 import { COMMAND } from '../../../test/kit/command.mjs'
@@ -51,13 +50,16 @@ async function etcd() {
       const [id, , name, peer] = (await list()).find((fields) => fields[4].endsWith(cluster.addresses[member]))
       await cluster.kill(member)
       await eventually('the removal', async () => (await list()).length === 2 || etcdctl('member', 'remove', id))
-      await rm(join(cluster.dir, name), { recursive: true })
+      renameSync(join(cluster.dir, name), join(cluster.dir, 'wiped'))
       await eventually(
         'the addition',
         async () => (await list()).length === 3 || etcdctl('member', 'add', name, '--peer-urls', peer),
       )
       cluster.start(member, { 'initial-cluster-state': 'existing' })
     },
+    dirOf: (member) => join(cluster.dir, `e${member}`),
+    // A snapshot of etcd includes its key history.
+    historyCopied: async () => undefined,
     backup: (file) => etcdctlAt(0)('snapshot', 'save', file),
   }
 }
@@ -65,7 +67,7 @@ async function etcd() {
 async function coppice(bin) {
   // A clean stop saves the code cache, which only a build that has run before would otherwise have for its restart.
   await (await startCoppice({ bin })).close()
-  const { dev, dir, addresses, pids, start, close } = await startCoppice({ bin })
+  const { dev, dir, addresses, pids, start, close } = await startCoppice({ bin, restartAfter: '1ms' })
   let admin = connectAdmin(dev.url)
   const replicas = () => dev.clusterJson.replicas
   const wholeAfter = (epoch) =>
@@ -97,11 +99,18 @@ async function coppice(bin) {
     async wipe(member) {
       const { epoch } = await wholeAfter(0)
       const { id, pid } = replicas()[member]
-      process.kill(pid, 'SIGKILL')
+      // The supervisor restarts the server at once, so the directory must be gone before it dies.
+      process.kill(pid, 'SIGSTOP')
       renameSync(join(dev.dataDir, id), join(dir, 'wiped'))
-      await rm(join(dir, 'wiped'), { recursive: true, maxRetries: 3 })
+      process.kill(pid, 'SIGKILL')
       await wholeAfter(epoch)
     },
+    dirOf: (member) => join(dev.dataDir, replicas()[member].id),
+    historyCopied: () =>
+      eventually('the copy of the key history', async () => {
+        const { groups } = await (await fetch(`http://${replicas()[0].address}/liveness`)).json()
+        return Object.values(groups).every(({ missingHistory = [] }) => missingHistory.length === 0)
+      }),
     backup: (file) => run(process.execPath, [bin, '--data', dev.dataDir, 'backup', file]),
     async restore(file) {
       await admin.close()

@@ -13,7 +13,7 @@ import { note, numberOf, optionsOf, runTool, UsageError } from '../../dist/base/
 import { millisOf } from '../base/calls.mjs'
 import { GrpcClient } from '../base/grpc.mjs'
 import { commandsOf, measureRow, printResults } from '../base/results.mjs'
-import { loadsOf, PodStore } from './pod-store.mjs'
+import { DELETE_ROW, loadsOf, PodStore } from './pod-store.mjs'
 
 /** A row that takes less than this on all systems together gets several times the runs. */
 const MIN_RUN_MS = 1_500
@@ -27,10 +27,10 @@ await runTool(async (atEnd) => {
   const stores = {}
   const fill = async (name, cluster) => {
     atEnd(cluster.close)
-    const client = new GrpcClient(cluster.addresses[1])
-    atEnd(() => client.close())
+    const clients = cluster.addresses.map((address) => new GrpcClient(address))
+    atEnd(() => clients.forEach((client) => client.close()))
     note(`${name}: writing ${keys} keys`)
-    stores[name] = new PodStore(client, keys)
+    stores[name] = new PodStore(clients, keys)
     await stores[name].fill(bytes)
   }
   await fill('etcd', await startEtcd(3, { detached: true }))
@@ -38,6 +38,7 @@ await runTool(async (atEnd) => {
   await sleep(1_000 * settle)
   const results = {}
   for (const [row, load] of Object.entries(loadsOf(keys))) {
+    if (row === DELETE_ROW) for (const store of Object.values(stores)) await store.warmUpDeletes()
     const measure = (store) => millisOf(() => load(store))
     const warmUpMs = await millisOf(() => measureRow({}, `${row} (warm-up)`, stores, 1, measure))
     const repeats = Math.min(MAX_REPEATS, Math.ceil(MIN_RUN_MS / warmUpMs))

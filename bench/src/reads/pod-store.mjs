@@ -22,6 +22,9 @@ const rangeOf = (prefix) => ({ 1: prefix, 2: endOf(prefix) })
 const revisionOf = (response) => decode(response[1][0])[3][0]
 const ALL = rangeOf('/pods/')
 
+export const DELETE_ROW = 'delete a namespace, with prev_kv'
+const WARM_UP_DELETES = 10
+
 export function loadsOf(keys) {
   const changes = keys / 10
   return {
@@ -39,19 +42,22 @@ export function loadsOf(keys) {
     [`a watch replays ${whole(changes)} changes`]: (store) => store.replay(ALL, changes),
     '100 watches replay a namespace each': (store) =>
       together(NAMESPACES, (n) => store.replay(rangeOf(prefixOf(n)), changes / NAMESPACES)),
-    'delete a namespace, with prev_kv': (store) => store.deleteNamespace(),
+    [DELETE_ROW]: (store) => store.deleteNamespace(),
   }
 }
 
 export class PodStore {
   /** The revision before any key was overwritten. */
   past = 0
+  #members
   #client
   #keys
   #deleted = 0
 
-  constructor(client, keys) {
-    this.#client = client
+  /** `members` has a client for each member. The loads use the second. */
+  constructor(members, keys) {
+    this.#members = members
+    this.#client = members[1]
     this.#keys = keys
   }
 
@@ -98,6 +104,13 @@ export class PodStore {
       received += events.length
       return received >= expected
     })
+  }
+
+  /** A delete runs on every member, whereas the reads have warmed the files and the code of only one. */
+  async warmUpDeletes() {
+    for (const member of this.#members)
+      await shared(NAMESPACES, 4, (n) => member.call('KV/Range', rangeOf(prefixOf(n))))
+    for (let n = 0; n < WARM_UP_DELETES; n++) await this.deleteNamespace()
   }
 
   async deleteNamespace() {

@@ -1,5 +1,5 @@
-// npm run bench -- scoreboard: five benchmarks on this build, the last release and etcd. It marks each row that etcd wins
-// or that got worse by more than 5 %, and writes the tables of docs/performance.md and README.md after each part.
+// npm run bench -- scoreboard: five benchmarks on this build, the last release and etcd. It prints all three, and marks each row
+// that is more than a fifth behind. After each part, it writes the comparison with etcd into docs/performance.md and README.md.
 // The scoreboard needs Linux, root, etcd, etcdctl, cc, ip and ss. If a part fails, it runs the others and exits with 1.
 //
 //   --size full        about 50 minutes and 30 GiB of disk; quick takes about 10, and tiny only checks that all parts work
@@ -19,7 +19,8 @@ import { ROOT } from '../../dist/base/coppice.js'
 import { machine } from '../../dist/base/machine.js'
 import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
 import { checkOut, commitOf } from '../../dist/compare/checkout.js'
-import { sectionOf, withSummary, withTables } from './pages.mjs'
+import { tableOf } from '../base/results.mjs'
+import { withSummary, withTables } from './pages.mjs'
 import { PARTS, SIZES } from './parts.mjs'
 
 const NAMES = Object.keys(PARTS)
@@ -35,7 +36,7 @@ await runTool(async (atEnd) => {
   if (!isInstalled('etcd') || !isInstalled('etcdctl')) throw new UsageError('etcd and etcdctl must be on the PATH')
   const release = options.release === '' ? buildLastRelease(tempDir(atEnd)) : resolve(options.release)
   if (!existsSync(join(release, 'packages/cli/dist'))) throw new UsageError(`--release: ${release} is no built clone`)
-  const setting = settingOf(release)
+  const setting = describeSetting()
   mkdirSync(out, { recursive: true })
   const interrupted = new AbortController()
   for (const name of names) {
@@ -47,7 +48,7 @@ await runTool(async (atEnd) => {
       const results = resultsOf(await runPart(atEnd, interrupted, [...line.split(' '), '--release', release]))
       const board = { command: `npm run bench -- ${line} --release DIR`, setting, results }
       writeFileSync(join(out, `${name}.json`), JSON.stringify(board))
-      console.log(`${sectionOf(name, board)}\n`)
+      console.log(`${board.command}, with ${setting}:\n\n${tableOf(PARTS[name].title, results)}\n`)
       writePages(pages, out)
     } catch (error) {
       note(`the part ${name} has failed: ${error.message}`)
@@ -98,11 +99,11 @@ function buildLastRelease(parent) {
   return dir
 }
 
-function settingOf(release) {
-  const [today, last] = [ROOT, release].map((dir) => readJson(join(dir, 'package.json')).version)
+function describeSetting() {
+  const { version } = readJson(join(ROOT, 'package.json'))
   const [etcd] = /\d+\.\d+\.\d+/.exec(execFileSync('etcd', ['--version'], { encoding: 'utf8' }))
   const { cores, cpu, node } = machine()
-  return `Coppice ${today} and ${last}, etcd ${etcd} and Node ${node} on ${cores} cores (${cpu})`
+  return `Coppice ${version}, etcd ${etcd} and Node ${node} on ${cores} cores (${cpu})`
 }
 
 function readJson(path) {

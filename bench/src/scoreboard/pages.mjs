@@ -2,8 +2,13 @@
 import { loses, tableOf } from '../base/results.mjs'
 import { PARTS } from './parts.mjs'
 
-export function sectionOf(name, { command, setting, results }) {
-  return `\`${command}\`, with ${setting}:\n\n${tableOf(PARTS[name].title, results)}`
+/** The manual describes one release, so its tables leave out the figures of the last one. */
+function sectionOf(name, { command, setting, results }) {
+  const rows = Object.entries(results).map(([row, { coppice, etcd, redis }]) => [
+    row,
+    { coppice, etcd, ...(redis && { redis }) },
+  ])
+  return `\`${command}\`, with ${setting}:\n\n${tableOf(PARTS[name].title, Object.fromEntries(rows))}`
 }
 
 /** A part that was not measured keeps its table. */
@@ -24,7 +29,7 @@ export function withSummary(page, boards) {
   const lost = all.filter((figures) => loses(figures, 'etcd'))
   const versions = new Set(Object.values(boards).map(({ setting }) => /etcd [\d.]+/.exec(setting)[0]))
   const intro = `Three members of Coppice beside three of ${[...versions].join(' and ')}, on one host with the clients:`
-  const total = `etcd wins ${lost.length} of the ${all.length} rows of the [scoreboard](docs/performance.md).`
+  const total = `etcd wins ${lost.length} of the ${all.length} rows of the [scoreboard](docs/performance.md) by more than a fifth.`
   return withSection(page, 'summary', `${intro}\n\n${tableOf('less is better', Object.fromEntries(shown))}\n\n${total}`)
 }
 

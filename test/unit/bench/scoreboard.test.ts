@@ -1,6 +1,7 @@
 // The scoreboard's marks, and the pages that it writes.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { tableOf } from '../../../bench/src/base/results.mjs'
 import { jsonValues } from '../../../bench/src/base/values.mjs'
 import { withSummary, withTables } from '../../../bench/src/scoreboard/pages.mjs'
 import { PARTS } from '../../../bench/src/scoreboard/parts.mjs'
@@ -8,7 +9,7 @@ import { PARTS } from '../../../bench/src/scoreboard/parts.mjs'
 const pageOf = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 const results = {
   'row-won': { coppice: [1], etcd: [2], release: [1] },
-  'row-close': { coppice: [104], etcd: [100], release: [100] },
+  'row-close': { coppice: [119], etcd: [100], release: [100] },
   'row-lost': { coppice: [3], etcd: [2], release: [3] },
   'row-worse': { coppice: [3], etcd: [4], release: [2] },
   'row-failed': { coppice: [1, null], etcd: [2, 2], release: [1, 1] },
@@ -17,10 +18,21 @@ const results = {
 const board = { command: 'a command', setting: 'a host', results }
 const rowsIn = (page: string) => page.split('\n').filter((line) => /^\|.*\brow-/.test(line))
 
-test('a row is marked if it is more than 5 % behind etcd or the last release, or has failed', () => {
-  const rows = rowsIn(withTables(pageOf('docs/performance.md'), { reads: board }))
+test('a row is marked if it is more than a fifth behind etcd or the last release, or has failed', () => {
+  const rows = rowsIn(tableOf('', results))
   const marks = rows.map((row) => row.match(/etcd wins|got worse/g)?.join() ?? '')
   expect(marks).toEqual(['', '', 'etcd wins', 'got worse', 'etcd wins,got worse', ''])
+})
+
+test('a ratio is that of the two printed figures', () => {
+  const table = tableOf('', { 'row-even': { coppice: [30, 44.94, 70], etcd: [45.26, 38, 60] } })
+  expect(rowsIn(table)).toEqual([expect.stringMatching(/44\.9 \| 45\.3 \| +0\.99 \| +\|$/)])
+})
+
+test('the manual says nothing about the last release', () => {
+  expect(withTables('<!-- scoreboard: reads --><!-- /scoreboard -->', { reads: board })).not.toMatch(
+    /last release|got worse/,
+  )
 })
 
 test('a latency that Coppice trades for something else is marked as lost by design', () => {
