@@ -1,16 +1,16 @@
-// Reads the commands of docs/operating/disaster-recovery.md, for the drill and for the test of that page.
+// Reads the commands of a page of docs/operating, for the drill and for the tests of that page.
 import { readFileSync } from 'node:fs'
-
-const PAGE = readFileSync(new URL('../../docs/operating/disaster-recovery.md', import.meta.url), 'utf8')
 
 /**
  * The commands of a section, each with the host that the comment before it names. `isNew` marks the commands that set
  * up a host.
  * @param {string} title
+ * @param {string} [page]
  * @returns {{ ip: string, isNew: boolean, line: string }[]}
  */
-export function runbook(title) {
-  const section = PAGE.split(/^## /m).find((each) => each.startsWith(`${title}\n`))
+export function runbook(title, page = 'disaster-recovery.md') {
+  const text = readFileSync(new URL(`../../docs/operating/${page}`, import.meta.url), 'utf8')
+  const section = text.split(/^## /m).find((each) => each.startsWith(`${title}\n`))
   let comment = ''
   return [...section.matchAll(/```sh\n(.*?)```/gs)]
     .flatMap(([, block]) => block.trim().split('\n'))

@@ -208,7 +208,13 @@ export class Cluster {
     this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to: [], unregister: [...lost] }, 10, then)
   }
 
-  #requestChange(to: NodeId[], more?: { handover?: true; standbys?: NodeId[] }): void {
+  /** An operator promotes or demotes a replica. */
+  requestRole({ id }: ReplicaHost, mayVote: boolean): void {
+    if (mayVote) this.oracle.standbys.barred.delete(id)
+    this.#requestChange([], { roles: { ids: [id], mayVote } })
+  }
+
+  #requestChange(to: NodeId[], more?: Partial<Extract<ClientToConfig, { kind: 'admin' }>>): void {
     const adminId = `admin-${++this.#admins}`
     this.#ask({ kind: 'admin', requestId: 0, adminId, group: DEFAULT_GROUP, to, ...more }, 10)
   }

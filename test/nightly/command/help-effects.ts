@@ -32,6 +32,8 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['session revoke', noKey('bound/')],
   ['host remove r3 --dry-run', { prints: /r3/, leaves: ['coppice status -o json || true', /"id":"r3"/] }],
   ['host remove r3', { leaves: ['coppice status -o json || true', /^(?![^]*"id":"r3")[^]*"id":"r2"/] }],
+  ['host demote r2 r3', members(/\["r1"$/m)],
+  ['host promote r2 r3', members(/r2.*r3|r3.*r2/)],
   [
     'configsvc replace c1',
     { leaves: ['coppice status -o json --config 10.0.0.9:7101 || true', /^(?![^]*"id":"c1")[^]*"id":"c4"/] },

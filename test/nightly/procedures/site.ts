@@ -53,7 +53,7 @@ export class Site {
   /** A certificate of the user root from each CA of users. Only the last CA is still trusted. */
   readonly users: (Identity & { readonly ca: string })[] = []
   readonly written: string[] = []
-  readonly #dir = mkdtempSync(join(tmpdir(), 'coppice-procedures-'))
+  protected readonly dir = mkdtempSync(join(tmpdir(), 'coppice-procedures-'))
   readonly #random: () => number
   #command: string
   #port = ''
@@ -63,16 +63,16 @@ export class Site {
   constructor(random: () => number, release?: string) {
     this.#random = random
     this.#command =
-      release === undefined ? COMMAND : join(unpackPackages(this.#dir, release), '@coppice/cli/bin/coppice.js')
+      release === undefined ? COMMAND : join(unpackPackages(this.dir, release), '@coppice/cli/bin/coppice.js')
     onTestFinished(async () => {
       await Promise.all(this.hosts.map((host) => host.remove()))
-      rmSync(this.#dir, { recursive: true })
+      rmSync(this.dir, { recursive: true })
     })
   }
 
   async start(flagsOf: (index: number) => string[] = () => []): Promise<void> {
     this.#port = (await freeAddress()).split(':')[1]!
-    this.token = JSON.parse(await this.#add(['init', ...flagsOf(0)])).token
+    this.token = JSON.parse(await this.add(['init', ...flagsOf(0)])).token
     for (const index of [1, 2]) await this.join(...flagsOf(index))
     await this.untilWhole()
     const calls = {
@@ -84,7 +84,7 @@ export class Site {
   }
 
   async join(...flags: string[]): Promise<void> {
-    await this.#add(['join', ...flags], await succeeds(this.hosts[0]!, 'invite'))
+    await this.add(['join', ...flags], await succeeds(this.hosts[0]!, 'invite'))
   }
 
   async run(procedure: Procedure): Promise<void> {
@@ -93,7 +93,7 @@ export class Site {
       size3: () => this.#resize(3),
       size5: () => this.#resize(5),
       replace: () => this.#replaceHost(),
-      rotate: () => this.#rotateCa(),
+      rotate: () => this.rotateCa(),
       users: () => this.#changeUsersCa(),
       restore: () => this.#restore(),
       upgrade: () => this.#upgrade(),
@@ -104,16 +104,16 @@ export class Site {
 
   async write(): Promise<void> {
     const key = `written/${this.written.length}`
-    await succeeds(this.#running, 'kv', 'put', key, 'yes')
+    await succeeds(this.running, 'kv', 'put', key, 'yes')
     this.written.push(key)
   }
 
   async report(command: string) {
-    return JSON.parse((await this.#running.coppice([command, '-o', 'json'])).out)
+    return JSON.parse((await this.running.coppice([command, '-o', 'json'])).out)
   }
 
   async voters(): Promise<Host[]> {
-    const { voters } = JSON.parse(await succeeds(this.#running, 'size', '-o', 'json'))
+    const { voters } = JSON.parse(await succeeds(this.running, 'size', '-o', 'json'))
     return this.hosts.filter((host) => voters.includes(serversOf(host)[0].id))
   }
 
@@ -141,14 +141,14 @@ export class Site {
   }
 
   fileWith(name: string, text: string): string {
-    writeFileSync(join(this.#dir, name), text)
-    return join(this.#dir, name)
+    writeFileSync(join(this.dir, name), text)
+    return join(this.dir, name)
   }
 
   /** Presents a certificate, or else the token. Resolves with the HTTP status, or with the code of a connection error. */
   post(address: string, path: string, body: object, as?: Identity): Promise<number | string | undefined> {
     const caller = as === undefined ? { headers: { authorization: this.token } } : { cert: as.chain, key: as.key }
-    const ca = serversOf(this.#running)[1].credentials.roots
+    const ca = serversOf(this.running)[1].credentials.roots
     return new Promise((resolve) => {
       request(`https://${address}${path}`, { method: 'POST', agent: false, ca, ...caller })
         .on('response', (response) => resolve(response.resume().statusCode))
@@ -157,11 +157,11 @@ export class Site {
     })
   }
 
-  get #running(): Host {
+  protected get running(): Host {
     return this.hosts.find(({ isRunning }) => isRunning)!
   }
 
-  #add(args: readonly string[], stdin?: string): Promise<string> {
+  protected add(args: readonly string[], stdin?: string): Promise<string> {
     const host = new Host([])
     host.command = this.#command
     this.hosts.push(host)
@@ -171,7 +171,7 @@ export class Site {
 
   async #resize(size: number): Promise<void> {
     while (this.hosts.length < size) await this.join()
-    await succeeds(this.#running, 'size', String(size))
+    await succeeds(this.running, 'size', String(size))
     this.size = size
     // A host stops its config server some seconds after that server has lost its vote.
     const voters = await this.voters()
@@ -185,11 +185,11 @@ export class Site {
     const [, { id }] = serversOf(lost)
     await lost.remove()
     this.hosts = this.hosts.filter((host) => host !== lost)
-    await succeeds(this.#running, 'host', 'remove', id)
+    await succeeds(this.running, 'host', 'remove', id)
     await this.join()
   }
 
-  async #rotateCa(): Promise<void> {
+  protected async rotateCa(): Promise<void> {
     const voter = this.pick(await this.voters())
     this.oldServers.push(...serversOf(voter).map(({ credentials }) => identityOf(credentials)))
     const untilFollowed = (): Promise<void> => eventually('common CA', () => expect(this.trustedCas()).toHaveLength(1))
@@ -214,10 +214,10 @@ export class Site {
   }
 
   async #restore(): Promise<void> {
-    const file = join(this.#dir, `backup-${this.#started}`)
+    const file = join(this.dir, `backup-${this.#started}`)
     await succeeds(this.pick(await this.voters()), 'backup', file, '--plaintext-ca-key')
     await Promise.all(this.hosts.splice(0).map((host) => host.remove()))
-    await this.#add(['init', '--restore', file])
+    await this.add(['init', '--restore', file])
     this.size = Math.max(3, this.size)
     while (this.hosts.length < this.size) await this.join()
   }

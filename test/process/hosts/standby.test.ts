@@ -71,6 +71,11 @@ describe.skipIf(network === undefined)('a standby at another site', { timeout: 2
     ])
   })
 
+  test('cannot be left without a voter', async () => {
+    const { code, err } = await home.coppice(['host', 'demote', 'r1'])
+    expect([code, err]).toEqual([4, expect.stringContaining('no host would be left to vote')])
+  })
+
   test('serves stale reads, watches and backups while it is cut off, also after a restart', async () => {
     setLink('down')
     lostVersion = (await json(home, 'kv', 'put', 'greeting', 'lost')).version
@@ -86,10 +91,16 @@ describe.skipIf(network === undefined)('a standby at another site', { timeout: 2
   })
 
   test('is recovered only with consent to the loss, and fences the old cluster', async () => {
+    const [withKey, withoutKey] = [join(home.dataDir, 'ca.backup'), join(standby.dataDir, 'copy.backup')]
+    await succeeds(home, 'backup', withKey, '--plaintext-ca-key')
     await home.stop('SIGINT')
     await standby.stop('SIGINT')
+    expect(await json(standby, 'recover', '--dry-run', '--ca-from', withKey)).toMatchObject({ ca: 'backup' })
+    expect((await standby.coppice(['recover', '--ca-from', withoutKey])).err).toContain('does not have the key of a CA')
     const refused = await standby.coppice(['recover', '--yes'])
-    expect(refused.err).toMatch(/STANDBY, has every write acknowledged before 20[^]*add --allow-data-loss/)
+    expect(refused.err).toMatch(
+      /STANDBY, has every write acknowledged before 20[^]*any other group: LOST[^]*add --allow-data-loss/,
+    )
     const { groups } = JSON.parse(await standby.start(['recover', '--yes', '--allow-data-loss', '-o', 'json']))
     expect(groups).toMatchObject([{ standing: 'standby', completeUntil: expect.any(String) }])
     expect(await succeeds(standby, 'kv', 'get', 'greeting')).toContain('hello')

@@ -55,6 +55,42 @@ export const STANDBY_SCENARIOS: readonly Scenario[] = [
     { ...SHORT_LOG, spares: 1, healMs: 12_000 },
   ),
   scripted(
+    'standby-and-member-change-roles',
+    async (s) => {
+      const [standby, client] = [await nonVotingStandby(s), s.client('writer')]
+      const member = s.c.random.shuffle(s.members)[0]!
+      const setRole = async (host: ReplicaHost, mayVote: boolean): Promise<void> => {
+        const isSet = (): boolean =>
+          s.c.oracle.registers.newest![mayVote ? 'promoted' : 'demoted']?.includes(host.id) === true
+        while (!isSet()) {
+          s.c.requestRole(host, mayVote)
+          await s.until(isSet, 2_000)
+        }
+      }
+      await setRole(standby, true)
+      // The members compact their logs meanwhile, so only a replica that has followed needs no snapshot.
+      await client.puts('k', 100)
+      await s.sleep(1_000)
+      await setRole(member, false)
+      const { leader } = s
+      leader.crash()
+      await client.puts('k', 3)
+      await s.until(() => s.running(3) && !s.members.includes(member), 10_000)
+      const { members, history } = s.c.oracle.registers.newest!
+      check(!members.includes(member.id), 'F8', () => 'the demoted replica is still a member')
+      const isCopied = history.some(({ catchUp }) => catchUp.some(({ id, how }) => id === standby.id && how === 'full'))
+      check(!isCopied, 'F8', () => 'the promoted replica copied the state again')
+      leader.start()
+      s.c.oracle.standbys.barred.add(member.id)
+      standby.crash()
+      await client.puts('k', 3)
+      await s.sleep(3_000)
+      standby.start()
+      await s.until(() => s.running(3) && hasCaughtUp(s, member))
+    },
+    { ...SHORT_LOG, spares: 0, nonVoting: 1, healMs: 30_000 },
+  ),
+  scripted(
     'standby-waits-for-disk-space',
     async (s) => {
       const standby = await nonVotingStandby(s)

@@ -339,6 +339,16 @@ export class Network {
     return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to: [], size }, adminId, 20_000)
   }
 
+  setRoles(ids: NodeId[], mayVote: boolean): AdminResult {
+    const [adminId, roles] = [`roles-${ids.join()}-${this.now}`, { ids, mayVote }]
+    return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to: [], roles }, adminId, 20_000)
+  }
+
+  unregister(id: NodeId): AdminResult {
+    const [adminId, unregister] = [`unregister-${id}-${this.now}`, [id]]
+    return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to: [], unregister }, adminId, 20_000)
+  }
+
   withdrawVote(id: NodeId): AdminResult {
     const [adminId, change] = [`withdraw-${id}-${this.now}`, { add: null, remove: id }]
     return this.#askAdmin(

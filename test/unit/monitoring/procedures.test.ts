@@ -4,9 +4,11 @@ import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { expect, test } from 'vitest'
 import { moveNotices } from '../../../packages/cli/src/change/resize.js'
 import { Reachability } from '../../../packages/configsvc/src/core/liveness/reachability.js'
+import { singleCopyFindings } from '../../../packages/monitoring/src/diagnosis/availability/members.js'
+import { preferenceFindings } from '../../../packages/monitoring/src/diagnosis/availability/placement.js'
 import { toleranceFindings } from '../../../packages/monitoring/src/diagnosis/availability/tolerance.js'
 import { securityFindings } from '../../../packages/monitoring/src/diagnosis/security/index.js'
-import { assessInspected } from '../../../packages/monitoring/src/diagnosis/view/assessment.js'
+import { assess, assessInspected } from '../../../packages/monitoring/src/diagnosis/view/assessment.js'
 
 /** One host for each letter of `zones`. The first hosts vote. */
 function hostsIn(zones: string, voters = 3, changes: Partial<ConfigState> = {}) {
@@ -21,14 +23,25 @@ function hostsIn(zones: string, voters = 3, changes: Partial<ConfigState> = {}) 
     ...{ members: up.slice(0, 3), wanted: 3, size: 3, followsSize: true },
     ...changes,
   }
-  const { members, followsSize } = state
+  const { members, wanted, followsSize, preferred, standbys, nonVoting } = state
   const eligible = up.filter((id) => !members.includes(id))
   const liveness: Liveness = {
     leader: 'c1',
     configServers: { up: configServers.map(({ id }) => id), down: [], count: voters },
     places: Object.fromEntries([...configServers, ...servers].map((server) => [server.id, server])),
     groups: {
-      main: { members, wanted: 3, minReplicas: 2, up, down: [], eligible, ...(followsSize && { followsSize }) },
+      main: {
+        members,
+        wanted,
+        minReplicas: 2,
+        up,
+        down: [],
+        eligible,
+        ...(followsSize && { followsSize }),
+        ...(preferred && { preferred }),
+        ...(standbys && { namedStandbys: standbys }),
+        ...(nonVoting && { nonVoting }),
+      },
     },
   }
   return { state, liveness, servers: configServers.map((each) => ({ ...each, kind: 'config' as const, zone: null })) }
@@ -58,6 +71,33 @@ test('an interrupted change of the size is a finding', () => {
   for (const looked of [hostsIn('aaaaa', 5), hostsIn('aaaaa', 4), hostsIn('aaa', 3, { size: undefined })])
     expect(findingsOf(looked)).toMatchObject([{ name: 'size', commands: ['coppice size 3'] }])
   expect(findingsOf(hostsIn('aaaaa'))).toEqual([])
+})
+
+test('an interrupted demotion is completed without a change of the size', () => {
+  expect(findingsOf(hostsIn('aaaa', 4, { demoted: ['r2'], nonVoting: ['r2'] }))).toMatchObject([
+    { name: 'size', commands: ['coppice host demote c2'] },
+  ])
+})
+
+test.each<[string, string, number, 'run' | 'server', string[]]>([
+  ['a vote is vacant', 'aa', 2, 'run', ['coppice invite']],
+  ['there is a spare', 'aaa', 3, 'server', ['coppice reconfigure --to r1,r3 --standby r2']],
+  ['there is none', 'aa', 2, 'server', []],
+])('the advice for the place of a removed member keeps the standby if %s', (_, zones, voters, by, commands) => {
+  const layout = { members: ['r1', 'r2'], wanted: 2, followsSize: undefined, preferred: ['r1'], standbys: ['r2'] }
+  const looked = hostsIn(zones, voters, layout)
+  expect(preferenceFindings(looked.liveness, assessInspected(looked, by).context)).toMatchObject([{ commands }])
+})
+
+test.each<[number, string]>([
+  [100, 'r1 is the only member'],
+  [100_000, 'r1 holds the only copy of the data'],
+])('beside standbys that lag by %i ms, %s', (standbyLagMs, cause) => {
+  const { state, liveness } = hostsIn('aaa', 3, { members: ['r1'], wanted: 1, standbys: ['r2', 'r3'] })
+  const seen = state.servers.map(({ id }) => ({ id, kind: 'replica' as const, role: 'up' as const, standbyLagMs }))
+  const voters = state.configServers.map(({ id }) => ({ id, kind: 'config' as const, role: 'up' as const }))
+  const { groups, context } = assess(state, [...voters, ...seen], [], 'run', { liveness })
+  expect(singleCopyFindings(groups[0]!, context)).toMatchObject([{ cause, commands: ['coppice invite'] }])
 })
 
 test('hosts that have twice failed to dial each other are named', () => {

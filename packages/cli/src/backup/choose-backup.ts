@@ -38,6 +38,22 @@ export async function chooseToExamine(settings: Settings, location: string): Pro
   return path
 }
 
+/** Returns the newest intact file of a location that is `wanted`, among those that have the key of a CA. */
+export async function chooseWithCaKey(
+  settings: Settings,
+  location: string,
+  isWanted: (file: OpenedBackup) => boolean,
+): Promise<OpenedBackup | undefined> {
+  const { histories, unreadable } = await listBackups(settings, location)
+  const files = histories.flatMap((history) => history.files).filter(({ content }) => content.hasCaKey)
+  if (histories.length === 0 && unreadable.length > 0) throw unreadable[0]!.error
+  return firstIntact(
+    settings,
+    files.map(({ path }) => pathBelow(location, path)),
+    isWanted,
+  )
+}
+
 /** Chooses the intact file with the newest data, and completes it from the other files of its history. */
 export async function chooseToRestore(settings: Settings, location: string, intent: RestoreIntent): Promise<Choice> {
   const history = await chooseHistory(settings, location, (listing) =>

@@ -64,7 +64,8 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
     const code = await fetchCode(ofGroup, addresses)
     const spec = (await hostedAt(addresses[0]!)).find((each) => each.group === group)
     const found = { wanted: state?.wanted ?? spec?.wanted, params: state?.params, machine: spec?.machine, code }
-    return { settings: found, addresses, epoch: state?.epoch, withoutHistory: request.withoutHistory }
+    const layout = state?.standbys && { hasStandbys: true as const }
+    return { settings: { ...found, ...layout }, addresses, epoch: state?.epoch, withoutHistory: request.withoutHistory }
   }
   const hosted = new Map<string, Promise<readonly GroupHere[]>>()
   const hostedAt = (address: string): Promise<readonly GroupHere[]> => {

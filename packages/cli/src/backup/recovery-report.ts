@@ -1,14 +1,16 @@
 // Describes a recovery plan to the operator who must confirm it. It claims only what the survivor's disks prove.
 import { describeDroppedHistory, describeMissing, lostField } from '@coppice/server/internal/backup'
 import type { GroupPlan, RecoveryPlan } from '@coppice/server/internal/rebuild'
+import type { RecoveryCa } from './recovery-ca.js'
 
-export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): string {
+export function describePlan(plan: RecoveryPlan, ca: RecoveryCa['source'] | undefined): string {
   const { clusterId, configServer, replica, groups, missing, lost, silent } = plan
   const isCertain = missing.length + lost.length > 0 || groups.some(({ standing }) => standing !== 'standby')
   return [
     `Recovery of cluster ${clusterId} from this host (${configServer.id}, ${replica.id}):`,
     ...groups.map((group) => `  group ${group.group}: ${describeGroup(group)}`),
     ...missing.map(({ group, reason }) => `  group ${group}: LOST, because ${reason}`),
+    ...(plan.knowsAllGroups ? [] : [UNKNOWN_GROUPS]),
     ...lost.map((item) => `  ${describeMissing(item)}`),
     ...plan.withoutHistory.map((group) => `  ${describeDroppedHistory(group)}`),
     '',
@@ -20,11 +22,15 @@ export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): 
     'Writes that were in flight may take effect.',
     `${configServer.id} becomes the only config server, and ${replica.id} the only member of every group. The old stores are kept.`,
     'The other hosts stop, and are fenced off, as soon as they or a client reach this one. They keep their data, and report the writes that this host lacks.',
-    keepsCa === false
-      ? "This host does not have the key of the cluster's CA, so a new CA is created: the URL of every application will change."
+    ...(ca === 'backup' ? ["The key of the cluster's CA is taken from the backup."] : []),
+    ca === 'new'
+      ? "This host does not have the key of the cluster's CA, so a new CA is created: the URL of every application will change. To keep the CA, add --ca-from BACKUP --identity KEY."
       : `Applications must reconnect. They keep their token, and their URL if it names ${configServer.address}.`,
   ].join('\n')
 }
+
+const UNKNOWN_GROUPS =
+  '  any other group: LOST. This host has no vote, so it cannot name a group that was created while it was cut off'
 
 function describeSuccessor({ successor }: RecoveryPlan): string {
   return (
@@ -51,7 +57,7 @@ function describeGroup({ standing, completeThrough, newestEpoch, currentAtMs }: 
     : `INCOMPLETE, has the writes up to epoch ${completeThrough}, but the group continued to epoch ${newestEpoch} without this host`
 }
 
-export function planAsJson(plan: RecoveryPlan): object {
+export function planAsJson(plan: RecoveryPlan, ca: RecoveryCa['source'] | undefined): object {
   const { clusterId, lossless, groups, missing, lost, withoutHistory, silent, successor } = plan
   return {
     replaces: clusterId,
@@ -61,6 +67,8 @@ export function planAsJson(plan: RecoveryPlan): object {
       return { group, standing, completeThrough, newestEpoch, ...time, index: store.end }
     }),
     missing,
+    knowsAllGroups: plan.knowsAllGroups,
+    ...(ca !== undefined && { ca }),
     ...lostField(lost),
     ...(withoutHistory.length > 0 && { withoutHistory }),
     unreachable: silent,

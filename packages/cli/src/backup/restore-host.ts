@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { readNames, storeNames, writeAuthority } from '@coppice/authority'
 import { readClientTrust, storeClientTrust } from '@coppice/authority/internal/helpers'
 import { DEFAULT_GROUP, successorId, type BackupManifest, type ClusterId } from '@coppice/protocol'
-import { DEFAULT_CLUSTER_SIZE, sizeFor } from '@coppice/protocol/internal/helpers'
+import { DEFAULT_CLUSTER_SIZE, sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine } from '@coppice/server/internal/host'
 import { foundedGroups, foundRegister, newestOf, recordRestore, surveyCluster } from '@coppice/server/internal/rebuild'
@@ -51,7 +51,7 @@ export function restoreHost(
     await foundRegister(configDir, configServer, {
       clusterId,
       groups,
-      size: sizeFor(Math.max(groups[0]!.wanted, DEFAULT_CLUSTER_SIZE)),
+      size: sizeFor(Math.max(groups[0]!.wanted, votingHostsOf(manifest), DEFAULT_CLUSTER_SIZE)),
       removedGroups: manifest?.removedGroups.filter((name) => restored.every(({ group }) => group !== name)) ?? [],
       formerConfigServers: manifest?.configServers ?? [],
     })
@@ -68,6 +68,12 @@ export function restoreHost(
     note(describeRestored(restored))
     note(urlNotice(manifest))
   })
+}
+
+/** A backup does not record the size, and its members may have been fewer than its voting hosts. */
+function votingHostsOf(manifest: BackupManifest | undefined): number {
+  const { configServers = [], replicas = [] } = manifest?.addresses ?? {}
+  return configServers.filter((voter) => replicas.some((address) => sharesHost({ address: voter }, { address }))).length
 }
 
 const NEW_URL =

@@ -18,8 +18,8 @@ import { sharesStandbys } from './standbys.js'
 import { surplusVoter } from './surplus-voter.js'
 import { advising } from './unknown-outcome.js'
 
-const DEFAULT_TIMEOUT_MS = 120_000
-const ASK_MS = 10_000
+export const DEFAULT_TIMEOUT_MS = 120_000
+export const ASK_MS = 10_000
 const LOOK_EVERY_MS = 1_000
 const REPEAT = 'Run the command again: it continues where it stopped'
 
@@ -78,36 +78,46 @@ export function resize(
       )
     const following = [...asked, ...before.groups.flatMap(({ group, followsSize }) => (followsSize ? group : []))]
 
-    /** Takes one step. Resolves with what is left to do, or else with the result. */
-    const advance = async (): Promise<string | Registers> => {
-      const view = await admin.getGroup()
-      const main = view.state
-      const { liveness } = await groupsEver(ofMain, view)
-      const { up = [], down = [] } = liveness?.configServers ?? {}
+    const result = await stepping(ofMain, admin, deadline, 'the size is set', async (main, liveness) => {
       if (main.size !== size) return `the cluster reports the size ${main.size ?? 'none'}`
-      if (liveness === undefined || up.length + down.length !== main.configServers.length)
-        return 'the config leader has just changed'
       if (main.configServers.length <= size)
         return pendingStep(main, liveness, following, size, areHosts) ?? readRegisters(settings)
-      const { id, address } = surplusVoter(main, down)
+      const { id, address } = surplusVoter(main, liveness.configServers.down)
       await change((adminId) => admin.withdrawVote(id, adminId))
       onStep(`${id} at ${address} no longer votes; the URL of each application must name a host that does`)
       return `${id} was the last to give up its vote`
-    }
-    for (;;) {
-      // Elections are part of the change, and copies of the state make servers slow to answer.
-      const result = await advance().catch((error: unknown) =>
-        isPassing(error) ? messageOf(error) : Promise.reject(error),
-      )
-      if (typeof result !== 'string') {
-        if (result.main.configServers.length < size) onStep(shortfallOf(result.main, size, areHosts))
-        return result
-      }
-      if (performance.now() > deadline)
-        throw new ExitError(EXIT.outcomeUnknown, `the size is set, but ${result}; "coppice doctor" says why. ${REPEAT}`)
-      await sleep(LOOK_EVERY_MS)
-    }
+    })
+    if (result.main.configServers.length < size) onStep(shortfallOf(result.main, size, areHosts))
+    return result
   })
+}
+
+/**
+ * Repeats `advance`, which takes one step and resolves with what is left to do, until it resolves with a result.
+ * `done` says what has been achieved if the deadline passes.
+ */
+export async function stepping<T extends object>(
+  ofMain: Settings,
+  admin: AdminClient,
+  deadline: number,
+  done: string,
+  advance: (main: ConfigState, liveness: Liveness) => Promise<string | T>,
+): Promise<T> {
+  const step = async (): Promise<string | T> => {
+    const view = await admin.getGroup()
+    const { liveness } = await groupsEver(ofMain, view)
+    const { up = [], down = [] } = liveness?.configServers ?? {}
+    if (liveness === undefined || up.length + down.length !== view.state.configServers.length)
+      return 'the config leader has just changed'
+    return advance(view.state, liveness)
+  }
+  for (; ; await sleep(LOOK_EVERY_MS)) {
+    // Elections are part of the change, and copies of the state make servers slow to answer.
+    const result = await step().catch((error: unknown) => (isPassing(error) ? messageOf(error) : Promise.reject(error)))
+    if (typeof result !== 'string') return result
+    if (performance.now() > deadline)
+      throw new ExitError(EXIT.outcomeUnknown, `${done}, but ${result}; "coppice doctor" says why. ${REPEAT}`)
+  }
 }
 
 function isPassing(error: unknown): boolean {
@@ -167,19 +177,19 @@ async function refuseOlderVoters(admin: AdminClient, { configServers }: ConfigSt
 }
 
 /** Only the hosts of `init` and `join` have idle config servers. Other servers may use the same ports. */
-async function areVotersHosts(settings: Settings, { configServers }: ConfigState): Promise<boolean> {
+export async function areVotersHosts(settings: Settings, { configServers }: ConfigState): Promise<boolean> {
   const { answers, failures } = await askServers<Vitals>(configServers, '/process', await httpWayTo(settings))
   if (answers.length === 0) throw failures[0]!.error
   return answers.some(({ value }) => value.startedBy === 'run')
 }
 
-async function change(ask: (adminId: string) => Promise<AdminResult>): Promise<void> {
+export async function change(ask: (adminId: string) => Promise<AdminResult>): Promise<void> {
   const { ok, message } = await ask(randomBytes(16).toString('hex')).catch(advising(REPEAT))
   if (!ok) throw new ExitError(EXIT.conditionNotMet, message)
 }
 
 /** Describes what the cluster has yet to do by itself, or returns undefined if that is nothing. */
-function pendingStep(
+export function pendingStep(
   { configServers: voters, servers, nonVoting = [] }: ConfigState,
   { groups }: Liveness,
   following: readonly string[],

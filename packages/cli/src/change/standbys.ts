@@ -19,14 +19,19 @@ interface Layout {
 
 /** The config leader checks this too, but one of an earlier release could not give the reason. */
 export async function whyNoStandby(admin: AdminClient, state: ConfigState): Promise<string | undefined> {
+  const older = await serversBefore(admin, state, STANDBY_PROTOCOL)
+  return older.length === 0 ? undefined : standbyRefusal(older)
+}
+
+/** The running servers that lack a wire version. */
+export async function serversBefore(admin: AdminClient, state: ConfigState, version: number): Promise<NodeId[]> {
   const answers = await Promise.all([
     ...state.configServers.map((server) => askNamedServer(admin, 'config', server)),
     ...state.servers.map((server) => askNamedServer(admin, 'replica', server)),
   ])
   // A status without a version is that of a server which could not check the caller's token.
   const known = answers.flatMap((answer) => ('silence' in answer || answer.version === '' ? [] : answer))
-  const older = known.filter(({ protocol = 0 }) => protocol < STANDBY_PROTOCOL).map(({ id }) => id)
-  return older.length === 0 ? undefined : standbyRefusal(older)
+  return known.filter(({ protocol = 0 }) => protocol < version).map(({ id }) => id)
 }
 
 /**

@@ -4,6 +4,7 @@ import { DEFAULT_GROUP, firstStoreOf, MAX_GROUPS } from '@coppice/protocol'
 import { hostOfAddress } from '@coppice/protocol/internal/helpers'
 import type {
   Ballot,
+  ConfigServerEntry,
   ConfigStats,
   ConfigState,
   ConnectionId,
@@ -26,6 +27,7 @@ import { GroupController } from './group/controller.js'
 import type { ControllerHost } from './group/controller-host.js'
 import type { AdminRequest } from './group/operators.js'
 import { candidatesOf, placementOf, withPlacement } from './group/preference.js'
+import { isLeftOut, suitability } from './leader-place.js'
 import type { Exits } from './liveness/exits.js'
 import { IdlePace } from './liveness/idle-pace.js'
 import type { OwnHealth } from './liveness/own-health.js'
@@ -280,6 +282,7 @@ export class Leadership {
       if (this.#host.now >= this.#callAt) {
         this.#callAt = this.#host.now + CALL_SILENT_MS
         for (const c of awake) c.callSilent()
+        this.#handOverToMembers()
       }
       // P1: a proposal with an unknown outcome is repeated unchanged.
       const { busy } = this.#changes
@@ -302,8 +305,8 @@ export class Leadership {
   }
 
   /**
-   * P5: asks another voter to start an election at once. Among the voters that hold every chosen value, the one that
-   * answered most recently is asked. Returns false if there is no such voter.
+   * P5: asks another voter to start an election at once. Among the answering voters that hold every chosen value, one
+   * on a member's host is preferred, and then the one that answered last. Returns false if there is no such voter.
    */
   handOver(except: readonly NodeId[] = []): boolean {
     const host = this.#host
@@ -315,11 +318,27 @@ export class Leadership {
       ({ id, storeId }) => id !== host.options.id && !except.includes(id) && proposers.every((p) => p.heldBy(storeId)),
     )
     const lastContactAt = (storeId: StoreId): Millis => rounds.lastContactAt(storeId)
-    const [next] = able.sort((a, b) => lastContactAt(b.storeId) - lastContactAt(a.storeId))
-    if (next === undefined || host.now - lastContactAt(next.storeId) > host.options.election.stepDownMs) return false
+    const main = this.chosen(DEFAULT_GROUP)
+    const rankOf = (voter: ConfigServerEntry): number => (main === undefined ? 0 : suitability(main, voter))
+    const [next] = able
+      .filter((voter) => this.#isVoterUp(voter))
+      .sort((a, b) => rankOf(b) - rankOf(a) || lastContactAt(b.storeId) - lastContactAt(a.storeId))
+    if (next === undefined) return false
     host.out.send(next.id, { kind: 'stand', ballot: this.ballot })
     host.out.event('leadHandedOver', { to: next.id })
     return true
+  }
+
+  /** P5: a leader on a host that the layout leaves out hands over to a member's host, once nothing is being changed. */
+  #handOverToMembers(): void {
+    const { now, options } = this.#host
+    const main = this.chosen(DEFAULT_GROUP)
+    const own = main?.configServers.find(({ id }) => id === options.id)
+    if (main === undefined || own === undefined || !isLeftOut(main, own)) return
+    if (this.attempt !== undefined || this.#changes.busy || this.#proposing.size > 0) return
+    const isUnfit = (voter: ConfigServerEntry): boolean =>
+      suitability(main, voter) === 0 || this.#reachability.isUndialable(now, voter.id)
+    this.handOver(main.configServers.filter(isUnfit).map(({ id }) => id))
   }
 
   /** Called when a server's process appears to be dead. */
@@ -481,11 +500,12 @@ export class Leadership {
     if (main === undefined || this.#proposerByGroup.has(group) || this.#proposerByGroup.size >= MAX_GROUPS) return
     const { wanted, params } = this.#host.options
     // P9: a group that shares the servers of `main` has its standbys. Unless it asks for a number of members, it also
-    // follows the size as `main` does. Beside named standbys, it prefers the same members.
+    // follows the size as `main` does. Beside named standbys, it prefers the same members, if those are enough.
     const { storeId } = report.server
     const ofMain = firstStoreOf(storeId) === storeId ? {} : placementOf(main)
     const followsSize = ofMain.followsSize === true && report.wanted === undefined
-    const placement = { followsSize, standbys: ofMain.standbys, preferred: ofMain.standbys && ofMain.preferred }
+    const preferred = (report.wanted ?? 0) <= main.wanted ? ofMain.standbys && ofMain.preferred : undefined
+    const placement = { ...ofMain, followsSize, preferred }
     const count = followsSize ? main.wanted : wanted
     const genesis = withPlacement(genesisState(group, main.clusterId, main.configServers, count, params), placement)
     this.#addProposer(withRestoredStart(genesis, report)).begin()
@@ -495,7 +515,7 @@ export class Leadership {
     const host = this.#host
     const electorate = this.#electorate
     const proposerByGroup = this.#proposerByGroup
-    let { size } = first
+    let shared = sharedPartOf(first)
     const proposer = new Proposer(this.ballot, first, {
       get now() {
         return host.now
@@ -513,8 +533,9 @@ export class Leadership {
         this.#proposing.delete(proposer)
         host.onChosen(value)
         this.#news.add(value.group)
-        if (value.size !== size) this.#alarm.touchAll()
-        size = value.size
+        const before = shared
+        shared = sharedPartOf(value)
+        if (value.group === DEFAULT_GROUP && shared !== before) this.#alarm.touchAll()
         // M4: the group is served only once its register has none of the former addresses.
         if (host.relocated(value) !== undefined) return
         const isFirst = !this.#controllerByGroup.has(value.group)
@@ -569,8 +590,8 @@ export class Leadership {
       get chosen() {
         return proposer.chosen!
       },
-      get size() {
-        return main.chosen?.size
+      get main() {
+        return main.chosen
       },
       votersBefore: (protocol) => {
         const isOlder = (storeId: StoreId): boolean => (rounds.versionOf(storeId) ?? Infinity) < protocol
@@ -596,4 +617,9 @@ export class Leadership {
     // Notify the replicas that reported to the previous leader, so that they need not search for the new leader.
     controller.callSilent()
   }
+}
+
+/** The part of the register of `main` that the other groups follow, in a form that can be compared. */
+function sharedPartOf({ size, promoted, demoted, servers }: ConfigState): string {
+  return JSON.stringify([size, promoted, demoted, servers.length])
 }

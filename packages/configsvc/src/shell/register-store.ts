@@ -19,14 +19,16 @@ const KEY_FORMAT = 'format'
 const KEY_PROMISED = 'promised'
 const ACCEPTED_PREFIX = 'accepted/'
 /**
- * Earlier releases refuse an accepted value with newer fields, but ignore other keys. The fields that 0.7.0 and 0.9.0
- * have added therefore have records of their own, which count only while they have the version of the accepted value.
+ * Earlier releases refuse an accepted value with newer fields, but ignore other keys. The fields that 0.7.0, 0.9.0 and
+ * 0.10.0 have added therefore have records of their own, which count only while they have the version of the accepted value.
  */
 const SIZE_PREFIX = 'size/'
 const PLACEMENT_PREFIX = 'placement/'
+const ROLES_PREFIX = 'roles/'
 const ADDED_RECORDS: readonly (readonly [string, Schema<Pick<ConfigState, 'version'>>])[] = [
   [SIZE_PREFIX, configStateSchema.pick({ version: true, size: true, followsSize: true })],
   [PLACEMENT_PREFIX, configStateSchema.pick({ version: true, preferred: true, standbys: true, nonVoting: true })],
+  [ROLES_PREFIX, configStateSchema.pick({ version: true, vacantStandbys: true, promoted: true, demoted: true })],
 ]
 
 /** The first record of every register, which identifies its server and store. */
@@ -179,11 +181,13 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
 /** The keys and values of a write, which must be stored in one transaction. */
 export function entriesOf(write: RegisterWrite): [string, Uint8Array][] {
   if (write.kind === 'promised') return [[KEY_PROMISED, sealed(write.ballot)]]
-  const { size, followsSize, preferred, standbys, nonVoting, ...value } = write.accepted.value
+  const { size, followsSize, preferred, standbys, nonVoting, vacantStandbys, promoted, demoted, ...value } =
+    write.accepted.value
   return [
     [ACCEPTED_PREFIX + write.group, sealed({ ...write.accepted, value })],
     [SIZE_PREFIX + write.group, sealed({ version: value.version, size, followsSize })],
     [PLACEMENT_PREFIX + write.group, sealed({ version: value.version, preferred, standbys, nonVoting })],
+    [ROLES_PREFIX + write.group, sealed({ version: value.version, vacantStandbys, promoted, demoted })],
   ]
 }
 

@@ -143,8 +143,14 @@ export const configStateSchema = z.strictObject({
   preferred: z.optional(z.array(nodeIdSchema)),
   /** The replicas that an operator has named as standbys. They follow the log, and step in for a failed member (F1, F2). */
   standbys: z.optional(z.array(nodeIdSchema)),
-  /** The replicas that were started as standbys. They follow the log, and never become members by themselves (F3). */
+  /** The standbys without a vote. They follow the log, and never become members by themselves (F3). */
   nonVoting: z.optional(z.array(nodeIdSchema)),
+  /** How many named standbys have left the layout and await a successor (P10). Since protocol 15, like the next two fields. */
+  vacantStandbys: z.optional(z.number().int().min(1)),
+  /** The replicas that an operator has taken out of `nonVoting`, whatever flag they were started with (F8). */
+  promoted: z.optional(z.array(nodeIdSchema)),
+  /** The replicas that an operator has put into `nonVoting`. */
+  demoted: z.optional(z.array(nodeIdSchema)),
   servers: z.array(serverSchema),
   /**
    * The config servers that vote for every group. The list in the register of group `main` is authoritative (P6). Other
@@ -195,14 +201,20 @@ export type Configuration = z.infer<typeof configurationSchema>
 export function configurationOf(s: ConfigState): Configuration {
   const { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params } = s
   const stored = { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params }
-  const standbys = standbysOf(s)
+  const absent = epoch === 0 || members.length >= s.wanted ? undefined : absentMembers(s)
+  const standbys = standbysOf(s, absent ?? [])
   const whole = standbys.length === 0 ? stored : { ...stored, standbys }
-  return epoch === 0 || members.length >= s.wanted ? whole : { ...whole, absent: absentMembers(s) }
+  return absent === undefined ? whole : { ...whole, absent }
 }
 
-/** The replicas that follow the log now. A standby that has stepped in is a member instead. */
-function standbysOf({ members, standbys = [], nonVoting = [] }: ConfigState): NodeId[] {
-  return [...new Set([...standbys, ...nonVoting])].filter((id) => !members.includes(id))
+/**
+ * The replicas that follow the log now. A standby that has stepped in is a member instead. F8: a promoted replica keeps
+ * its copy current while it waits for a place.
+ */
+function standbysOf(s: ConfigState, absent: readonly NodeId[]): NodeId[] {
+  const { members, standbys = [], nonVoting = [], promoted = [] } = s
+  const waiting = promoted.filter((id) => !absent.includes(id))
+  return [...new Set([...standbys, ...nonVoting, ...waiting])].filter((id) => !members.includes(id))
 }
 
 /** @internal A standby that lags by more than this many ms is reported. */

@@ -12,6 +12,9 @@ export const DEFAULT_CLUSTER_SIZE = 3
 /** @internal The port of a host's replica minus the port of its config server. */
 export const REPLICA_PORT_OFFSET = 10
 
+/** @internal The first wire version in which hosts are promoted and demoted, and a standby's place can be vacant. */
+export const ROLES_PROTOCOL = 15
+
 /** @internal The zod schema of a `ClusterSize`. */
 export const clusterSizeSchema = z.union([z.literal(1), z.literal(3), z.literal(5), z.literal(7)])
 
@@ -25,12 +28,18 @@ export function sizeFor(hosts: number): ClusterSize {
   return CLUSTER_SIZES.findLast((size) => size <= hosts) ?? 1
 }
 
+interface Server {
+  readonly id: NodeId
+  readonly address: string
+}
+
 /** @internal The part of the register of `main` that decides which hosts vote. */
 export interface Voting {
   readonly size?: ClusterSize | undefined
-  readonly servers: readonly unknown[]
+  readonly servers: readonly Server[]
   readonly nonVoting?: readonly NodeId[] | undefined
-  readonly configServers: readonly { readonly id: NodeId }[]
+  readonly demoted?: readonly NodeId[] | undefined
+  readonly configServers: readonly Server[]
   readonly formerConfigServers: readonly NodeId[]
 }
 
@@ -42,7 +51,14 @@ export interface Voting {
 export function needsConfigServer(id: NodeId, main: Voting): boolean {
   const { size = DEFAULT_CLUSTER_SIZE, configServers, formerConfigServers } = main
   if (configServers.some((voter) => voter.id === id)) return true
-  return !formerConfigServers.includes(id) && configServers.length < Math.min(size, sizeFor(hostsThatMayVote(main)))
+  const staying = configServers.length - demotedVoters(main).length
+  return !formerConfigServers.includes(id) && staying < Math.min(size, sizeFor(hostsThatMayVote(main)))
+}
+
+/** @internal The config servers of demoted hosts that have not given up their votes yet (F8). */
+export function demotedVoters({ configServers, servers, demoted = [] }: Voting): NodeId[] {
+  const replicas = servers.filter(({ id }) => demoted.includes(id))
+  return configServers.filter((voter) => replicas.some((replica) => sharesHost(voter, replica))).map(({ id }) => id)
 }
 
 /** @internal The number of hosts that count towards the size (F3). */

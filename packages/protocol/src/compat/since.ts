@@ -108,7 +108,11 @@ const CLIENT_NEWS: Readonly<Record<number, News>> = {
     config: without('configuration.standbys'),
     statusAnswer: without('status.standbyLagMs'),
   },
-  15: {},
+  15: {
+    // An older server would misread the request without its `roles` field, so the request is not sent at all.
+    admin: (message) => (message.roles === undefined ? message : undefined),
+    groupAnswer: withoutRoles('state'),
+  },
 }
 
 /** The additions to the messages between servers. It is a function, so that a client's bundle can leave it out. */
@@ -249,7 +253,13 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     fetchLog: without('follows'),
     logGrown: unknown,
   },
-  15: {},
+  15: {
+    // These fields are not stored while the leader knows of an older config server.
+    propose: withoutRoles('value'),
+    promise: withoutRoles('accepted.value'),
+    preVoteReply: withoutRoles('newer.accepted.value'),
+    chosen: withoutRoles('values'),
+  },
 })
 
 function allNews(): Readonly<Record<number, News>> {
@@ -315,6 +325,10 @@ function withoutSize<M extends Message>(register: string): Older<M> {
 
 function withoutPlacement<M extends Message>(register: string): Older<M> {
   return without(`${register}.preferred`, `${register}.standbys`, `${register}.nonVoting`)
+}
+
+function withoutRoles<M extends Message>(register: string): Older<M> {
+  return without(`${register}.vacantStandbys`, `${register}.promoted`, `${register}.demoted`)
 }
 
 function leftOut(value: unknown, way: readonly string[], at: number): unknown {

@@ -105,6 +105,8 @@ export type MachineCode = z.infer<typeof machineCodeSchema>
 /** @internal */
 export const groupSettingsSchema = z.object({
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
+  /** Present if the group had named standbys, so that `wanted` does not count all of its copies. */
+  hasStandbys: z.literal(true).optional(),
   params: paramsSchema.optional(),
   /** The module that implements the group's state machine, as the operator specified it in `coppice group create`. */
   machine: z.string().min(1).optional(),

@@ -183,6 +183,8 @@ const admin = z.strictObject({
    * Since protocol 8.
    */
   unregister: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS).optional(),
+  /** Promotes or demotes these replicas in all groups (F8). It is a request for group `main`. Since protocol 15. */
+  roles: z.optional(z.strictObject({ ids: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS), mayVote: z.boolean() })),
 })
 /**
  * Adds a config server, removes one, or adds one and then removes one (P6). The request is answered like an `admin`

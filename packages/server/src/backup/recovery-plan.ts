@@ -8,6 +8,7 @@ import { sizeFor } from '@coppice/protocol/internal/helpers'
 import type {
   ClusterId,
   ConfigState,
+  Configuration,
   GroupName,
   GroupSettings,
   NodeId,
@@ -60,6 +61,8 @@ export interface RecoveryPlan extends Survivor {
   readonly lost: readonly MissingItem[]
   /** The groups whose key history is dropped for the same reason. */
   readonly withoutHistory: readonly GroupName[]
+  /** False if this host has no current register, and so knows only the groups that have reached its replica. */
+  readonly knowsAllGroups: boolean
   readonly removedGroups: readonly GroupName[]
   readonly retired: readonly NodeId[]
   /** The size of the old cluster, if this host knows it. */
@@ -106,26 +109,35 @@ export async function planRecovery(
         'Recover on a host that was a member or a standby, or restore a backup file with "coppice init --restore FILE"',
     )
   const { clusterId, id } = first.meta
-  const values = new Map(register?.values.map((value) => [value.group, value]))
+  const stored = register?.values.find(({ group }) => group === DEFAULT_GROUP)
+  // F5: a standby without a vote has no current register, but has stored the group's configuration.
+  const followed = first.meta.standby?.configuration
+  const hasLostVote =
+    followed !== undefined &&
+    stored !== undefined &&
+    followed.version > stored.version &&
+    followed.configServers.every((each) => each.id !== register?.id)
+  const values = new Map(hasLostVote ? [] : register?.values.map((value) => [value.group, value]))
   const main = values.get(DEFAULT_GROUP)
-  if (main !== undefined && main.clusterId !== clusterId)
+  if (stored !== undefined && stored.clusterId !== clusterId)
     throw new ExitError(EXIT.usage, `${configDir} and ${replicaDir} belong to different clusters`)
-  const configServer = survivor.configServer ?? main?.configServers.find((each) => each.id === register?.id)
-  const entry = main?.servers.find((each) => each.id === id)
+  const configServer = survivor.configServer ?? stored?.configServers.find((each) => each.id === register?.id)
+  const entry = stored?.servers.find((each) => each.id === id)
   const replica = survivor.replica ?? entry
   if (configServer === undefined || replica === undefined)
     throw new ExitError(EXIT.usage, `${configDir} is not the directory of a config server that knows replica ${id}`)
 
-  const removedGroups = [...values.values()].filter(hasEnded).map(({ group }) => group)
-  // F5: a standby without a vote has no register, but has stored the group's configuration.
-  const followed = first.meta.standby?.configuration
-  const size = main === undefined ? followed && sizeFor(followed.configServers.length) : main.size
-  const groups = [groupPlan(first, replicaDir, main, {}, size)]
+  const removedGroups = register?.values.filter(hasEnded).map(({ group }) => group) ?? []
+  const size = sizeOf(main, followed, stored)
+  // Without a register, only the configuration shows how many members a group had that was placed like `main`.
+  const wantedOf = (spec: Spec): number | undefined =>
+    spec.wanted === undefined || spec.wanted === followed?.members.length ? (size ?? spec.wanted) : spec.wanted
+  const groups = [groupPlan(first, replicaDir, main, { wanted: size })]
   const missing: { group: GroupName; reason: string }[] = []
   const hosted = groupsIn(replicaDir)
   for (const group of [...new Set([...hosted, ...values.keys()])].sort()) {
     if (group === DEFAULT_GROUP || removedGroups.includes(group)) continue
-    const found = hosted.includes(group) ? await readHosted(replicaDir, group, values.get(group), size) : NO_DATA
+    const found = hosted.includes(group) ? await readHosted(replicaDir, group, values.get(group), wantedOf) : NO_DATA
     if (typeof found !== 'string') groups.push(found)
     else missing.push({ group, reason: found })
   }
@@ -157,7 +169,10 @@ export async function planRecovery(
     withoutHistory,
     removedGroups,
     size,
-    retired: main === undefined ? others.map((each) => each.id) : retiredConfigServers(main),
+    retired: [
+      ...new Set([...(stored === undefined ? [] : retiredConfigServers(stored)), ...others.map((each) => each.id)]),
+    ],
+    knowsAllGroups: main !== undefined,
     fenced,
     successor,
     notices: [...notices, ...survey.notices.filter(({ body }) => notices.every((own) => own.body !== body))],
@@ -170,6 +185,12 @@ export async function planRecovery(
     lossless: !fenced && missing.length === 0 && groups.every(({ standing }) => standing === 'member'),
     quorum: up.length > 0 && up.length + ownVote >= quorumSize ? up : undefined,
   }
+}
+
+/** A cluster with a standby needs a size, or the recovered one would keep too few copies. Its voters then stand for it. */
+function sizeOf(main?: ConfigState, followed?: Configuration, outdated?: ConfigState): ConfigState['size'] {
+  if (main !== undefined) return main.size ?? (main.standbys && sizeFor(main.configServers.length))
+  return followed && sizeFor(Math.max(followed.configServers.length, outdated?.size ?? 1))
 }
 
 /** Only a replay of the log shows which keys still have a damaged value. It uses temporary files in `scratchDir`. */
@@ -254,6 +275,8 @@ export function newestOf(own: ClusterId, others: readonly { readonly clusterId: 
   return newest === own ? undefined : newest
 }
 
+type Spec = Pick<GroupSettings, 'machine' | 'wanted'>
+
 const NO_DATA = 'this host has no data of the group'
 
 /**
@@ -264,26 +287,21 @@ async function readHosted(
   replicaDir: string,
   group: GroupName,
   value: ConfigState | undefined,
-  size: ConfigState['size'],
+  wantedOf: (spec: Spec) => number | undefined,
 ): Promise<GroupPlan | string> {
   const directory = groupDirectory(replicaDir, group)
   try {
     const store = await readStoppedStore(directory)
     if (store?.hasState !== true) return NO_DATA
-    return groupPlan(store, directory, value, readGroup(replicaDir, group), size)
+    const spec = readGroup(replicaDir, group)
+    return groupPlan(store, directory, value, { ...spec, wanted: wantedOf(spec) })
   } catch (error) {
     if (error instanceof StartupError && error.code === 'STORE_UNUSABLE') return error.message
     throw error
   }
 }
 
-function groupPlan(
-  store: StoppedStore,
-  directory: string,
-  value: ConfigState | undefined,
-  spec: Pick<GroupSettings, 'machine' | 'wanted'>,
-  size: ConfigState['size'],
-): GroupPlan {
+function groupPlan(store: StoppedStore, directory: string, value: ConfigState | undefined, spec: Spec): GroupPlan {
   const { meta } = store
   const claim = claimOf(meta, value?.epoch ?? 0)
   return {
@@ -292,7 +310,8 @@ function groupPlan(
     store,
     settings: {
       ...spec,
-      wanted: value?.wanted ?? spec.wanted ?? size,
+      wanted: value?.wanted ?? spec.wanted,
+      hasStandbys: value?.standbys && true,
       params: (value ?? meta.standby?.configuration)?.params,
       code: readMachineCode(directory),
     },

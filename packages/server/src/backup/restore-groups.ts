@@ -163,6 +163,7 @@ export function foundedGroups(
     // If the backup has no settings, the first group starts with one member and grows as in a new cluster. The other
     // groups get a target size of three members.
     wanted: settings.wanted ?? (group === groups[0]!.group ? 1 : 3),
+    hasStandbys: settings.hasStandbys,
     params: settings.params ?? paramsOfNewGroup(),
     detail,
   }))

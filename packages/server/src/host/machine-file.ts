@@ -23,7 +23,7 @@ const machineSchema = z.strictObject({
   machines: z.string().min(1).optional(),
   /** Present if clients may use TLS 1.2. */
   tlsMinVersion: z.literal('1.2').optional(),
-  /** Present if the host has joined as a standby. Its config server never runs. Releases before 0.9.0 refuse the field. */
+  /** Present if the host has joined as a standby, or has been demoted. It takes no vote. Releases before 0.9.0 refuse the field. */
   standby: z.literal(true).optional(),
   /** The config servers that this host knows. */
   configServers: z.array(serverSchema).min(1),

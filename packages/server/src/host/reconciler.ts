@@ -63,10 +63,15 @@ export class HostReconciler {
     clearTimeout(this.#timer)
   }
 
+  /** The version of the configuration that this host's config server knows, unless it only refers clients to the voters. */
+  get #votersVersion(): number | undefined {
+    return this.#machine.standby === true ? undefined : this.#servers.configVersion
+  }
+
   async #look(): Promise<void> {
     // Each request needs a TLS handshake, which costs as much as several seconds of an idle server.
     const done = this.#done
-    if (done !== undefined && done.version === this.#servers.configVersion && performance.now() < done.until) return
+    if (done !== undefined && done.version === this.#votersVersion && performance.now() < done.until) return
     // This comes first, because outdated certificates may have cost the quorum.
     const isCertified = await this.#replaceOutdatedCertificates()
     const { state } = await this.#admin.getGroup().catch(async (error: unknown) => {
@@ -78,11 +83,14 @@ export class HostReconciler {
     const known = await Promise.all(state.configServers.map((server) => this.#whereIs(server)))
     if (this.#stopped) return
     const size = sizeOf(state)
-    const settled = this.#machine.settled || this.#machine.standby === true || state.members.length >= size
-    this.#keep({ ...this.#machine, configServers: known, settled })
+    const { configServer, replica } = this.#machine
+    const isDemoted = state.demoted?.includes(replica.id) === true
+    const isStandby = isDemoted || (this.#machine.standby === true && state.promoted?.includes(replica.id) !== true)
+    const settled = this.#machine.settled || isStandby || state.members.length >= size
+    this.#keep({ ...this.#machine, configServers: known, settled, standby: isStandby ? true : undefined })
     recordLearned(this.#dataDir, known, state.configServers)
-    const { configServer, standby = false } = this.#machine
-    await this.#configServerAsNeeded(!standby && needsConfigServer(configServer.id, state))
+    // F8: the URL of applications may name only demoted hosts, whose config servers therefore refer clients to the voters.
+    await this.#configServerAsNeeded(isDemoted || (!isStandby && needsConfigServer(configServer.id, state)))
     const step = nextStep(this.#machine, state, await this.#answering(state))
     if (this.#stopped) return
     this.#isCandidate = step?.do === 'addConfigServer'
@@ -122,10 +130,8 @@ export class HostReconciler {
   }
 
   async #configServerAsNeeded(needed: boolean): Promise<void> {
-    if (this.#servers.runsConfigServer) {
-      if (needed) return
-      await this.#servers.stopConfigServer()
-    }
+    if (!needed) await this.#servers.stopConfigServer()
+    else if (this.#servers.runsConfigServer && this.#machine.standby !== true) return
     const { id } = this.#machine.configServer
     await this.#withCertificates(`update the idle config server ${id}`, async (certificates, voters) => {
       try {
@@ -134,12 +140,13 @@ export class HostReconciler {
         if (!needed) await certificates.giveUpCa(voters)
       }
     })
-    if (needed && !this.#stopped) await this.#servers.startConfigServer(this.#machine)
+    if (needed && !this.#stopped && !this.#servers.runsConfigServer)
+      await this.#servers.startConfigServer(this.#machine)
   }
 
-  /** A rotation reaches every voter, so a running config server is checked only after a change of the configuration. */
+  /** A rotation reaches every voter, so a voter is checked only after a change of the configuration. */
   async #replaceOutdatedCertificates(): Promise<boolean> {
-    const version = this.#servers.configVersion
+    const version = this.#votersVersion
     if (version !== undefined && version === this.#certifiedAt) return true
     const isDone = await this.#withCertificates('replace a certificate of a dropped CA', (certificates, voters) =>
       certificates.replaceOutdated(voters, this.#servers.idleAddress(this.#machine)),

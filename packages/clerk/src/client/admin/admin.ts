@@ -201,13 +201,20 @@ export class AdminClient {
       askedAt = address
       return { value: { leader, state } }
     })
-    const leads = this.#addressById.get(view.leader)
-    if (leads === undefined || leads === askedAt || call.over) return view
-    const answer = await call.ask(this.#ports.configDialer, leads, question(++this.#requestId), TIMEOUT_MS)
-    if (call.abandoned) throw call.failure('', [])
-    if (!('kind' in answer) || answer.kind !== 'groupAnswer' || answer.state === null) return view
-    this.#learn(answer.state)
-    return { leader: answer.leader, state: answer.state }
+    const askAgain = async (address: string | undefined, known: GroupView): Promise<GroupView> => {
+      if (address === undefined || address === askedAt || call.over) return known
+      askedAt = address
+      const answer = await call.ask(this.#ports.configDialer, address, question(++this.#requestId), TIMEOUT_MS)
+      if (call.abandoned) throw call.failure('', [])
+      if (!('kind' in answer) || answer.kind !== 'groupAnswer' || answer.state === null) return known
+      this.#learn(answer.state)
+      return { leader: answer.leader, state: answer.state }
+    }
+    // The config server of a demoted host learns late of changes, and of a new leader.
+    const { demoted, configServers } = view.state
+    const mayBeLate = demoted !== undefined && configServers.every(({ id }) => id !== view.leader)
+    const ofVoter = mayBeLate ? await askAgain(configServers[0]?.address, view) : view
+    return askAgain(this.#addressById.get(ofVoter.leader), ofVoter)
   }
 
   /**
@@ -254,6 +261,15 @@ export class AdminClient {
   }
 
   /**
+   * Promotes or demotes the hosts of these replicas. The result arrives before the votes and members have moved, and
+   * works as in `reconfigure`.
+   * @internal
+   */
+  async setRoles(ids: readonly NodeId[], mayVote: boolean, adminId: string): Promise<AdminResult> {
+    return this.#change('setRoles', { adminId, to: [], roles: { ids: [...ids], mayVote } }, undefined)
+  }
+
+  /**
    * Removes the group permanently. The group's name is never reused. The caller must also notify the servers that host
    * the group. The result and `adminId` work as in `reconfigure`.
    */
@@ -283,6 +299,7 @@ export class AdminClient {
       size?: ClusterSize
       remove?: true
       unregister?: NodeId[]
+      roles?: { ids: NodeId[]; mayVote: boolean }
     },
     options: AdminCallOptions | undefined,
   ): Promise<AdminResult> {

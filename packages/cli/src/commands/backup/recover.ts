@@ -1,14 +1,12 @@
 // coppice recover: rebuilds a cluster that has lost its quorum, in place, on one surviving host.
-import { existsSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseHostPort } from '@coppice/protocol'
 import { lostField } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, runHost, withDirectory, type Machine } from '@coppice/server/internal/host'
 import type { Recovered, SincePending, Survivor } from '@coppice/server/internal/rebuild'
-import { certify } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
+import type { RecoveryCa } from '../../backup/recovery-ca.js'
 import { describePlan, describeSilence, planAsJson } from '../../backup/recovery-report.js'
 import { reportMissing } from '../../backup/report-missing.js'
 import { dismissStrandedWrites, exportStrandedWrites } from '../../backup/stranded-commands.js'
@@ -26,12 +24,13 @@ interface RecoverFlags {
   readonly dryRun?: boolean
   readonly allowDataLoss?: boolean
   readonly force?: boolean
+  readonly caFrom?: string
   readonly start: boolean
   readonly export?: string
   readonly dismiss?: boolean
 }
 
-const RECOVERY_FLAGS = ['dryRun', 'yes', 'allowDataLoss', 'force']
+const RECOVERY_FLAGS = ['dryRun', 'yes', 'allowDataLoss', 'force', 'caFrom']
 
 export function addRecover(program: Command): void {
   const recoverCommand = program
@@ -43,6 +42,8 @@ export function addRecover(program: Command): void {
     .option('--yes', 'do not ask for confirmation')
     .option('--allow-data-loss', 'go ahead although this host is known to lack acknowledged writes or values')
     .option('--force', 'go ahead although enough config servers answer to form a quorum')
+    .option('--ca-from <file>', 'on a host without a vote: take the key of the CA from this backup file or location')
+    .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--no-start', 'do not run the servers afterwards')
     .addOption(
       new Option('--export <dir>', 'on a fenced host: only save the writes that the new cluster lacks').conflicts(
@@ -59,7 +60,8 @@ export function addRecover(program: Command): void {
       'after',
       `
 Stop the servers of this host first, and run the command on one host only. It prints what it will keep and what may be lost, and asks.
-Then it runs the servers, as "coppice init" does, and prints the line with which new hosts join. All groups, tokens and the CA are kept.
+Then it runs the servers, as "coppice init" does, and prints the line with which new hosts join. All groups and tokens are kept.
+So is the CA, if this host had a vote, or with --ca-from.
 Versions and fencing tokens keep growing. The lost hosts are fenced off if they return.
 Hosts that cannot be reached from here may be alive, so check them first. On a fenced host, the command replaces the newer cluster.
 
@@ -79,6 +81,8 @@ Examples:
             EXIT.usage,
             'with --export and --dismiss, give the directory of the host or the replica with --data',
           )
+        if (configDir !== undefined && flags.caFrom !== undefined)
+          throw new ExitError(EXIT.usage, "with --ca-from, give the host's directory with --data")
         if (flags.export !== undefined) return await exportStrandedWrites(settings, flags.export)
         if (flags.dismiss === true) return await dismissStrandedWrites(settings)
         if (configDir === undefined) return await recoverHost(hostSettings, known, flags)
@@ -118,18 +122,14 @@ async function recoverHost(
     const { configServer, replica } = before
     const survivor = { ...before, configDir: join(dataDir, configServer.id), replicaDir: join(dataDir, replica.id) }
     let host: Machine = { ...before, configServers: [configServer], settled: true, standby: undefined }
+    const { chooseCa, createCa, hasCurrentCa } = await import('../../backup/recovery-ca.js')
+    const caOf = (): Promise<RecoveryCa> => chooseCa(settings, survivor, host, flags.caFrom)
     let keepsCa = true
-    const result = await recover(
-      settings,
-      flags,
-      survivor,
-      () => hasCurrentCa(survivor),
-      async ({ createsCa, oldDataDir }) => {
-        keepsCa = createsCa === undefined ? await hasCurrentCa(survivor) : !createsCa
-        if (!keepsCa) await createCa(survivor, host, oldDataDir)
-        host = save(host)
-      },
-    )
+    const result = await recover(settings, flags, survivor, caOf, async ({ createsCa, oldDataDir }) => {
+      keepsCa = createsCa === undefined ? await hasCurrentCa(survivor) : !createsCa
+      if (!keepsCa) await createCa(survivor, host, oldDataDir)
+      host = save(host)
+    })
     if (result === undefined) return
     const url = urlOf([configServer.address], credentialsIn(dataDir)!)
     if (!flags.start) {
@@ -158,7 +158,7 @@ async function recover(
   settings: Settings,
   flags: RecoverFlags,
   survivor: Survivor,
-  hasCa: (() => Promise<boolean>) | undefined,
+  caOf: (() => Promise<RecoveryCa>) | undefined,
   beforeStart: (recovered: Recovered) => Promise<void>,
 ): Promise<object | undefined> {
   const rebuild = await import('@coppice/server/internal/rebuild')
@@ -175,8 +175,8 @@ async function recover(
     const { loadMergeables } = await import('@coppice/server/internal/machines')
     const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
     const plan = await rebuild.planRecovery(survivor, mergeables, flags.dryRun === true ? tmpdir() : undefined)
-    const keepsCa = await hasCa?.()
-    summary = planAsJson(plan)
+    const ca = await caOf?.()
+    summary = planAsJson(plan, ca?.source)
     if (plan.quorum !== undefined && flags.force !== true)
       throw new ExitError(
         EXIT.conditionNotMet,
@@ -185,7 +185,7 @@ async function recover(
       )
     if (flags.dryRun === true) {
       if (plan.lost.length > 0) process.exitCode = EXIT.incomplete
-      return void (settings.output === 'json' ? printJson(summary) : print(describePlan(plan, keepsCa)))
+      return void (settings.output === 'json' ? printJson(summary) : print(describePlan(plan, ca?.source)))
     }
     if (plan.distrusting.length > 0 && flags.force !== true)
       throw new ExitError(
@@ -193,14 +193,20 @@ async function recover(
         `the newer cluster at ${plan.distrusting.join(', ')} does not accept this host's certificate, so a recovery here cannot fence it, and both would serve. ` +
           'Stop all hosts of that cluster first, and keep their data directories',
       )
-    note(describePlan(plan, keepsCa))
+    note(describePlan(plan, ca?.source))
     if ((!plan.lossless || plan.lost.length > 0) && flags.allowDataLoss !== true)
       throw new ExitError(EXIT.conditionNotMet, 'nothing was changed: add --allow-data-loss to recover from this host')
     if (flags.yes !== true && process.stdin.isTTY !== true)
       throw new ExitError(EXIT.usage, 'nothing was changed: add --yes to confirm')
     if (flags.yes !== true && !(await confirm('Recover the cluster from this host?')))
       throw new ExitError(EXIT.conditionNotMet, 'nothing was changed')
-    await rebuild.prepareRecovery(plan, { mergeables, holdVersion: settings.holdVersion, createsCa: keepsCa === false })
+    // The CA comes first, so that an interrupted recovery can be completed without the backup.
+    ca?.store?.()
+    await rebuild.prepareRecovery(plan, {
+      mergeables,
+      holdVersion: settings.holdVersion,
+      createsCa: ca?.source === 'new',
+    })
   }
   const lost = rebuild.lostInPending(survivor)
   const { clusterId, oldDataDir } = await rebuild.finishRecovery(survivor, beforeStart)
@@ -227,39 +233,4 @@ function refuseOutdated({ quorum, rebuilt }: SincePending): void {
       `an earlier recovery was interrupted, and the cluster has continued without this host: the config servers at ${quorum.join(', ')} answer. ` +
         'Rename the data directory, and join that cluster as a new host. To complete the recovery and replace that cluster anyway, add --force',
     )
-}
-
-/**
- * Whether this host's config server has the cluster's current CA. A standby config server has no CA, and a former
- * config server may have an outdated one.
- */
-async function hasCurrentCa({ configDir, replicaDir }: Survivor): Promise<boolean> {
-  const { Authority } = await import('@coppice/authority')
-  const authority = await Authority.open(configDir)
-  return authority.ready && authority.roots.trim() === credentialsIn(replicaDir)?.roots.trim()
-}
-
-/** The old certificates are kept with the old stores. A repetition after an interruption starts afresh. */
-async function createCa(
-  { configDir, replicaDir }: Survivor,
-  { configServer, replica }: Machine,
-  oldDataDir: string,
-): Promise<void> {
-  for (const dir of [configDir, replicaDir]) {
-    const [current, kept] = [join(dir, 'tls'), join(dir, oldDataDir, 'tls')]
-    if (existsSync(current) && !existsSync(kept)) renameSync(current, kept)
-    rmSync(current, { recursive: true, force: true })
-  }
-  const { currentNames, readNames } = await import('@coppice/authority')
-  const { readClientTrust, storeClientTrust } = await import('@coppice/authority/internal/helpers')
-  for (const dir of [configDir, replicaDir]) storeClientTrust(dir, readClientTrust(join(replicaDir, oldDataDir)))
-  const hosts = [parseHostPort(configServer.address)!.host]
-  await certify(
-    [
-      { role: 'config', id: configServer.id, hosts, dataDir: configDir },
-      { role: 'replica', id: replica.id, hosts, dataDir: replicaDir },
-    ],
-    'closed',
-    currentNames(readNames(join(replicaDir, oldDataDir))),
-  )
 }

@@ -1,5 +1,5 @@
 // What the config leader provides to the controller of one group and to its parts.
-import type { Ballot, ClusterSize, ConfigState, Millis, NodeId, Release } from '@coppice/protocol'
+import type { Ballot, ConfigState, Millis, NodeId, Release } from '@coppice/protocol'
 import type { Judge } from '../liveness/evidence.js'
 import type { IdlePace } from '../liveness/idle-pace.js'
 import type { Processes } from '../liveness/processes.js'
@@ -13,8 +13,8 @@ export interface ControllerHost extends Judge {
   /** The group's newest chosen register value. This leader has already completed its recommit (P3). */
   readonly chosen: ConfigState
   update(mutate: Mutate, done: Done): void
-  /** The size of the cluster, if one is set. */
-  readonly size: ClusterSize | undefined
+  /** The register of `main`, which has the size and the roles of the hosts. Undefined until it has been recommitted. */
+  readonly main: ConfigState | undefined
   /** The config servers that are known to lack this protocol version. */
   votersBefore(protocol: number): readonly NodeId[]
   readonly holdVersion?: Release | undefined

@@ -5,6 +5,7 @@ import {
   assert,
   backoffMs,
   configurationOf,
+  DEFAULT_GROUP,
   firstStoreOf,
   STANDBY_PROTOCOL,
   standbyRefusal,
@@ -23,6 +24,7 @@ import type {
   ServerStore,
   StoreId,
 } from '@coppice/protocol'
+import { ROLES_PROTOCOL } from '@coppice/protocol/internal/helpers'
 import { ExpectedBack } from './expected-back.js'
 import { PrimaryAffinity } from './affinity.js'
 import type {
@@ -40,6 +42,7 @@ import type { ControllerHost } from './controller-host.js'
 import { groupIsFull } from './cures.js'
 import { Detector } from '../liveness/detector.js'
 import { hasEnded } from './ended.js'
+import { adapted, mayVoteByOperator } from './layout.js'
 import { Leases } from '../liveness/leases.js'
 import { MeasuredLines } from './measured-lines.js'
 import { Operators } from './operators.js'
@@ -103,6 +106,7 @@ export class GroupController {
   #tooFewSince: Millis | undefined
   #enoughSince: Millis | undefined
   #planAgainAt: Millis = Infinity
+  #isAdapting = false
   readonly #registering = new Set<NodeId>()
   /** The wire version of each replica's last report. */
   readonly #versionById = new Map<NodeId, number>()
@@ -247,8 +251,10 @@ export class GroupController {
   }
 
   /** Handles a replica's report, which serves as its registration, its heartbeat and its lease request. */
-  #onReport(from: Sender, report: Report): void {
-    const { now, chosen } = this.#host
+  #onReport(from: Sender, sent: Report): void {
+    const { now, chosen, main } = this.#host
+    const mayVote = mayVoteByOperator(main ?? chosen, from.id) // F8
+    const report: Report = mayVote === undefined ? sent : { ...sent, nonVoting: mayVote ? undefined : true }
     if (refuseOtherHistory(this.#host, report, (id) => this.detector.freshReport(now, id))) return
     const isNewStandby = report.nonVoting === true && chosen.nonVoting?.includes(from.id) !== true
     const noStandby = isNewStandby ? this.#whyNoStandby : undefined
@@ -415,7 +421,7 @@ export class GroupController {
     return {
       now,
       chosen,
-      size: this.#host.size,
+      size: this.#host.main?.size,
       detector: this.detector,
       probation: this.#slow.probation,
       expected: this.#expectedBack.expected(now),
@@ -432,6 +438,7 @@ export class GroupController {
   #maybeBegin(): void {
     const { now, chosen } = this.#host
     if (this.#running !== undefined) return
+    this.#adaptLayout()
     // The backoff of a planned change protects a running group. It must not keep a stopped one waiting.
     if (this.#wasPlanned && failoverTrigger(chosen, this.detector, now) !== undefined) this.#endBackoff()
     if (now < this.#retryAt) return
@@ -445,13 +452,25 @@ export class GroupController {
     if (planned.waitUntil !== undefined) this.#planAgainAt = planned.waitUntil
     if (planned.answer !== undefined) {
       // A request that names the current primary also counts as the operator's choice.
-      const { affinity, unregister, timeouts, size } = this.#operators.head ?? {}
-      if (planned.answer.ok && (affinity ?? unregister ?? timeouts ?? size) === undefined)
+      const { affinity, unregister, timeouts, size, roles } = this.#operators.head ?? {}
+      if (planned.answer.ok && (affinity ?? unregister ?? timeouts ?? size ?? roles) === undefined)
         this.#affinity.operatorChose(now, chosen)
       return this.#conclude(planned.answer)
     }
     this.#pauses.trouble(planned.stoppedAt)
     if (planned.plan !== undefined) this.#begin(planned.plan)
+  }
+
+  /** P10, F8: follows a change of the hosts. */
+  #adaptLayout(): void {
+    const host = this.#host
+    if (this.#isAdapting || host.main === undefined || adapted(host.chosen, host.main) === undefined) return
+    if (host.votersBefore(ROLES_PROTOCOL).length > 0) return
+    this.#isAdapting = true
+    this.#update(
+      (s) => adapted(s, s.group === DEFAULT_GROUP ? s : host.main!),
+      () => void (this.#isAdapting = false),
+    )
   }
 
   #noteTooFew(planned: Planned): void {

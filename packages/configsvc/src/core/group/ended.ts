@@ -1,7 +1,8 @@
 // The removal of a group (PROTOCOL P7). The group's register is kept so that its name is never reused. Otherwise,
 // clients and servers of the removed group would mistake a new group with the same name for their own.
 import { firstStoreOf, type ConfigState, type NodeId } from '@coppice/protocol'
-import { withoutServers } from './preference.js'
+import { withoutServers } from './layout.js'
+import { withPlacement } from './preference.js'
 
 /**
  * Returns the register value of a removed group. It resembles the value of a group that has not started, except that no
@@ -10,7 +11,8 @@ import { withoutServers } from './preference.js'
 export function ended(s: ConfigState): ConfigState {
   const reservedEpoch = Math.max(s.reservedEpoch, 1)
   const ids = s.servers.map(({ id }) => id)
-  return { ...withoutServers(s, ids), reservedEpoch, epoch: 0, members: [], start: 0, checkpointId: '', history: [] }
+  const empty = withPlacement(withoutServers(s, ids), {})
+  return { ...empty, reservedEpoch, epoch: 0, members: [], start: 0, checkpointId: '', history: [] }
 }
 
 /**

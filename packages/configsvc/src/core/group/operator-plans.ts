@@ -1,7 +1,7 @@
 // Plans the change that an operator has requested (PROTOCOL 2), or explains why it cannot be carried out. These
 // functions are pure.
 import { DEFAULT_GROUP, timeoutsProblem, withTimeouts } from '@coppice/protocol'
-import type { Millis, NodeId } from '@coppice/protocol'
+import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { holdsState, spaceShortage } from '../liveness/detector.js'
 import { startedFor } from './ended.js'
 import { adminProblem } from './operators.js'
@@ -52,6 +52,13 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
     )
   }
   if (admin.unregister !== undefined) return unregistration(at, admin.unregister, admin.adminId, answer)
+  if (admin.roles !== undefined) {
+    const refusal = rolesProblem(chosen, admin.roles)
+    return answer(
+      refusal === undefined,
+      refusal ?? `${admin.roles.mayVote ? 'promoted' : 'demoted'} ${admin.roles.ids.join(', ')}`,
+    )
+  }
   if (admin.affinity !== undefined) return answer(true, `affinity of group ${chosen.group} is ${admin.affinity}`)
   if (admin.size !== undefined) {
     if (chosen.group === DEFAULT_GROUP || admin.size === (at.size ?? admin.size))
@@ -95,6 +102,13 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
     ...(admin.handover ? {} : { placement: placementFor(chosen, at.size, to, admin.standbys) }),
     adminId: admin.adminId,
   })
+}
+
+function rolesProblem(s: ConfigState, { ids, mayVote }: NonNullable<PendingAdmin['roles']>): string | undefined {
+  if (s.group !== DEFAULT_GROUP) return `hosts are promoted and demoted in all groups at once, through ${DEFAULT_GROUP}`
+  const staysOrdinary = (id: NodeId): boolean => !ids.includes(id) && s.nonVoting?.includes(id) !== true
+  const isLeftEmpty = !mayVote && !s.servers.some(({ id }) => staysOrdinary(id))
+  return adminProblem(s, ids) ?? (isLeftEmpty ? 'no host would be left to vote: promote another one first' : undefined)
 }
 
 /**

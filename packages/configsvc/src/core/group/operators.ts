@@ -1,14 +1,16 @@
 // The queue of operator requests for one group. Requests are carried out once each, in order. The result is sent to
 // every client that submitted the request, and is stored in the register under the request's id.
 import { holdRefusal, readsTimeoutBounds, MAX_ADMIN_RESULTS, withTimeouts } from '@coppice/protocol'
-import { DEFAULT_GROUP, SIZE_PROTOCOL, TIMEOUTS_PROTOCOL } from '@coppice/protocol'
-import type { AdminResult, ClientToConfig, ClusterSize, ConfigState, ConnectionId, NodeId } from '@coppice/protocol'
+import { DEFAULT_GROUP, SIZE_PROTOCOL, THIS_RELEASE, TIMEOUTS_PROTOCOL } from '@coppice/protocol'
+import { ROLES_PROTOCOL } from '@coppice/protocol/internal/helpers'
+import type { AdminResult, ClientToConfig, ConfigState, ConnectionId, NodeId } from '@coppice/protocol'
 import { MAX_WAITING_ADMINS, OPERATOR_TRIES } from '../tuning.js'
 import type { ControllerHost } from './controller-host.js'
 import { ended } from './ended.js'
+import { withoutServers, withRole } from './layout.js'
 import type { Asker, PendingAdmin } from './pending-admin.js'
 import { placementFor } from './placement.js'
-import { withoutServers, withPlacement } from './preference.js'
+import { placementOf, withPlacement } from './preference.js'
 
 export type AdminRequest = Extract<ClientToConfig, { kind: 'admin' }>
 
@@ -45,9 +47,9 @@ export class Operators {
     }
     if (request.adminId === '') return refuse('the request has no adminId')
     const handover = request.handover === true
-    const { affinity, unregister, timeouts, size, standbys } = request
+    const { affinity, unregister, timeouts, size, standbys, roles } = request
     const remove = request.remove === true
-    const namesMembers = (affinity ?? unregister ?? timeouts ?? size) === undefined && !remove
+    const namesMembers = (affinity ?? unregister ?? timeouts ?? size ?? roles) === undefined && !remove
     const problem = namesMembers ? adminProblem(chosen, request.to, standbys) : undefined
     if (problem !== undefined) return refuse(problem)
     if (standbys !== undefined && (handover || !namesMembers))
@@ -64,10 +66,20 @@ export class Operators {
       (remove || handover || (affinity ?? unregister ?? timeouts) !== undefined || request.to.length > 0)
     )
       return refuse('a change of the size cannot be combined with another change')
+    if (
+      roles !== undefined &&
+      (remove || handover || (affinity ?? unregister ?? timeouts ?? size) !== undefined || request.to.length > 0)
+    )
+      return refuse('a promotion or demotion cannot be combined with another change')
+    const withoutRoles = roles === undefined ? [] : this.#host.votersBefore(ROLES_PROTOCOL)
+    if (withoutRoles.length > 0)
+      return refuse(`this change needs version 0.10.0 on every config server: upgrade ${withoutRoles.join(', ')} first`)
     const withoutSize = size === undefined ? [] : this.#host.votersBefore(SIZE_PROTOCOL)
     if (withoutSize.length > 0)
       return refuse(`a size needs version 0.7.0 on every config server: upgrade ${withoutSize.join(', ')} first`)
     const { holdVersion } = this.#host
+    if (roles?.mayVote === false && holdVersion !== undefined && holdVersion !== THIS_RELEASE)
+      return refuse(holdRefusal('a demotion needs a newer format of the register', holdVersion))
     const olderVoters = this.#host.votersBefore(TIMEOUTS_PROTOCOL)
     const storesBounds = timeouts !== undefined && withTimeouts(chosen, timeouts).timeouts !== undefined
     if (storesBounds && holdVersion !== undefined && !readsTimeoutBounds(holdVersion) && chosen.timeouts === undefined)
@@ -94,6 +106,7 @@ export class Operators {
       size,
       remove,
       unregister,
+      roles,
       askers: [asker],
       overtaken: 0,
     })
@@ -122,7 +135,7 @@ export class Operators {
     if (admin === undefined) return
     this.#concluding.push(admin)
     this.#host.update(
-      (s) => withResult(result.ok ? asAsked(s, admin, this.#host.size) : s, result),
+      (s) => withResult(result.ok ? asAsked(s, admin, this.#host) : s, result),
       () => {
         this.#concluding.splice(this.#concluding.indexOf(admin), 1)
         this.#answer(admin.askers, result)
@@ -188,19 +201,22 @@ export function withResult(s: ConfigState, result: AdminResult): ConfigState {
 }
 
 /** Returns the register after a request that was carried out without a new epoch. */
-function asAsked(s: ConfigState, admin: PendingAdmin, clusterSize: ClusterSize | undefined): ConfigState {
-  const { to, handover, standbys, affinity, timeouts, size, remove, unregister } = admin
+function asAsked(s: ConfigState, admin: PendingAdmin, host: ControllerHost): ConfigState {
+  const { to, handover, standbys, affinity, timeouts, size, remove, unregister, roles } = admin
+  if (roles !== undefined) return roles.ids.reduce((state, id) => withRole(state, id, roles.mayVote), s)
   if (size !== undefined) return withPlacement(s.group === DEFAULT_GROUP ? { ...s, size } : s, { followsSize: true })
   if (timeouts !== undefined) return withTimeouts(s, timeouts)
   if (remove) return ended(s)
   if (unregister !== undefined) {
     // P7: a member is never unregistered, because the leader needs the member's address to seal the epoch.
     const outside = unregister.filter((id) => !s.members.includes(id))
-    return withoutServers(s, outside)
+    const next = withoutServers(s, outside)
+    const canStoreVacancy = host.votersBefore(ROLES_PROTOCOL).length === 0
+    return canStoreVacancy ? next : withPlacement(next, { ...placementOf(next), vacantStandbys: s.vacantStandbys })
   }
   if (affinity !== undefined)
     return { ...s, params: { ...s.params, affinity: { ...s.params.affinity, mode: affinity } } }
-  return handover ? s : withPlacement({ ...s, wanted: to.length }, placementFor(s, clusterSize, to, standbys))
+  return handover ? s : withPlacement({ ...s, wanted: to.length }, placementFor(s, host.main?.size, to, standbys))
 }
 
 /** Truncates the result to the register's limits, because a value that acceptors cannot parse would never be chosen. */

@@ -25,6 +25,8 @@ export interface PendingAdmin {
   readonly remove: boolean
   /** Lost replicas to remove from the register. A request with this field changes nothing else. */
   readonly unregister: readonly NodeId[] | undefined
+  /** The replicas to promote or demote. A request with this field changes nothing else. */
+  readonly roles: { readonly ids: readonly NodeId[]; readonly mayVote: boolean } | undefined
   readonly askers: Asker[]
   /** The number of times that a failover has interrupted the request. */
   overtaken: number

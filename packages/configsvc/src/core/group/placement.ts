@@ -1,25 +1,27 @@
 // Decides where a group's members belong (PROTOCOL P9): on the hosts that vote if the group follows the size of its
 // cluster, and otherwise on the replicas that an operator has named. These functions are pure.
-import { sizeFor } from '@coppice/protocol/internal/helpers'
+import { demotedVoters, sizeFor } from '@coppice/protocol/internal/helpers'
 import type { ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { machineMismatch } from '../liveness/detector.js'
 import { hasFreeSpace } from './cures.js'
 import { NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { isOnVotingHost, isPreferred, preferredOf, type Placement } from './preference.js'
+import { candidatesOf, isOnVotingHost, isPreferred, preferredOf, type Placement } from './preference.js'
 import { dialable, healthyServers, unable } from './triggers.js'
 
 /** Plans to grow or shrink the group to the size, or to return to its preferred members. */
-export function followPreference({ chosen, size, detector, now, probation }: Situation): Planned {
+export function followPreference(at: Situation): Planned {
+  const { chosen, size, detector, now, probation } = at
   const { members, wanted, configServers } = chosen
+  // F8: until the votes have moved, it is not known which hosts get the members.
+  if (chosen.demoted !== undefined && demotedVoters(chosen).length > 0) return NOTHING
+  const moved = replaceDemoted(at)
+  if (moved !== undefined) return moved
   const target = chosen.followsSize === true ? size : preferredOf(chosen) && wanted
   if (target === undefined) return NOTHING
   // Until the surplus voters have left, it is not known which hosts keep their members.
   if (wanted > target && configServers.length > target) return NOTHING
   if (members.some((id) => unable(detector, now, id) !== undefined)) return NOTHING
-  // A spare needs more free space than a member keeps, or the two would take turns.
-  const spares = dialable(detector, healthyServers(chosen, detector, now)).filter(
-    (id) => !members.includes(id) && hasFreeSpace(detector, id) && machineMismatch(detector, members, id) === undefined,
-  )
+  const spares = fitSpares(at)
   const candidates = preferredFirst(chosen, [...members, ...spares.filter((id) => now >= probation.until(id))])
   // `wanted` rises only together with the members, because a failover needs a majority of `wanted`.
   const count = Math.min(target, Math.max(wanted, sizeFor(Math.min(configServers.length, candidates.length))))
@@ -39,6 +41,34 @@ export function followPreference({ chosen, size, detector, now, probation }: Sit
     count === wanted ? `the members move to ${place}: ${joining.join(', ')}` : `the cluster has the size ${size}`
   // The cause `restore` is used because every release can parse it.
   return planOf({ cause: 'restore', detail, next, least: next.length, planned: true, wanted: count })
+}
+
+/**
+ * F8: plans to go on without the members that have been demoted. The group gets fewer members only if the cluster has
+ * too few other hosts. It keeps `wanted`, and so grows again after a promotion.
+ */
+function replaceDemoted(at: Situation): Planned | undefined {
+  const { chosen, detector, now, probation } = at
+  const { members, wanted, demoted, params } = chosen
+  if (demoted === undefined) return undefined
+  const candidates = candidatesOf(chosen)
+  const leaving = members.filter((id) => demoted.includes(id) && !candidates.includes(id))
+  if (leaving.length === 0) return undefined
+  if (members.some((id) => unable(detector, now, id) !== undefined)) return NOTHING
+  const spares = preferredSpares(at, fitSpares(at)).filter((id) => now >= probation.until(id))
+  const next = [...members.filter((id) => !leaving.includes(id)), ...spares].slice(0, wanted)
+  if (next.length < Math.max(params.minReplicas ?? 1, Math.min(members.length, candidates.length)))
+    return { ...NOTHING, waitUntil: now + params.failMs }
+  const detail = `${leaving.join(', ')} ${leaving.length === 1 ? 'was' : 'were'} demoted`
+  return planOf({ cause: 'restore', detail, next, least: next.length, planned: true, wanted })
+}
+
+/** A spare needs more free space than a member keeps, or the two would take turns. */
+function fitSpares({ chosen, detector, now }: Situation): NodeId[] {
+  const { members } = chosen
+  return dialable(detector, healthyServers(chosen, detector, now)).filter(
+    (id) => !members.includes(id) && hasFreeSpace(detector, id) && machineMismatch(detector, members, id) === undefined,
+  )
 }
 
 /** Moves the preferred replicas to the front. Keeps the order otherwise. */

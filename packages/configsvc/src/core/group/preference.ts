@@ -7,33 +7,49 @@ export interface Placement {
   readonly followsSize?: boolean | undefined
   readonly preferred?: readonly NodeId[] | undefined
   readonly standbys?: readonly NodeId[] | undefined
+  readonly vacantStandbys?: number | undefined
 }
 
 export function placementOf(s: ConfigState): Placement {
-  return { followsSize: s.followsSize, preferred: preferredOf(s), standbys: s.standbys }
+  return {
+    followsSize: s.followsSize,
+    preferred: preferredOf(s),
+    standbys: s.standbys,
+    vacantStandbys: s.vacantStandbys,
+  }
 }
 
-export function withPlacement(s: ConfigState, { followsSize, preferred, standbys = [] }: Placement): ConfigState {
-  const { followsSize: _size, preferred: _preferred, standbys: _standbys, ...rest } = s
+/** The register has the field `standbys` exactly if the layout has a place for one, even a vacant place. */
+export function withPlacement(s: ConfigState, placement: Placement): ConfigState {
+  const { followsSize, preferred, standbys = [], vacantStandbys = 0 } = placement
+  const { followsSize: _size, preferred: _preferred, standbys: _standbys, vacantStandbys: _vacant, ...rest } = s
   return {
     ...rest,
     ...(followsSize === true && { followsSize }),
     ...(preferred !== undefined && { preferred: [...preferred] }),
-    ...(standbys.length > 0 && { standbys: [...standbys] }),
+    ...(standbys.length + vacantStandbys > 0 && { standbys: [...standbys] }),
+    ...(vacantStandbys > 0 && { vacantStandbys }),
   }
 }
 
 /**
  * The members that an operator has named. A leader before 0.9.0 stores no such field, but its history has the epoch: the
- * last complete one in which an operator changed more than the primary.
+ * last complete one in which an operator changed more than the primary. That choice has lapsed if one of its members has
+ * been removed since.
  */
-export function preferredOf({ preferred, followsSize, history, wanted }: ConfigState): readonly NodeId[] | undefined {
+export function preferredOf(s: ConfigState): readonly NodeId[] | undefined {
+  const { preferred, followsSize, history, wanted } = s
   if (preferred !== undefined || followsSize === true) return preferred
-  return history.findLast(({ cause, members }, i) => {
+  const named = history.findLast(({ cause, members }, i) => {
     const before = history[i - 1]?.members
     if (cause !== 'operator' || members.length !== wanted || before === undefined) return false
     return before.length !== members.length || members.some((id) => !before.includes(id))
   })?.members
+  return named?.every((id) => hasServer(s, id)) === true ? named : undefined
+}
+
+export function hasServer({ servers }: ConfigState, id: NodeId): boolean {
+  return servers.some((server) => server.id === id)
 }
 
 export function isPreferred(s: ConfigState, id: NodeId): boolean {
@@ -45,24 +61,20 @@ export function isOnVotingHost({ servers, configServers }: ConfigState, id: Node
   return replica !== undefined && configServers.some((voter) => sharesHost(voter, replica))
 }
 
-/** F3: the replicas that the leader may make members. Only an operator can add one that was started as a standby. */
+/** F3: the replicas that the leader may make members. Only an operator can add a standby without a vote. */
 export function candidatesOf(s: ConfigState): NodeId[] {
   const isBarred = (id: NodeId): boolean => s.nonVoting?.includes(id) === true && s.preferred?.includes(id) !== true
   return s.servers.map(({ id }) => id).filter((id) => !isBarred(id))
 }
 
-/** The register with or without `id` among the replicas that were started as standbys. */
-export function withNonVoting(s: ConfigState, id: NodeId, isNonVoting: boolean): ConfigState {
-  const { nonVoting: before = [], ...rest } = s
-  const nonVoting = [...before.filter((each) => each !== id), ...(isNonVoting ? [id] : [])]
-  return nonVoting.length === 0 ? rest : { ...rest, nonVoting }
-}
-
-/** The register without these replicas. */
-export function withoutServers(s: ConfigState, ids: readonly NodeId[]): ConfigState {
-  const stays = (id: NodeId): boolean => !ids.includes(id)
-  const { followsSize, preferred, standbys } = placementOf(s)
-  const placement = { followsSize, preferred: preferred?.filter(stays), standbys: standbys?.filter(stays) }
-  const placed = withPlacement({ ...s, servers: s.servers.filter(({ id }) => stays(id)) }, placement)
-  return ids.reduce((state, id) => withNonVoting(state, id, false), placed)
+/** The register with or without `id` in one of its lists of roles. An empty list is absent. */
+export function withListed(
+  s: ConfigState,
+  list: 'nonVoting' | 'promoted' | 'demoted',
+  id: NodeId,
+  isListed: boolean,
+): ConfigState {
+  const { [list]: before = [], ...rest } = s
+  const after = [...before.filter((each) => each !== id), ...(isListed ? [id] : [])]
+  return after.length === 0 ? rest : { ...rest, [list]: after }
 }

@@ -5,7 +5,7 @@ import type { ConfigState, Epoch, GroupName, NodeId, Report, ServerEntry } from 
 import { MAX_SERVERS } from '../tuning.js'
 import type { Outbox } from '../outbox.js'
 import { hasEnded } from './ended.js'
-import { withNonVoting } from './preference.js'
+import { withListed } from './preference.js'
 import { forkIndexOf, hasOtherHistory } from '../register/forks.js'
 
 type Registering = Pick<Report, 'server' | 'wanted' | 'nonVoting'>
@@ -51,7 +51,7 @@ export function registrationOf(s: ConfigState, report: Report, busy: boolean): R
 export function register(before: ConfigState, report: Registering): ConfigState | undefined {
   if (isRegistered(before, report)) return undefined
   const { server: entry, wanted, nonVoting } = report
-  const s = withNonVoting(before, entry.id, nonVoting === true)
+  const s = withListed(before, 'nonVoting', entry.id, nonVoting === true)
   const held = s.servers.find((e) => e.id === entry.id)
   if (held === undefined) {
     if (hasEnded(s) || s.servers.length >= MAX_SERVERS) return undefined

@@ -51,7 +51,9 @@ function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
     const has = `has ${size} of ${wanted} members`
     const risk =
       size === 1
-        ? 'holds the only copy of its data'
+        ? health.standbys.current.length === 0
+          ? 'holds the only copy of its data'
+          : `needs a recovery from ${listOf(health.standbys.current)} if that member is lost`
         : size <= minReplicas
           ? 'stops accepting writes if one more fails'
           : 'tolerates fewer failures'
@@ -94,8 +96,11 @@ function addReplica(context: Context): ReturnType<typeof run> {
 
 /** A group that is configured to keep a single copy of its data. This is advice, because nothing has failed. */
 export function singleCopyFindings(health: GroupHealth, context: Context): Finding[] {
-  const { group, members, wanted, eligible } = health
+  const { group, members, wanted } = health
+  const standbys = health.standbys.current
   if (wanted > 1 || members.up.length !== 1 || members.ids.length !== 1) return []
+  // No write is meant to wait for a standby.
+  const eligible = health.eligible.filter((id) => !health.standbys.all.includes(id))
   // Suggest adding two members, because a group of two would stop whenever either member fails.
   const remedy =
     eligible.length >= 2 && context.hasQuorum
@@ -104,8 +109,11 @@ export function singleCopyFindings(health: GroupHealth, context: Context): Findi
   return [
     {
       name: 'redundancy',
-      cause: `${members.up[0]} holds the only copy of the data`,
-      effect: `Group ${group} has one member, so it loses its data if that disk fails`,
+      cause: `${members.up[0]} ${standbys.length === 0 ? 'holds the only copy of the data' : 'is the only member'}`,
+      effect:
+        standbys.length === 0
+          ? `Group ${group} has one member, so it loses its data if that disk fails`
+          : `Group ${group} cannot fail over. If that disk fails, a recovery from ${listOf(standbys)} may lose the newest writes`,
       groups: [group],
       ...(raiseSize(context) ?? remedy),
       isAdvice: true,

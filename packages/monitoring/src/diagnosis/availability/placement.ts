@@ -1,7 +1,8 @@
 // Finds standbys that hold no live copy, and groups that are away from the members that an operator has named.
-import { findCondition, MAX_STANDBY_LAG_MS, type GroupLiveness, type Liveness } from '@coppice/protocol'
+import { findCondition, MAX_STANDBY_LAG_MS, type Liveness } from '@coppice/protocol'
+import { isClusterSize } from '@coppice/protocol/internal/helpers'
 import { listOf, type Finding } from '../finding.js'
-import { bringBack, commandOf, manually, removeHosts, run, together, type Context } from '../remedies.js'
+import { bringBack, commandOf, manually, removeHosts, run, together, type Context, type Remedy } from '../remedies.js'
 import type { GroupHealth } from '../view/group-health.js'
 import { describeSilence } from '../view/server-summary.js'
 
@@ -49,14 +50,14 @@ export function preferenceFindings(liveness: Liveness | undefined, context: Cont
       cause: `group ${group} is away from its preferred members: it has ${listOf(others)} instead of ${instead}`,
       effect: `Its writes wait for ${listOf(others)}`,
       groups: [group],
-      ...remedyFor(group, each, away, context),
+      ...remedyFor(group, liveness!, away, context),
       isAdvice: true,
     }
   })
 }
 
-function remedyFor(group: string, liveness: GroupLiveness, away: readonly string[], context: Context) {
-  const { members, preferred = [], namedStandbys = [], up, wanted } = liveness
+function remedyFor(group: string, liveness: Liveness, away: readonly string[], context: Context): Remedy {
+  const { members, preferred = [], namedStandbys = [], eligible, up, wanted } = liveness.groups[group]!
   const command = (to: readonly string[]): string => {
     const standbys = namedStandbys.filter((id) => !to.includes(id))
     return commandOf(
@@ -65,7 +66,20 @@ function remedyFor(group: string, liveness: GroupLiveness, away: readonly string
       group,
     )
   }
-  if (preferred.length < wanted) return run('Name the members again, or keep the present ones', command(members))
+  if (preferred.length < wanted) {
+    const voters = liveness.configServers.up.length + liveness.configServers.down.length
+    if (context.by === 'run' && !isClusterSize(voters))
+      return run(
+        'The next host that gets a vote takes that place. Add one with "coppice join", using the line from',
+        commandOf(context, 'invite'),
+      )
+    // Naming a standby that has stepped in would make it a member for good.
+    const next = [...new Set([...members, ...eligible])].filter((id) => !namedStandbys.includes(id)).slice(0, wanted)
+    if (next.length < wanted)
+      return manually('Start one more replica, and name it as a member with "coppice reconfigure"')
+    const arePresent = next.every((id) => members.includes(id))
+    return run(`Name the members again${arePresent ? ', or keep the present ones' : ''}`, command(next))
+  }
   if (away.some((id) => !up.includes(id)))
     return manually(`The group returns by itself once ${listOf(away)} runs again`)
   return run('The group returns by itself after a probation. To return now', command(preferred))

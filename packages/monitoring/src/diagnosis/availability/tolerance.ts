@@ -1,6 +1,7 @@
 // States how many hosts may fail, and finds layouts that survive less than they seem to.
 import type { FailureTolerance, GroupName, Liveness } from '@coppice/protocol'
 import {
+  demotedVoters,
   failureTolerance,
   hostOfAddress,
   hostsThatMayVote,
@@ -78,10 +79,24 @@ function separatedFindings(liveness: Liveness | undefined): Finding[] {
   ]
 }
 
-/** A cluster grows by itself, but only `coppice size` removes voters. That command records a first size as its last step. */
+/** A cluster grows by itself, but only commands remove voters. `coppice size` records a first size as its last step. */
 function interruptedResizeFindings({ state, liveness, context }: Assessment): Finding[] {
   const { size, hasQuorum } = context
   const voters = state!.configServers.length
+  const demoted = demotedVoters(state!)
+  if (hasQuorum && demoted.length > 0)
+    return [
+      {
+        name: 'size',
+        cause: `a demotion is incomplete: ${listOf(demoted)} can still vote`,
+        effect: 'The members stay where they are, and the cluster does not complete it by itself',
+        ...run(
+          'Unless the command is still running, repeat it',
+          commandOf(context, `host demote ${demoted.join(' ')}`),
+        ),
+        isAdvice: true,
+      },
+    ]
   const isFollowed = Object.values(liveness?.groups ?? {}).some(({ followsSize }) => followsSize === true)
   if (!hasQuorum || (size === undefined ? !isFollowed : voters <= size)) return []
   const sign =

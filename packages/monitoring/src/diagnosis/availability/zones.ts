@@ -10,7 +10,7 @@ export function spreadOverZones(group: GroupName, assessment: Assessment, isOfHo
   const { context } = assessment
   const liveness = assessment.liveness!
   const { configServers } = liveness
-  const { members, eligible, down, followsSize } = liveness.groups[group]!
+  const { members, down, followsSize, namedStandbys = [] } = liveness.groups[group]!
   const failed = [...configServers.down, ...down]
   if (failed.length > 0) return manually(`First start or remove ${listOf(failed)}`)
   const voter = crowded(liveness, configServers.up)
@@ -19,8 +19,9 @@ export function spreadOverZones(group: GroupName, assessment: Assessment, isOfHo
     return manually(
       `Start a config server with "coppice server configsvc --join" in the zone with the fewest, and then run: coppice configsvc replace ${voter} --with ID=HOST:PORT`,
     )
-  if (followsSize === true && isOfHosts && context.size !== undefined)
+  if (followsSize === true && namedStandbys.length === 0 && isOfHosts && context.size !== undefined)
     return run('Move the members to the hosts that vote', commandOf(context, `size ${context.size}`))
+  const eligible = liveness.groups[group]!.eligible.filter((id) => !namedStandbys.includes(id))
   const [member, spare] = [crowded(liveness, members), eligible.find((id) => fits(liveness, members, id))]
   if (member === undefined || spare === undefined) return manually('Add a member in the zone that has the fewest')
   return run('Move a member to another zone', commandOf(context, `replica replace ${member} ${spare}`, group))
@@ -28,14 +29,16 @@ export function spreadOverZones(group: GroupName, assessment: Assessment, isOfHo
 
 /** A host starts its config server only for a vacant vote, which any spare host may take. */
 function moveVote(voter: NodeId, { state, context }: Assessment, liveness: Liveness): Remedy {
-  const { servers, formerConfigServers } = state!
+  const { formerConfigServers, nonVoting = [], standbys } = state!
+  const servers = state!.servers.filter(({ id }) => !nonVoting.includes(id))
   const voters = liveness.configServers.up
   const spares = servers.map(({ id }) => id).filter((id) => !voters.some((each) => areIdsOfOneHost(each, id)))
   const unfit = spares.filter((id) => !fits(liveness, voters, id))
   if (unfit.length === spares.length)
     return run('Add a host in the zone with the fewest voters, using the line from', commandOf(context, 'invite'))
   const canAllVote = !spares.some((id) => formerConfigServers.some((former) => areIdsOfOneHost(former, id)))
-  if (canAllVote && isClusterSize(servers.length) && isClusterSize(voters.length))
+  // A change of the size would end the named standbys.
+  if (canAllVote && standbys === undefined && isClusterSize(servers.length) && isClusterSize(voters.length))
     return run(
       'Let all hosts vote and shrink again, which takes the votes from the fullest zones',
       ...[servers.length, voters.length].map((size) => commandOf(context, `size ${size}`)),

@@ -1,5 +1,6 @@
 // The condition of each group, from the servers' own status and the config leader's view of them.
 import {
+  MAX_STANDBY_LAG_MS,
   shortageOf,
   type ConfigState,
   type GroupLiveness,
@@ -25,6 +26,8 @@ export interface GroupHealth {
   readonly spares: Count
   /** The spares that could become members now. */
   readonly eligible: readonly NodeId[]
+  /** The standbys outside the group. A `current` one is up, and is not known to lag. */
+  readonly standbys: { readonly all: readonly NodeId[]; readonly current: readonly NodeId[] }
   /** The servers that the config leader finds clearly slower than the other members. */
   readonly slow: readonly SlowServer[]
   readonly waiting: GroupLiveness['waiting']
@@ -86,6 +89,11 @@ function healthOf(
     return shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity, memory: memory ?? undefined }) === undefined
   }
   const eligible = spares.up.filter((id) => hasSpace(id) && (leaderView?.eligible.includes(id) ?? true))
+  const isCurrent = (id: NodeId): boolean =>
+    (seen.find((each) => each.id === id)?.standbyLagMs ?? 0) <= MAX_STANDBY_LAG_MS
+  const following = ids.filter(
+    (id) => !members.includes(id) && [...nonVoting, ...(leaderView?.namedStandbys ?? [])].includes(id),
+  )
   const minReplicas = minReplicasOf(state, wanted)
   return {
     group,
@@ -94,6 +102,7 @@ function healthOf(
     members: countOf(members, seen, empty),
     spares,
     eligible,
+    standbys: { all: following, current: countOf(following, seen).up.filter(isCurrent) },
     slow: leaderView?.slow ?? [],
     waiting: leaderView?.waiting,
     seen,

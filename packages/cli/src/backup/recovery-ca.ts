@@ -1,0 +1,97 @@
+// Gives a recovered host a CA: its own, the cluster's from a backup file, or a new one.
+import { existsSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { Authority, currentNames, readNames, storeNames, writeAuthority } from '@coppice/authority'
+import { readClientTrust, storeClientTrust } from '@coppice/authority/internal/helpers'
+import { parseHostPort, type BackupManifest } from '@coppice/protocol'
+import { isDirectory } from '@coppice/server/internal/backup'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { Machine } from '@coppice/server/internal/host'
+import type { Survivor } from '@coppice/server/internal/rebuild'
+import { certify } from '@coppice/server/internal/security'
+import type { Settings } from '../base/settings.js'
+import { credentialsIn } from '../host/own-credentials.js'
+import { chooseWithCaKey } from './choose-backup.js'
+import { withBackup, type OpenedBackup } from './open-backup.js'
+
+type BackedUpCa = NonNullable<BackupManifest['authority']>
+
+/** Where the recovered cluster gets its CA. */
+export interface RecoveryCa {
+  readonly source: 'host' | 'backup' | 'new'
+  /** Gives the host the CA of the backup. */
+  store?(): void
+}
+
+/** Changes nothing. `backup` is the value of `--ca-from`. */
+export async function chooseCa(
+  settings: Settings,
+  survivor: Survivor,
+  host: Machine,
+  backup: string | undefined,
+): Promise<RecoveryCa> {
+  if (await hasCurrentCa(survivor)) return { source: 'host' }
+  if (backup === undefined) return { source: 'new' }
+  const ca = await readBackedUpCa(settings, backup, survivor)
+  return { source: 'backup', store: () => storeCa(survivor, host, ca) }
+}
+
+/** Reads the CA that this host trusts from a backup file, or from a location of scheduled backups. */
+async function readBackedUpCa(settings: Settings, given: string, { replicaDir }: Survivor): Promise<BackedUpCa> {
+  const trusted = credentialsIn(replicaDir)?.rootFingerprints ?? []
+  // A CA that the cluster has dropped must not come back.
+  const isCurrent = ({ manifest }: OpenedBackup): boolean =>
+    manifest?.ca.toSorted().join() === trusted.toSorted().join()
+  const file = isDirectory(given)
+    ? await chooseWithCaKey(settings, given, isCurrent)
+    : await withBackup(settings, given, (opened) => opened)
+  const refusal = (why: string): ExitError =>
+    new ExitError(EXIT.conditionNotMet, `nothing was changed: ${given} ${why}`)
+  if (file === undefined) throw refusal("holds no backup with the key of this cluster's current CA")
+  if (file.manifest?.authority === undefined)
+    throw refusal('does not have the key of a CA. Only a backup that was encrypted on a voting host has it')
+  if (!isCurrent(file))
+    throw refusal(
+      'has another CA than this host: it is a backup of another cluster, or the CA has been rotated in between',
+    )
+  return file.manifest.authority
+}
+
+/** A standby's config server may never have run, and then lacks the settings that its replica has learned. */
+function storeCa({ configDir, replicaDir }: Survivor, { configServer, replica }: Machine, ca: BackedUpCa): void {
+  storeNames(configDir, readNames(replicaDir))
+  storeClientTrust(configDir, readClientTrust(replicaDir))
+  writeAuthority(configDir, { ...ca, leftOut: ca.leftOut.filter((id) => id !== configServer.id && id !== replica.id) })
+}
+
+/**
+ * Whether this host's config server has the cluster's current CA. A standby config server has no CA, and a former
+ * config server may have an outdated one.
+ */
+export async function hasCurrentCa({ configDir, replicaDir }: Survivor): Promise<boolean> {
+  const authority = await Authority.open(configDir)
+  return authority.ready && authority.roots.trim() === credentialsIn(replicaDir)?.roots.trim()
+}
+
+/** The old certificates are kept with the old stores. A repetition after an interruption starts afresh. */
+export async function createCa(
+  { configDir, replicaDir }: Survivor,
+  { configServer, replica }: Machine,
+  oldDataDir: string,
+): Promise<void> {
+  for (const dir of [configDir, replicaDir]) {
+    const [current, kept] = [join(dir, 'tls'), join(dir, oldDataDir, 'tls')]
+    if (existsSync(current) && !existsSync(kept)) renameSync(current, kept)
+    rmSync(current, { recursive: true, force: true })
+  }
+  for (const dir of [configDir, replicaDir]) storeClientTrust(dir, readClientTrust(join(replicaDir, oldDataDir)))
+  const hosts = [parseHostPort(configServer.address)!.host]
+  await certify(
+    [
+      { role: 'config', id: configServer.id, hosts, dataDir: configDir },
+      { role: 'replica', id: replica.id, hosts, dataDir: replicaDir },
+    ],
+    'closed',
+    currentNames(readNames(join(replicaDir, oldDataDir))),
+  )
+}
