@@ -20,7 +20,7 @@ export const SUBJECTS = {
   'packages/configsvc/': [...SIMULATED, 'hosts', 'procedures', 'releases', 'replication', 'serial'],
   'packages/dashboard/': ['browsers'],
   'packages/embedded/': ['adapters', 'packaging', 'replication'],
-  'packages/etcd-api/': ['kubernetes', 'migration', 'store'],
+  'packages/etcd-api/': ['kubernetes', 'migration', 'standbys', 'store'],
   'packages/monitoring/': ['backups', 'command', 'hosts'],
   'packages/machine/': [...OLD_RELEASES, 'machines'],
   'packages/mergeable/': ['browsers', 'simulation', 'store'],

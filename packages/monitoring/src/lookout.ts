@@ -38,7 +38,7 @@ import { livenessOf, livenessRoute } from './routes/liveness.js'
 import { metricsRoute } from './routes/metrics.js'
 import { processRoute } from './routes/process.js'
 import { statusRoute } from './routes/status.js'
-import { supervisorOf, itself, type ObservedServer } from './observed-server.js'
+import { configurationOf, supervisorOf, type ObservedServer } from './observed-server.js'
 import { addressOf, lacksCertificate, passwordIn, refusalOf, shownBy } from './http/callers.js'
 import { LoginFailed, Users } from './http/users.js'
 
@@ -131,10 +131,8 @@ export class Lookout {
   }
 
   /** The configuration of the server's group, as far as the server knows it. */
-  async configuration(): Promise<Configuration | undefined> {
-    const server = this.#server
-    const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
-    return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
+  configuration(): Promise<Configuration | undefined> {
+    return configurationOf(this.#server)
   }
 
   /** @internal Estimates how long ago a log entry was committed. Undefined while the replica is loading. */

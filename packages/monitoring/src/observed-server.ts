@@ -4,6 +4,7 @@ import type {
   ClientToReplica,
   ClusterId,
   ConfigToClient,
+  Configuration,
   GroupName,
   Millis,
   NodeId,
@@ -133,3 +134,9 @@ export type Keeper = ServerSupervisor
 
 /** @deprecated Use `DashboardAction`. */
 export type Deed = DashboardAction
+
+/** The newest configuration that the server has received. */
+export async function configurationOf(server: ObservedServer): Promise<Configuration | undefined> {
+  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
+  return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
+}

@@ -14,7 +14,6 @@ import { parseArgs } from 'node:util'
 import { until } from '../../kit/index.mjs'
 import { startCluster } from './cluster.mjs'
 import { PostgresNodes } from './nodes.mjs'
-import { Psql } from './psql.mjs'
 import { Writers } from './writers.mjs'
 import { Witness } from './witness.mjs'
 
@@ -33,6 +32,7 @@ mkdirSync(dir, { recursive: true })
 chmodSync(dir, 0o755)
 const cluster = await startCluster({ dir, port: Number(flags['coppice-port']) })
 const nodes = new PostgresNodes({ dir: join(dir, 'nodes'), etcd: cluster.etcd, port: Number(flags.port) })
+const ask = (statement) => nodes.ask(statement)
 const pauses = []
 let acked = 0
 let wrong = 0
@@ -80,16 +80,6 @@ async function failover(round, witness, writers) {
   if (lost.length > 0) console.log(`  lost: ${lost.slice(0, 10).join(' ')}`)
   if (!alone) nodes.start(primary)
   return lost.length + witness.problems.length
-}
-
-/** Runs one statement on the current primary. */
-async function ask(statement) {
-  const psql = new Psql(nodes.address(), nodes.env)
-  try {
-    return await psql.ask(statement)
-  } finally {
-    psql.close()
-  }
 }
 
 /**

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { chownSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { binOfPostgres, ownerOfPostgres } from './owner.mjs'
+import { Psql } from './psql.mjs'
 
 const HOST = '127.0.0.1'
 const SCOPE = 'demo'
@@ -53,6 +54,16 @@ export class PostgresNodes {
   /** The environment that psql needs. */
   get env() {
     return { ...process.env, PGPASSWORD: this.#password }
+  }
+
+  /** Runs one statement on the current primary. */
+  async ask(statement) {
+    const psql = new Psql(this.address(), this.env)
+    try {
+      return await psql.ask(statement)
+    } finally {
+      psql.close()
+    }
   }
 
   /** The standby that may succeed the primary, according to Patroni's data in the store, or undefined. */

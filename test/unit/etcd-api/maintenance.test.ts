@@ -1,5 +1,6 @@
 // The answers of the Maintenance service and of the probes that depend on a full disk or on a large backup file.
 import { readFileSync } from 'node:fs'
+import { Duplex } from 'node:stream'
 import type { Route } from '@coppice/monitoring'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
@@ -24,10 +25,24 @@ function callWith(access: object): Call {
   return { gateway, token: '', withStore: (work: (store: object) => unknown) => work(store) } as unknown as Call
 }
 
-test('Alarm and Status report NOSPACE only while the group refuses writes', async () => {
+/** A connection to a config leader with this view of the group. */
+function leaderWith(main: object): Duplex {
+  const body = JSON.stringify({ config: { liveness: { groups: { main } } } })
+  return new Duplex({
+    read: () => undefined,
+    write(_request, _encoding, done) {
+      this.push(`HTTP/1.1 200 OK\r\ncontent-length: ${body.length}\r\n\r\n${body}`)
+      done()
+    },
+  })
+}
+
+test.each([
+  ['the full member', async () => leaderWith({ members: ['r1', 'r2'], full: ['r2', 'spare'] }), numericId('r2')],
+  ['no member without a config leader', () => Promise.reject(new Error('refused')), 0n],
+])('Alarm and Status report NOSPACE only while the group refuses writes, and name %s', async (_, connect, memberId) => {
   const stats = { refusesForRoom: 1, freeDiskBytes: 0 }
-  const call = callWith({ stats: () => stats })
-  const memberId = numericId('r1')
+  const call = callWith({ stats: () => stats, group: 'main', configServers: () => ['leader:7101'], connect })
   // The types of alarms are NONE, which selects all, NOSPACE and CORRUPT.
   const ask = () =>
     Promise.all([

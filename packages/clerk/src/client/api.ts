@@ -263,6 +263,11 @@ export interface WatchHandle {
    * @internal
    */
   requestProgress?(): void
+  /**
+   * Changes the filter's `stale`. The watch then continues at the standby or at a member, without a gap.
+   * @internal
+   */
+  setStale?(isStale: boolean): void
 }
 
 /**

@@ -61,7 +61,7 @@ interface OpenWatch {
    * earlier attempt are ignored.
    */
   id: number
-  readonly filter: WatchFilter
+  filter: WatchFilter
   readonly handler: WatchHandler
   readonly windowBytes: number
   /** Set while the first index of a watch that starts "now" is not determined. */
@@ -169,7 +169,15 @@ export class Watches {
       close: () => this.#close(watch),
       consumed: (bytes) => this.#onConsumed(watch, bytes),
       requestProgress: () => this.#sendCredit(watch, 0),
+      setStale: (stale) => this.#setStale(watch, stale),
     }
+  }
+
+  #setStale(watch: OpenWatch, stale: boolean): void {
+    if (stale === (watch.filter.stale === true) || !this.#byId.has(watch.id)) return
+    watch.filter = { ...watch.filter, stale }
+    this.#leave(watch)
+    this.#wait(watch)
   }
 
   /** Starts the waiting watches at an available replica. */

@@ -119,17 +119,19 @@ async function headerOf({ gateway }: Call): Promise<Header> {
 
 /** Makes a request with the rights of the caller. */
 async function ask(call: Call, request: UsersRequest): Promise<UsersAnswer> {
-  const { access, users } = call.gateway
+  const { access, copy, users } = call.gateway
   if (access.authMode() !== 'closed') {
     const commands = `${access.authMode() === 'open' ? '"coppice secure" and then ' : ''}"coppice secure --enforce"`
     const problem = 'this cluster is not secured, so it would enforce no users or roles'
     throw new EtcdError(Code.FAILED_PRECONDITION, `${problem}: run ${commands} on one of its hosts`)
   }
-  return users.ask({ ...request, onBehalfOf: tokenHash(call.token) }).catch(async (error: unknown) => {
+  const answer = await users.ask({ ...request, onBehalfOf: tokenHash(call.token) }).catch(async (error: unknown) => {
     // An invalid token has its own error, after which clients log in again.
     if (hasCode(error, Code.PERMISSION_DENIED)) await authenticate(call)
     throw error
   })
+  if (request.kind === 'change') copy.onChanged()
+  return answer
 }
 
 /**

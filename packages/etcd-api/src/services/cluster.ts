@@ -1,5 +1,6 @@
 // The Maintenance service, except for MoveLeader, and gRPC's health service.
 import { createHash } from 'node:crypto'
+import { askLiveness, whyNoReads } from '@coppice/monitoring/internal/helpers'
 import { EMPTY_BYTES, usableBytesOf } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { decodeEtcdReply, readStoreStatus } from '@coppice/vkv/etcd'
@@ -50,7 +51,7 @@ export const clusterMethods: readonly Method[] = [
     unary: withHeader(async (store, { action, alarm }, { gateway }) => {
       const isAsked = action === pb.ALARM_GET && alarm <= pb.ALARM_NO_SPACE
       if (action !== pb.ALARM_ACTIVATE)
-        return { ...(await store.status()), alarms: isAsked ? alarmsOf(gateway.access) : [] }
+        return { ...(await store.status()), alarms: isAsked ? await alarmsOf(gateway.access) : [] }
       throw new EtcdError(
         Code.UNIMPLEMENTED,
         'Coppice has no alarms to activate: run "coppice status" to see the problems of the cluster',
@@ -113,20 +114,29 @@ export const clusterMethods: readonly Method[] = [
   }),
 ]
 
-function alarmsOf(access: GroupAccess): { memberId: bigint; alarm: number }[] {
-  return alarmOf(access) === undefined ? [] : [{ memberId: numericId(access.id), alarm: pb.ALARM_NO_SPACE }]
+/** Only the config leader knows which members are full. If it does not say, the alarm has the member ID 0. */
+async function alarmsOf(access: GroupAccess): Promise<{ memberId: bigint; alarm: number }[]> {
+  if (alarmOf(access) === undefined) return []
+  const liveness = await askLiveness(access.configServers(), access.connect)
+  const { members = [], full = [] } = liveness?.groups[access.group] ?? {}
+  const ids = full.filter((id) => members.includes(id)).map(numericId)
+  return (ids.length > 0 ? ids : [0n]).map((memberId) => ({ memberId, alarm: pb.ALARM_NO_SPACE }))
 }
 
 async function healthOf({ gateway }: Call): Promise<number> {
-  return (await gateway.access.whyNotReady()) === undefined ? pb.SERVING : pb.NOT_SERVING
+  return (await whyNoReads(gateway.access)) === undefined ? pb.SERVING : pb.NOT_SERVING
 }
 
 async function statusOf({ gateway }: Call, store: Store): Promise<Status> {
   const { revision, nextIndex, sizeBytes } = await store.status()
   gateway.group.learn(store.clerk.configuration)
   const primary = (await gateway.group.configuration())?.members[0]
-  const errors = alarmsOf(gateway.access).map(({ memberId }) => `memberID:${memberId} alarm:NOSPACE `)
-  const log = { raftIndex: nextIndex - 1, raftAppliedIndex: nextIndex - 1, raftTerm: gateway.group.term }
+  const errors = (await alarmsOf(gateway.access)).map(({ memberId }) => `memberID:${memberId} alarm:NOSPACE `)
+  const stats = gateway.access.stats()
+  if (stats?.standbyProblem !== undefined) errors.push(stats.standbyProblem)
+  // A standby reports how far its own copy reaches.
+  const index = (stats?.standbyLagMs === undefined ? nextIndex : stats.commitIndex) - 1
+  const log = { raftIndex: index, raftAppliedIndex: index, raftTerm: gateway.group.term }
   const leader = primary === undefined ? 0n : numericId(primary)
   const header = gateway.header(store, revision)
   return { header, leader, errors, ...log, ...storageOf(gateway, sizeBytes, usableBytesAt(gateway.access)) }
@@ -142,10 +152,11 @@ async function statusWithoutLeader({ gateway, token }: Call): Promise<Status> {
   const isSecured = access.authMode() === 'closed'
   const isKnown = !isSecured || access.rightsOf(caller) !== undefined
   const usableBytes = isKnown ? usableBytesAt(access) : undefined
+  const problem = isKnown ? access.stats()?.standbyProblem : undefined
   const status = {
     header: gateway.header(undefined, 0),
     raftTerm: gateway.group.term,
-    errors: [noLeader().message],
+    errors: [noLeader().message, ...(problem === undefined ? [] : [problem])],
     ...storageOf(gateway, isKnown ? (access.stats()?.machineBytes ?? 0) : 0, usableBytes),
   }
   if (isSecured) return status

@@ -6,6 +6,7 @@ import { Connections } from '../store/connections.js'
 import { GroupView } from '../store/group-view.js'
 import { KeepAlives } from '../store/keep-alives.js'
 import { LeaderMonitor } from '../store/leader-monitor.js'
+import { StandbyCopy } from '../store/standby-copy.js'
 import { Tokens } from '../store/tokens.js'
 import { authMethods } from './auth.js'
 import { clusterMethods } from './cluster.js'
@@ -29,7 +30,9 @@ const passwords = new Passwords()
 
 export function createGateway(access: GroupAccess, readLocal: ReadAs, version: string): Gateway {
   const tokens = new Tokens(access)
-  const connections = new Connections(access, tokens)
+  const leader = new LeaderMonitor(access)
+  const copy = new StandbyCopy(access, leader)
+  const connections = new Connections(access, tokens, copy)
   const memberId = numericId(access.id)
   const group = new GroupView(access)
   let cluster = { name: '', id: numericId('') }
@@ -41,13 +44,15 @@ export function createGateway(access: GroupAccess, readLocal: ReadAs, version: s
     tokens,
     users: new Users(access, readLocal),
     passwords,
-    leader: new LeaderMonitor(access),
+    leader,
+    copy,
     group,
     version,
     header: (store, revision) => {
       const name = access.clusterId()
       if (name !== cluster.name) cluster = { name, id: numericId(name) }
       group.learn(store?.clerk.configuration)
+      copy.onReturned(revision, store?.isStale === false)
       return { clusterId: cluster.id, memberId, revision, raftTerm: group.term }
     },
   }

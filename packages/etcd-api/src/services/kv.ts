@@ -51,9 +51,9 @@ export const kvMethods: readonly Method[] = [
     paths: ['/kv/compaction'],
     request: pb.CompactionRequest,
     response: pb.HeaderOnly,
-    unary: withHeader(async (store, { revision }) => {
+    unary: withHeader(async (store, { revision }, { gateway }) => {
       if (revision < 0) throw new CompactedRevision(0)
-      return store.write({ kind: OP_ETCD_COMPACT, revision })
+      return store.write({ kind: OP_ETCD_COMPACT, revision }).finally(() => gateway.copy.onChanged())
     }),
   }),
   method({

@@ -11,6 +11,7 @@ import type { GroupView } from '../store/group-view.js'
 import type { KeepAlives } from '../store/keep-alives.js'
 import type { LeaderMonitor } from '../store/leader-monitor.js'
 import type { TxnOutcome } from '../store/run-txn.js'
+import type { StandbyCopy } from '../store/standby-copy.js'
 import type { Store } from '../store/store.js'
 import type { Tokens } from '../store/tokens.js'
 import type { CallSlots } from './slots.js'
@@ -26,6 +27,7 @@ export interface Gateway {
   readonly users: Users
   readonly passwords: Passwords
   readonly leader: LeaderMonitor
+  readonly copy: StandbyCopy
   readonly group: GroupView
   /** Set if etcd's metrics are exported. */
   readonly calls?: CallMetrics | undefined
@@ -63,7 +65,7 @@ export interface Call {
   atEnd(release: () => void): void
   /**
    * Runs `work` with the caller's connection to the group, once the group can serve etcd requests. With `isStale`, the
-   * connection reads the state of this standby.
+   * copy of this standby may serve the reads and watches.
    */
   withStore<T>(work: (store: Store) => Promise<T>, isStale?: boolean): Promise<T>
 }

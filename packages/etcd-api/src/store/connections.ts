@@ -7,6 +7,7 @@ import { clearTimeout, isCertificateToken, monotonicMs, setTimeout, type Timer }
 import { callerOf, certifiedUserOf } from '../credentials.js'
 import { noToken, timedOut, toEtcdError, type EtcdError } from '../errors.js'
 import { LocalReads } from './local-reads.js'
+import type { StandbyCopy } from './standby-copy.js'
 import { NotEnabled, pause, Store } from './store.js'
 import type { Tokens } from './tokens.js'
 
@@ -41,6 +42,7 @@ export type Fallback = (store: Store) => Promise<boolean>
 export class Connections {
   readonly #access: GroupAccess
   readonly #tokens: Tokens
+  readonly #copy: StandbyCopy
   readonly #byToken = new Map<string, Connection>()
   /** The connections that new calls no longer get, because an error has shown that they are of no more use. */
   readonly #retired = new Set<Connection>()
@@ -51,7 +53,8 @@ export class Connections {
   #keptKey: string | undefined
   #refreshAt = 0
 
-  constructor(access: GroupAccess, tokens: Tokens) {
+  constructor(access: GroupAccess, tokens: Tokens, copy: StandbyCopy) {
+    this.#copy = copy
     this.#tokens = tokens
     this.#access = access
     access.atEnd(() => this.#closeAll())
@@ -65,7 +68,7 @@ export class Connections {
     connection.checksSinceUse = 0
     try {
       const store = connection.store ?? (await connection.connecting)
-      return await work(isStale ? store.stale : store)
+      return await work(isStale ? store.through(this.#copy) : store)
     } catch (error) {
       return await this.rethrow(error, token, connection.store)
     } finally {

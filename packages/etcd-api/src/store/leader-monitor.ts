@@ -63,14 +63,17 @@ export class LeaderMonitor {
   async #watch(): Promise<void> {
     this.#isWatching = true
     while (this.#streams.size > 0 && !this.#closing.signal.aborted) {
-      const isCutOff = this.#access.isCutOff()
-      const patienceMs = isCutOff ? CUT_OFF_STREAM_PATIENCE_MS : STREAM_PATIENCE_MS
       // A read would keep an idle cluster awake. The config leader's heartbeat is enough to keep a stream open.
-      const isWell = !isCutOff && this.#access.isMemberInContact()
-      if (!isWell && !(await this.isReachable(patienceMs))) for (const end of this.#streams) end()
+      const isWell = !this.#access.isCutOff() && this.#access.isMemberInContact()
+      if (!isWell && (await this.isLost())) for (const end of this.#streams) end()
       await pause(CONFIRMED_MS)
     }
     this.#isWatching = false
+  }
+
+  /** Whether the group has been silent for so long that streams end, and that a standby serves an old copy. */
+  async isLost(): Promise<boolean> {
+    return !(await this.isReachable(this.#access.isCutOff() ? CUT_OFF_STREAM_PATIENCE_MS : STREAM_PATIENCE_MS))
   }
 
   /** Whether the group answers the pending read, or a new one, within `patienceMs` of its start. */

@@ -1,4 +1,4 @@
-// F4: at a standby, the reads that their caller has marked as serializable come from the standby's own state.
+// F6: at a standby, the reads that their caller has marked as serializable may come from the standby's own copy.
 import type { GroupAccess } from '@coppice/replica/server'
 import type { TxnRequest } from '@coppice/vkv/etcd'
 

@@ -72,7 +72,11 @@ export class NotEnabled extends Error {}
 /** The age up to which `recentStatus` reuses a status, in ms. */
 const RECENT_MS = 1_000
 
-type Reader = Pick<ClerkLike, 'clock' | 'readAnswer' | 'watch'>
+/** The source of a store's reads and watches. */
+export interface Reader extends Pick<ClerkLike, 'clock' | 'readAnswer' | 'watch'> {
+  /** Present if `readAnswer` may lack a write that another endpoint has acknowledged. This does not. */
+  readLatest?: Reader['readAnswer']
+}
 
 const feedMemory = new FeedMemory()
 
@@ -101,14 +105,14 @@ export class Store {
     this.#resumes = new SharedReads(clerk.clock)
   }
 
-  /** The same caller's access to the state of this process's standby. It only reads and watches. */
-  get stale(): Store {
-    const { clerk } = this
-    return (this.#stale ??= new Store(clerk, {
-      clock: clerk.clock,
-      readAnswer: (query) => clerk.readAnswer(query, { stale: true }),
-      watch: (filter, ...rest) => clerk.watch({ ...filter, stale: true }, ...rest),
-    }))
+  /** The same caller's access through the copy of this process's standby. It only reads and watches. */
+  through(copy: { readerOf(clerk: ClerkLike): Reader }): Store {
+    return (this.#stale ??= new Store(this.clerk, copy.readerOf(this.clerk)))
+  }
+
+  /** Whether this store is the result of `through`. */
+  get isStale(): boolean {
+    return this.#reader !== this.clerk
   }
 
   /**
@@ -158,10 +162,10 @@ export class Store {
     return this.#recent.status
   }
 
-  /** Throws if the caller may not watch the range. */
-  async watchStart({ key, rangeEnd }: KeyRange): Promise<WatchStart> {
+  /** Throws if the caller may not watch the range. A watch that starts now needs the `latest` revision of the group. */
+  async watchStart({ key, rangeEnd }: KeyRange, latest = false): Promise<WatchStart> {
     const events = { key, rangeEnd, from: 0, skip: 0, to: 0, prevKv: false, noPut: false, noDelete: false }
-    const { body, revision, nextIndex } = await this.read({ kind: QUERY_ETCD_EVENTS, events })
+    const { body, revision, nextIndex } = await this.#read({ kind: QUERY_ETCD_EVENTS, events }, latest)
     const { floor, offset } = readEventsPage(body)
     return { revision, nextIndex, floor, offset }
   }
@@ -175,12 +179,18 @@ export class Store {
     return this.#resumes.read(key, () => this.watchStart(range))
   }
 
-  /** A query, which is linearizable except in a `stale` store. Throws unless the status is OK or `tolerated`. */
-  async read(request: EtcdRequest, tolerated?: number, caller?: Cancelable): Promise<QueryReply> {
-    const query = encodeEtcdRequest(request)
+  /** A query, which is linearizable unless the store `isStale`. Throws unless the status is OK or `tolerated`. */
+  read(request: EtcdRequest, tolerated?: number, caller?: Cancelable): Promise<QueryReply> {
+    return this.#read(request, false, tolerated, caller)
+  }
+
+  async #read(request: EtcdRequest, latest: boolean, tolerated?: number, caller?: Cancelable): Promise<QueryReply> {
+    const [query, reader] = [encodeEtcdRequest(request), this.#reader]
     for (;;) {
       if (caller?.isCanceled === true) throw CANCELED
-      const { bytes, minIndex } = await this.#reader.readAnswer(query)
+      const { bytes, minIndex } = await (latest && reader.readLatest
+        ? reader.readLatest(query)
+        : reader.readAnswer(query))
       const { status, revision, body } = decodeEtcdReply(bytes)
       const reply = { status, revision, body, nextIndex: minIndex }
       if (status !== EtcdStatus.INDEXING) return checked(reply, tolerated)

@@ -170,7 +170,7 @@ export class WatchStream {
     const now = monotonicMs()
     this.#firstWatchAt ??= now
     const mayWait = request.startRevision > 0 && now - this.#firstWatchAt < NEW_STREAM_MS
-    return mayWait ? this.#store.watchResume(request) : this.#store.watchStart(request)
+    return mayWait ? this.#store.watchResume(request) : this.#store.watchStart(request, request.startRevision <= 0)
   }
 
   /** Returns the reason if the request is rejected. */
@@ -329,6 +329,8 @@ export class WatchStream {
     await this.#responses.flush()
     const watchers = [...this.#watchers.values()]
     const { revision, nextIndex } = await this.#store.status()
+    // A standby that is cut off may be behind the events that the members have supplied.
+    if (watchers.some((watcher) => watcher.revision > revision)) return
     await this.#synchronize(watchers, nextIndex)
     for (const watcher of watchers) watcher.revision = revision
     if (watchers.every((watcher) => hasBegun(watcher, revision))) this.#responses.queue(revision, { watchId: NO_WATCH })

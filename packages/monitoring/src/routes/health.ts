@@ -2,13 +2,14 @@
 // makes a server unready but does not fail /livez, because a restart would not help.
 import { historyHolders } from '@coppice/protocol'
 import { sendText, type Route } from '../http/route.js'
-import { itself, type ObservedServer } from '../observed-server.js'
+import { configurationOf, itself, type ObservedServer } from '../observed-server.js'
+import { whyNoReads } from './forwarded-reads.js'
 import { livenessOf } from './liveness.js'
 
 const LOADING = 'the server is loading its state'
 
 /** Checks by name. Each returns the problem that fails it. */
-type Checks = Readonly<Record<string, () => string | undefined | Promise<string | undefined>>>
+type Checks = Readonly<Record<string, (query: URLSearchParams) => string | undefined | Promise<string | undefined>>>
 
 /** These succeed while the event loop runs. */
 export const LIVE_ROUTES: ReadonlyMap<string, Route> = routesOf('/livez', { serializable_read: () => undefined })
@@ -25,9 +26,12 @@ export function readyRoutes(server: ObservedServer, allGroups: () => readonly Ob
     // A replica repairs damage from its peers, and raises no alarm for it.
     data_corruption: () => undefined,
     serializable_read: () => (server.figures().replica === undefined ? unlessServing(LOADING) : undefined),
-    linearizable_read: () => problemOf(server),
+    linearizable_read: (query) => (query.has('local') ? problemOf(server) : problemOfReads(server)),
     non_learner: () => (server.figures().replica?.isMember === 0 ? unlessServing('it is no member') : undefined),
   })
+  // A stale standby still serves its clients, so this check is no part of /readyz.
+  const currentCopy = routesOf('/readyz', { current_copy: () => problemOfCopy(server) })
+  routes.set('/readyz/current_copy', currentCopy.get('/readyz/current_copy')!)
   const ofGroup = routes.get('/readyz')!
   return routes.set('/readyz', {
     for: 'anybody',
@@ -45,7 +49,7 @@ function routesOf(root: string, checks: Checks): Map<string, Route> {
     for: 'anybody',
     answer: async ({ response, url: { searchParams } }) => {
       const names = select(searchParams.getAll('exclude'))
-      const problems = await Promise.all(names.map(async (name) => checks[name]!()))
+      const problems = await Promise.all(names.map(async (name) => checks[name]!(searchParams)))
       const lines = names.map((name, i) => (problems[i] ? `[-]${name} failed: ${problems[i]}` : `[+]${name} ok`))
       if (problems.some((problem) => problem !== undefined)) sendText(response, lines.join('\n'), 503)
       else sendText(response, [...(searchParams.has('verbose') ? lines : []), 'ok'].join('\n'))
@@ -66,6 +70,24 @@ async function problemOf(server: ObservedServer): Promise<string | undefined> {
   } catch {
     return LOADING
   }
+}
+
+function problemOfReads(server: ObservedServer): Promise<string | undefined> {
+  return whyNoReads({
+    group: server.group,
+    connect: server.connect,
+    stats: () => server.figures().replica,
+    configuration: () => configurationOf(server),
+    whyNotReady: () => problemOf(server),
+  }).catch(() => LOADING)
+}
+
+async function problemOfCopy(server: ObservedServer): Promise<string | undefined> {
+  const problem = await problemOf(server)
+  const { standbyLagMs, standbyProblem } = server.figures().replica ?? {}
+  if (problem === undefined || standbyLagMs === undefined) return problem
+  // The reason may name paths and sizes, and this route needs no token.
+  return standbyProblem && `the standby is ${Math.round(standbyLagMs / 1_000)} s behind`
 }
 
 async function problemOfAll(server: ObservedServer, hosted: readonly ObservedServer[]): Promise<string | undefined> {

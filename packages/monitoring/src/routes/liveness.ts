@@ -2,9 +2,9 @@
 // that cannot reach the leader can therefore still distinguish a problem of its own network from a problem of the
 // cluster.
 import type { ConfigStats, Liveness } from '@coppice/protocol'
-import { askHttp } from '@coppice/runtime'
+import { askHttp, type Connect } from '@coppice/runtime'
 import { sendJson, sendText, type Route } from '../http/route.js'
-import { itself, type ObservedServer } from '../observed-server.js'
+import { configurationOf, type ObservedServer } from '../observed-server.js'
 
 const TIMEOUT_MS = 1_000
 
@@ -26,9 +26,13 @@ export async function livenessOf(server: ObservedServer): Promise<Liveness | und
   const own = server.figures().config?.liveness
   const { connect } = server
   if (own !== undefined || connect === undefined) return own
-  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
-  const known = answer.kind === 'config' ? answer.configuration?.configServers : undefined
+  const known = (await configurationOf(server))?.configServers
   const addresses = known?.filter(({ id }) => id !== server.id).map(({ address }) => address) ?? server.configServers()
+  return askLiveness(addresses, connect)
+}
+
+/** Like `livenessOf`, for a caller that knows the addresses of the config servers. */
+export function askLiveness(addresses: readonly string[], connect: Connect): Promise<Liveness | undefined> {
   const asked = addresses.map(async (address) => {
     const { status, body } = await askHttp(address, '/stats', connect, { withinMs: TIMEOUT_MS })
     const liveness = status === 200 ? (JSON.parse(body) as { config?: ConfigStats }).config?.liveness : undefined

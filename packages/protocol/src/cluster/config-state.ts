@@ -217,6 +217,9 @@ function standbysOf(s: ConfigState, absent: readonly NodeId[]): NodeId[] {
   return [...new Set([...standbys, ...nonVoting, ...waiting])].filter((id) => !members.includes(id))
 }
 
+/** @internal A standby's copy counts as current while it lags by at most this many ms (F6). */
+export const MAX_CURRENT_LAG_MS = 3_000
+
 /** @internal A standby that lags by more than this many ms is reported. */
 export const MAX_STANDBY_LAG_MS = 60_000
 

@@ -72,6 +72,8 @@ export interface ReplicaStats {
   readonly lag: Readonly<Record<NodeId, number>>
   /** Present at a standby: its state has every write that was acknowledged this many ms ago. */
   readonly standbyLagMs?: Millis | undefined
+  /** @internal Present at a standby whose copy is not current: the lag, and its reason if one is known. */
+  readonly standbyProblem?: string | undefined
   readonly watchers: number
   /** The number of watchers with undelivered events. */
   readonly slowWatchers: number

@@ -10,7 +10,7 @@ type Needs = Pick<
   'counts' | 'disk' | 'lag' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
 >
 
-export function statsOf(s: Needs, { lease, backup, replication, scrub, watches }: Parts): ReplicaStats {
+export function statsOf(s: Needs, { lease, backup, replication, scrub, standby, watches }: Parts): ReplicaStats {
   const { counts, log } = s
   const { values } = s.recovered.changes
   const size = s.state.machineSize
@@ -45,6 +45,7 @@ export function statsOf(s: Needs, { lease, backup, replication, scrub, watches }
     uncommittedMs: leads ? Math.round(replication.latency.oldestMs) : 0,
     lag: leads ? replication.latency.lag : {},
     standbyLagMs: s.lag.ms,
+    standbyProblem: standby.staleness,
     watchers: watches.watchers,
     slowWatchers: watches.slow,
     scrub: s.options.scrub && { endedAt: scrub.endedAt ?? 0, bytes: counts.scrubbedBytes, repairs: counts.repairs },

@@ -1,6 +1,6 @@
 // A standby that an operator has asked for (PROTOCOL 2.9, F1). It fetches the committed log from the members in rounds,
 // and a snapshot if that log is gone. It needs only the configuration, and no member waits for it or buffers for it.
-import { backoffMs, isRelocation, roomOf } from '@coppice/protocol'
+import { backoffMs, isRelocation, MAX_CURRENT_LAG_MS, roomOf } from '@coppice/protocol'
 import type { Configuration, Index, Millis } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
@@ -36,6 +36,10 @@ export class Standby implements Task {
   #needsLogKept: boolean
   /** The last write of `meta.standby` by this core. */
   #saved: { readonly at: Millis; readonly nextIndex: Index } | undefined
+  /** The last time at which the copy was current. A resting group announces each entry, so its rest counts too. */
+  #currentAt: Millis = -Infinity
+  /** Whether the copy was current after the last step, and its group resting. */
+  #isAtRest = false
 
   constructor(s: Needs, fetch: Fetch, learning: Learning, install: Install) {
     this.#s = s
@@ -62,6 +66,18 @@ export class Standby implements Task {
     return isRelocation(stored.configServers, options.configServers, options.listHistory ?? {}) ? undefined : stored
   }
 
+  /** F6: why this standby's copy is not current. Undefined if it is, and at any other replica. */
+  get staleness(): string | undefined {
+    const lagMs = this.#s.lag.ms
+    if (lagMs === undefined || this.#isCurrent) return undefined
+    const reason = this.problem === undefined ? '' : `, and cannot follow the log: ${this.problem}`
+    return `the standby is ${Math.round(lagMs / 1_000)} s behind${reason}`
+  }
+
+  get #isCurrent(): boolean {
+    return this.#s.step.now - this.#currentAt <= MAX_CURRENT_LAG_MS
+  }
+
   onLogGrown(): void {
     this.#hasNews = true
   }
@@ -73,8 +89,10 @@ export class Standby implements Task {
 
   /** Called after each step, in which the configuration may have changed. */
   settle(): void {
-    const { disk, options, role } = this.#s
+    const { activity, disk, options, role, step } = this.#s
     const { configuration, meta } = role
+    if (this.#isAtRest) this.#currentAt = step.now
+    this.#isAtRest = activity.resting && role.follows && this.#isCurrent && !this.#isFetching && this.#failures === 0
     if (this.#isFetching && !role.follows) this.#fetch.stop()
     if (this.#isFetching) for (const id of configuration!.members) this.#fetch.alsoFrom(id)
     if (meta.standby === undefined || configuration === undefined || role.reloading) return
@@ -159,6 +177,7 @@ export class Standby implements Task {
     const epoch = role.epochAt(log.nextIndex - 1)
     if (epoch > role.meta.epoch) time.clock.receive(epoch, log.elapsedMs, step.now, role.params.drift)
     this.#saveIfDue(at)
+    this.#currentAt = Math.max(this.#currentAt, at)
     lag.markCurrent(at)
   }
 
