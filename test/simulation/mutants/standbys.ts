@@ -22,6 +22,14 @@ export const STANDBY_MUTANTS: readonly MutantDefinition[] = [
     'false',
   ),
   mutant(
+    'a purge removes the entries that a current standby has yet to fetch',
+    'F1',
+    'history-is-purged-beside-a-standby',
+    `${PARTS}/snapshots/snapshots.js`,
+    'retention.isFollowedBelow(index)',
+    'false',
+  ),
+  mutant(
     'a standby fills its disk with the log',
     'F1',
     'standby-waits-for-disk-space',

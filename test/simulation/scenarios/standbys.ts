@@ -8,6 +8,8 @@ import {
   type Script,
   scripted,
 } from '@coppice/sim/internal/kit'
+import { Db } from '@coppice/vkv/core'
+import { purgeHistory } from '@coppice/vkv/internal'
 
 const SHORT_LOG: Partial<Plan> = { snapshotEveryBytes: 2_000, minLogBytesKept: 500 }
 
@@ -157,6 +159,30 @@ export const STANDBY_SCENARIOS: readonly Scenario[] = [
       await s.until(() => hasCaughtUp(s, standby) && standby.view!.base > standby.view!.nextIndex - 150)
     },
     { ...SHORT_LOG, nonVoting: 1, healMs: 15_000 },
+  ),
+  scripted(
+    'history-is-purged-beside-a-standby',
+    async (s) => {
+      const standby = await nonVotingStandby(s)
+      const db = new Db(s.client('operator').clerk, { text: s.c.text })
+      const purge = async (): Promise<void> => {
+        const { version } = await db.kv.put('purge/key', 'secret')
+        await purgeHistory(db)
+        const hasCut = (): boolean => s.members.every(({ view }) => view!.base > version)
+        check(await s.until(hasCut, 5_000), 'F1', () => 'a member keeps the log before a purge for a standby')
+      }
+      let copies = 0
+      s.onMessage((from, _to, { kind }) => void (from === standby.id && kind === 'fetchSnapshot' && copies++))
+      const writing = s.client('writer').puts('k', 100)
+      for (let i = 0; i < 3; i++) await purge()
+      await writing
+      await s.until(() => hasCaughtUp(s, standby))
+      check(copies === 0, 'F1', () => 'a purge made a current standby copy the state again')
+      standby.crash()
+      await purge()
+      standby.start()
+    },
+    { nonVoting: 1, valueFiles: true, sliceWork: 10_000, healMs: 15_000 },
   ),
   // The standby still reaches the old primary, which does not know that the group has continued without it.
   scripted(

@@ -1,13 +1,15 @@
 // Records which snapshots and log entries other replicas need from this replica's disk (PROTOCOL 5 D6, D8). The source
 // of a transfer records them, and the snapshot schedule respects them.
-import type { Index, Millis } from '@coppice/protocol'
+import type { Index, Millis, NodeId } from '@coppice/protocol'
 import type { Services } from './services.js'
 
-type Needs = Pick<Services, 'log' | 'versions'>
+type Needs = Pick<Services, 'log' | 'role' | 'versions'>
 
 export class Retention {
   /** Whether a snapshot is being fetched. Committing one of this replica's own would delete its chunks. */
   receivesSnapshot = false
+  /** For each standby that follows this replica, the index from which it has last asked for the log. */
+  readonly followedFrom = new Map<NodeId, Index>()
   readonly #s: Needs
   #shippingUntil: Millis = -Infinity
   /** Invariant: at most the end of the log, because no snapshot could satisfy a higher index. */
@@ -25,6 +27,12 @@ export class Retention {
   /** Keeps the log and the snapshot for a replica that copies them, at least until `until`. */
   shipUntil(until: Millis): void {
     this.#shippingUntil = Math.max(this.#shippingUntil, until)
+  }
+
+  /** Whether a standby that follows this replica may still need entries below `index`. */
+  isFollowedBelow(index: Index): boolean {
+    const { standbys = [] } = this.#s.role.configuration ?? {}
+    return standbys.some((id) => (this.followedFrom.get(id) ?? Infinity) < index)
   }
 
   /**

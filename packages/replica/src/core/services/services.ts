@@ -133,7 +133,7 @@ export function createServices(
     access: new Access({ bytes, role, state, time }),
     activity,
     commits: new CommitWaits({ log, role, step }),
-    retention: new Retention({ log, versions }),
+    retention: new Retention({ log, role, versions }),
     lag: new StandbyLag({ options, role, step, time }),
     space: new Space(),
     counts,

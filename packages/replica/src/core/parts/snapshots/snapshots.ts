@@ -1,6 +1,6 @@
 // Begins and commits a replica's snapshots (PROTOCOL 5, 7), by the schedule or on demand. A snapshot is committed once
 // its index is committed in the same epoch, so it never contains entries that may be discarded.
-import { SNAPSHOT_EVERY_BYTES } from '@coppice/protocol'
+import { MAX_CURRENT_LAG_MS, SNAPSHOT_EVERY_BYTES } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
 import type { DiskWrite, SnapshotHeader } from '../../stored.js'
 import type { Task } from '../../services/scheduler.js'
@@ -33,6 +33,8 @@ export class Snapshots implements Task {
   #stagger = 1
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
+  /** Set while a complete snapshot waits for a standby. It is committed at this time even if the standby lags. */
+  #heldUntil: Millis | undefined
   /** `JobValues.uses` at the committed snapshot. */
   #valueUses = 0
   /** Whether the state is that of a member, and no transfer has begun to change it. */
@@ -253,8 +255,20 @@ export class Snapshots implements Task {
     // A copy must not let the log grow without a limit.
     const isCopied = this.#isCopied && this.#s.log.bytesSinceSnapshot < this.#dueBytes
     const { commits, isTooOld, cutsLog } = decide(this.#demands, isCopied, header.index)
+    if (this.#waitsForStandby(commits && cutsLog, header.index)) return
     if (commits) this.#commit(this.#writer!, header, cutsLog)
     else if (isTooOld) this.discard('a newer snapshot is needed')
+  }
+
+  /** F1: a cut of the whole log would make a current standby copy the state again, so it first gets the last entries. */
+  #waitsForStandby(cutsLog: boolean, index: Index): boolean {
+    const { retention, step } = this.#s
+    const until = this.#heldUntil ?? step.now + MAX_CURRENT_LAG_MS
+    const waits = cutsLog && this.#commitBy === undefined && step.now < until && retention.isFollowedBelow(index)
+    // A standby that has let the time pass delays no further snapshot, unless it asks again.
+    if (step.now >= until) retention.followedFrom.clear()
+    this.#heldUntil = waits ? until : undefined
+    return waits
   }
 
   #commit(writer: SnapshotWriter, header: SnapshotHeader, cutsLog: boolean): void {
@@ -293,7 +307,7 @@ export class Snapshots implements Task {
   discard(reason: string): void {
     const writer = this.#writer
     if (writer === undefined) return
-    this.#writer = undefined
+    this.#writer = this.#heldUntil = undefined
     writer.discard()
     this.#s.step.event('snapshotDiscarded', { index: writer.index, reason })
   }
@@ -355,10 +369,11 @@ export class Snapshots implements Task {
   }
 
   get wakeAt(): Millis {
-    const { role, step } = this.#s
+    const { retention, role, step } = this.#s
     const writer = this.#writer
     if (writer === undefined || role.reloading) return Infinity
     if (this.#commitBy !== undefined && role.commitIndex < writer.index) return this.#commitBy
+    if (this.#heldUntil !== undefined) return retention.isFollowedBelow(writer.index) ? this.#heldUntil : step.now
     const dueAt = this.#pieceDueAt(writer)
     // Once a piece is due, the driver sends `capture` at the end of a turn.
     return dueAt > step.now ? dueAt : Infinity

@@ -119,6 +119,7 @@ export class TransferSource {
       return this.#refuse(from.id, m.token, 'mismatch')
     const have = m.committedOnly ? Math.min(s.role.commitIndex, s.disk.durableIndex) : s.disk.durableIndex
     const limit = Math.min(m.to, have)
+    if (m.follows === true) s.retention.followedFrom.set(from.id, m.from)
     const isUnsure = m.follows === true && !this.#followers.onAsked(from.id)
     if (m.from >= limit && isUnsure) return this.#refuse(from.id, m.token, 'notServing')
     if (m.from >= limit) {
