@@ -59,6 +59,7 @@ function well() {
   for (const member of ['r2', 'r3'])
     add('coppice_member_lag_entries', { server: 'r1', group, member }, (i) => [12, 0, 90, 4_000, 31][i % 5])
   add('coppice_standby_lag_seconds', { server: 'r4', group }, (i) => (i % HOUR === 9 ? 45 : 0.1))
+  add('coppice_standby_has_group', { server: 'c1', group, replica: 'r4' }, (i) => Number(i % HOUR !== 9))
   add('coppice_backup_age_seconds', { server: 'r2', group }, (i) => (i * EVERY_S + DAY_S / 2) % DAY_S)
   return all
 }
@@ -126,6 +127,11 @@ const FAULTS = [
     what: 'a standby is cut off',
     alerts: ['CoppiceStandbyBehind'],
     change: ({ name }, i) => (name === 'coppice_standby_lag_seconds' ? (i - FROM) * EVERY_S : undefined),
+  },
+  {
+    what: 'a standby lacks a group',
+    alerts: ['CoppiceStandbyLacksGroup'],
+    change: ({ name }) => (name === 'coppice_standby_has_group' ? 0 : undefined),
   },
   {
     what: 'the link to a replica is slow',

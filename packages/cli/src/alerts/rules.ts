@@ -138,6 +138,11 @@ function redundancyRules({ returnS }: Timing): AlertRule[] {
       summary: 'Standby {{ $labels.server }} of group {{ $labels.group }} is {{ $value | humanizeDuration }} behind',
       description: 'A recovery from it would lose the writes of that time. Run: coppice doctor',
     }),
+    rule('CoppiceStandbyLacksGroup', 'warning', wait, {
+      expr: 'min by (cluster, group, replica) (coppice_standby_has_group) == 0',
+      summary: 'Standby {{ $labels.replica }} has no copy of group {{ $labels.group }}',
+      description: 'A recovery from it would lose that group. Run: coppice doctor',
+    }),
     rule('CoppiceConfigServerDown', 'warning', wait, {
       expr: 'min by (cluster, config_server) (coppice_config_server_up) == 0',
       summary: 'Config server {{ $labels.config_server }} is down',

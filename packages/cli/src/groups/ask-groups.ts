@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import type { ConfigStats, GroupStats, GroupHere, GroupName, GroupToHost } from '@coppice/protocol'
-import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpAnswer } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
@@ -123,8 +123,8 @@ async function asked(
   const what = { ...body, withinMs: Math.max(withinMs, settings.timeoutMs ?? 0) }
   // Only the group that a process was started for knows which groups the process hosts.
   const way = { ...(await httpWayTo(settings)), group: undefined }
-  const answer = await askHttp(address, path, way, what).catch((error: unknown) => {
-    throw new ExitError(EXIT.noQuorum, `${id} at ${address} does not answer: ${messageOf(error)}`)
+  const answer = await askHttp(address, path, way, what).catch((error: Error) => {
+    throw new ExitError(EXIT.noQuorum, `${id} at ${address} does not answer: ${error.message}`)
   })
   if (answer.status === 200) return JSON.parse(answer.body)
   // The server does not have this path.

@@ -2,6 +2,7 @@
 import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import type { ConfigStats, EpochStats, GroupStats, Liveness, ServerLiveness } from '@coppice/protocol'
 import { each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
+import { standbyGroups } from './standby-groups.js'
 
 type Values = readonly (readonly [Labels, number])[]
 
@@ -46,6 +47,12 @@ function livenessMetrics({ configServers, groups }: Liveness): Metric[] {
       name: 'coppice_replica_up',
       help: 'Whether the config leader hears from this member or spare of the group.',
       values: Object.entries(groups).flatMap(([group, servers]) => valuesOf(servers, 'replica', { group })),
+    },
+    {
+      type: 'gauge',
+      name: 'coppice_standby_has_group',
+      help: 'Whether this standby is registered in the group, and so keeps a copy of it.',
+      values: standbyGroups({ groups }).map(({ hasGroup, ...labels }) => [labels, Number(hasGroup)] as const),
     },
     {
       type: 'gauge',

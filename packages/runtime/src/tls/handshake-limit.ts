@@ -1,4 +1,5 @@
 // Ends an outgoing TLS handshake for which nobody waits any longer.
+import { constants } from 'node:os'
 import { whenAborted } from '@coppice/protocol'
 import type { Socket } from '../process/node-types.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
@@ -12,7 +13,8 @@ const TIMEOUT_MS = 3_000
 export function limitHandshake(socket: Socket, signal?: AbortSignal): void {
   const end = (): void => {
     const problem = signal === undefined ? `did not finish within ${TIMEOUT_MS / 1_000} s` : 'was cancelled'
-    socket.destroy(new Error(`the TLS handshake ${problem}`))
+    // Like an error of the operating system, this one is no bug, so commands print no stack trace for it.
+    socket.destroy(Object.assign(new Error(`the TLS handshake ${problem}`), { errno: -constants.errno.ETIMEDOUT }))
   }
   const timer = signal === undefined ? setTimeout(end, TIMEOUT_MS) : undefined
   const unlisten = whenAborted(signal, end)

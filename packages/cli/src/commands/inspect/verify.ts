@@ -1,7 +1,7 @@
 // coppice verify: checks that all members have the same state hash at one index, which the primary chooses. Each member
 // then reads all bytes of its store, and repairs what it can. The group keeps serving.
 import type { AdminClient } from '@coppice/clerk'
-import type { ConfigState, ScrubReport } from '@coppice/protocol'
+import { configurationOf, type ConfigState, type ScrubReport } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
@@ -38,18 +38,22 @@ export function addVerify(program: Command): void {
     .action(async (_flags, command: Command) => {
       const settings = settingsFor(command)
       const timeoutMs = settings.timeoutMs ?? DEFAULT_TIMEOUT_MS
-      const { members, stores } = await withAdmin(settings, timeoutMs, async (admin) => {
+      const { members, stores, standbys } = await withAdmin(settings, timeoutMs, async (admin) => {
         const hashed = await membersAtOneIndex(admin, timeoutMs)
         const { state } = await admin.getGroup()
         // A difference is reported at once.
         const ids = areEqual(hashed) ? state.members : []
         return {
           members: hashed,
+          standbys: configurationOf(state).standbys ?? [],
           stores: await Promise.all(ids.map((id) => scrubStore(admin, id, addressOf(state, id), timeoutMs))),
         }
       })
       const isSame = areEqual(members)
-      if (settings.output === 'json') printJson({ equal: isSame, members, stores })
+      if (standbys.length > 0)
+        note(`standbys are not compared or checked: ${standbys.join(', ')}. "coppice status" shows their lag`)
+      if (settings.output === 'json')
+        printJson({ equal: isSame, members, stores, ...(standbys.length > 0 && { uncheckedStandbys: standbys }) })
       else
         print(
           table(

@@ -1,11 +1,14 @@
 // Makes a starting replica host the additional groups that its peers host. A new host, or a host that was down when a
-// group was created, can then replace a member of every group. The adoption ends once no group is missing.
+// group was created, can then replace a member of every group. A standby never stops looking, because a
+// recovery from it would lose a group that was created while its link was down (F7).
 import type { GroupHere, GroupName, GroupSpec, Liveness, ServerEntry } from '@coppice/protocol'
 import { askHttp, clearTimeout, setTimeout, type Connect, type Timer } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
 
 const FIRST_RETRY_MS = 250
 const MAX_RETRY_MS = 30_000
+/** A standby looks for new groups at this interval. */
+const STANDBY_POLL_MS = 10_000
 const ASK_TIMEOUT_MS = 5_000
 
 export interface AdoptionPorts {
@@ -13,6 +16,7 @@ export interface AdoptionPorts {
   liveness(): Promise<Liveness | undefined>
   /** The other replicas of this process's first group; undefined until this replica has registered there. */
   peers(): Promise<readonly ServerEntry[] | undefined>
+  isStandby(): boolean
   hosted(): readonly GroupName[]
   host(group: GroupName, spec: GroupSpec): Promise<void>
   readonly connect: Connect
@@ -25,6 +29,8 @@ export class GroupAdoption {
   readonly #failures = new Map<GroupName, string>()
   #timer: Timer | undefined
   #isStopped = false
+  /** Whether the last look found no group left to adopt. */
+  #isDone = false
 
   constructor(ports: AdoptionPorts) {
     this.#ports = ports
@@ -38,11 +44,15 @@ export class GroupAdoption {
 
   #schedule(delayMs: number): void {
     const attempt = async (): Promise<void> => {
-      const isDone = await this.#adoptMissing().catch((error: Error) => {
-        this.#ports.logger.debug('cannot look for additional groups yet', { reason: error.message })
-        return false
-      })
-      if (!isDone && !this.#isStopped) this.#schedule(Math.min(delayMs * 2, MAX_RETRY_MS))
+      const isStandby = this.#ports.isStandby()
+      if (isStandby || !this.#isDone)
+        this.#isDone = await this.#adoptMissing().catch((error: Error) => {
+          this.#ports.logger.debug('cannot look for additional groups yet', { reason: error.message })
+          return false
+        })
+      // Any replica may become a standby.
+      const longestMs = isStandby ? STANDBY_POLL_MS : MAX_RETRY_MS
+      if (!this.#isStopped) this.#schedule(this.#isDone ? longestMs : Math.min(delayMs * 2, longestMs))
     }
     this.#timer = setTimeout(() => void attempt(), delayMs).unref()
   }
@@ -58,6 +68,7 @@ export class GroupAdoption {
     const shared = missing.filter(([, { up, down, members }]) =>
       peers.some(({ id }) => [...up, ...down, ...members].includes(id)),
     )
+    if (this.#isDone && shared.length === 0) return true
     const answers = await Promise.allSettled(peers.map((peer) => this.#additionalGroupsOf(peer)))
     const known = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
     // A peer that was just restored from a backup may host groups that it has not registered yet.

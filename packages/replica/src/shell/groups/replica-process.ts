@@ -71,6 +71,7 @@ export class ReplicaProcess implements RunningServer {
         const { servers = [] } = (await lookout.configuration()) ?? {}
         return servers.some((server) => server.id === id) ? servers.filter((server) => server.id !== id) : undefined
       },
+      isStandby: () => this.#host.store.meta.standby !== undefined,
       hosted: () => [...this.groups.map(({ group }) => group), ...this.#asideByGroup.keys()],
       host: (group, spec) => this.add(group, spec),
       connect: transport?.connect ?? plainConnect,
