@@ -24,7 +24,7 @@ import { Network } from './kernel/network.js'
 import type { Prng } from './kernel/prng.js'
 import type { Trace } from './kernel/trace.js'
 import { Oracle } from './oracle/oracle.js'
-import type { Plan } from './plan.js'
+import { mayRunFirstRelease, type Plan } from './plan.js'
 import { ANSWER_BOUND_MS } from './plan.js'
 import { ZONES } from './zones.js'
 import { Copies } from './copies.js'
@@ -126,8 +126,7 @@ export class Cluster {
     }
     this.#makeHosts()
     this.oracle.replicas = this.replicas
-    this.oracle.registers.hasOlderVoters = plan.programs !== 'newest'
-    this.oracle.times.isHandedOn = plan.programs === 'newest' || plan.oldRelease === 'previous'
+    this.oracle.times.isHandedOn = !mayRunFirstRelease(plan)
   }
 
   get hosts(): Host[] {
@@ -323,7 +322,7 @@ export class Cluster {
       switchesVersions:
         plan.orderedWrites === true ||
         plan.merges ||
-        (plan.sliceWork !== undefined && plan.programs === 'newest') ||
+        plan.sliceWork !== undefined ||
         plan.past ||
         plan.etcd ||
         plan.counts ||

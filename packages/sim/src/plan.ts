@@ -169,6 +169,11 @@ export interface Plan {
 /** The bound of I10: calls that are pending when all faults end must be answered within this many ms. */
 export const ANSWER_BOUND_MS = 15_000
 
+/** Whether a server may run 0.1.0, which lacks most features. */
+export function mayRunFirstRelease({ programs, oldRelease }: Pick<Plan, 'programs' | 'oldRelease'>): boolean {
+  return programs !== 'newest' && oldRelease !== 'previous'
+}
+
 export function planOf(random: Prng): Plan {
   const faults = FAULTS.filter(() => random.chance(0.6))
   const passMode: PassMode = random.chance(0.08) ? 'codec' : random.chance(0.2) ? 'freeze' : 'share'
@@ -213,18 +218,18 @@ export function planOf(random: Prng): Plan {
   const endings = random.chance(0.12)
   const verifier = random.chance(0.3)
   const programs = random.chance(0.25) ? 'mixed' : 'newest'
+  // Most mixed clusters are in the upgrade that users make, from a release that has all the features below.
+  const oldRelease = programs === 'mixed' && (plan.healMs * 10) % 1 < 0.8 ? 'previous' : undefined
+  const hasFeatures = !mayRunFirstRelease({ programs, oldRelease })
   const sleeps = random.chance(0.3) ? random.pick(['clients', 'all', 'untold'] as const) : 'none'
   const tokens = random.chance(0.12)
-  // Merges need the newest program on every server.
-  const merges = random.chance(0.15) && programs === 'newest'
+  const merges = random.chance(0.15) && hasFeatures
   const past = random.chance(0.2)
-  const counts = random.chance(0.15) && programs === 'newest'
-  // Let clients ask for the time only if all servers run the newest release and every suspension is detected. Older
-  // releases do not report the time, and an undetected suspension exceeds any error bound.
-  const servesTime = random.chance(0.15) && programs === 'newest' && sleeps !== 'untold'
+  const counts = random.chance(0.15) && hasFeatures
+  // Let clients ask for the time only if every suspension is detected, because any other exceeds the error bound.
+  const servesTime = random.chance(0.15) && hasFeatures && sleeps !== 'untold'
   const clockErrorMs = servesTime ? random.pick([100, 1_000]) : undefined
-  // Only newer programs can host several groups.
-  const rests = plan.faultsFromMs % 1 < 0.25 && programs === 'newest'
+  const rests = plan.faultsFromMs % 1 < 0.25 && hasFeatures
   const orderedWrites = random.chance(0.25)
   const fragmentBytes = random.chance(orderedWrites ? 0.7 : 0.15)
     ? random.pick([100, 300, 1_000, FRAGMENT_BYTES])
@@ -243,7 +248,7 @@ export function planOf(random: Prng): Plan {
     past,
     // Derive `etcd` from other choices instead of drawing a random number, so that the runs of seeds without etcd
     // clients do not change.
-    etcd: past && programs === 'newest' && !merges,
+    etcd: past && hasFeatures && !merges,
     counts,
     watchers,
     changeLogBytes,
@@ -251,6 +256,7 @@ export function planOf(random: Prng): Plan {
     verifier,
     tokens,
     programs,
+    oldRelease,
     sleeps,
     clockErrorMs,
     orderedWrites,

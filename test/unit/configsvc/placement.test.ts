@@ -85,3 +85,26 @@ test('a standby is refused while a config server or a replica runs an earlier re
   const message = `a standby needs version 0.9.0 on every server: upgrade ${older.join(', ')} first`
   expect(net.setStandbys(NEAR, ['r3'])).toMatchObject({ ok: false, message })
 })
+
+test('beside an older voter the register names no members, and the group still returns to them', () => {
+  const net = running(4)
+  const older = [...net.configs.keys()].find((id) => id !== net.leader!.id)!
+  net.speaks.set(older, STANDBY_PROTOCOL - 1)
+  net.runFor(3_000)
+  net.reconfigure([...NEAR, 'r4'])
+  net.crash('r4')
+  net.untilActive([...NEAR, 'r3'])
+  expect(net.main).not.toHaveProperty('preferred')
+  net.speaks.delete(older)
+  net.restart('r4')
+  net.untilActive([...NEAR, 'r4'])
+  expect(net.main!.preferred).toEqual([...NEAR, 'r4'])
+})
+
+test('a new leader stores the named members while the former leader is down', () => {
+  const net = running(4)
+  net.crash(net.leader!.id)
+  net.runFor(10_000)
+  expect(net.reconfigure([...NEAR, 'r4'])).toMatchObject({ ok: true })
+  expect(net.main!.preferred).toEqual([...NEAR, 'r4'])
+})

@@ -49,20 +49,16 @@ describe('registers', () => {
       registers.accepted('c1', { ballot: ballot(2), version: 1, value: { ...state(1, 0), wanted: 2 } }),
     ).toThrow('P3')
   })
-  test.each([
-    [true, {}, true],
-    [false, {}, false],
-    [true, { preferred: ['r2'] }, false],
-    [true, { wanted: 2 }, false],
-  ])('with older voters: %s, a copy that has %j instead of the named members agrees: %s', (isMixed, other, agrees) => {
-    const registers = Object.assign(new Registers(), { hasOlderVoters: isMixed })
-    const accept = (store: string, fields: object) =>
-      registers.accepted(store, { ballot: ballot(1), version: 1, value: { ...state(1, 0, three), ...fields } })
-    accept('c1', { preferred: ['r1'] })
-    if (agrees) accept('c2', other)
-    else expect(() => accept('c2', other)).toThrow('P1')
-    expect(registers.newest !== undefined).toBe(agrees)
-  })
+  test.each([{}, { preferred: ['r2'] }])(
+    'a voter whose copy has %j instead of the named members is a violation',
+    (other) => {
+      const registers = new Registers()
+      const accept = (store: string, fields: object) =>
+        registers.accepted(store, { ballot: ballot(1), version: 1, value: { ...state(1, 0, three), ...fields } })
+      accept('c1', { preferred: ['r1'] })
+      expect(() => accept('c2', other)).toThrow('P1')
+    },
+  )
   test('an epoch that does not succeed the active one is a violation', () => {
     const registers = new Registers()
     registers.enterSent(1, 'e1', 0)

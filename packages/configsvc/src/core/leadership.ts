@@ -26,7 +26,7 @@ import { AlarmClock } from './group/alarm-clock.js'
 import { GroupController } from './group/controller.js'
 import type { ControllerHost } from './group/controller-host.js'
 import type { AdminRequest } from './group/operators.js'
-import { candidatesOf, placementOf, withPlacement } from './group/preference.js'
+import { candidatesOf, placementOf, storableBy, withPlacement } from './group/preference.js'
 import { isLeftOut, suitability } from './leader-place.js'
 import type { Exits } from './liveness/exits.js'
 import { IdlePace } from './liveness/idle-pace.js'
@@ -53,6 +53,8 @@ export interface LeadershipHost {
   relocated(value: ConfigState): ConfigState | undefined
   readonly out: Outbox
   readonly exits: Exits
+  /** The wire version of a voter, if this process has ever heard from it. */
+  versionOf(store: StoreId): number | undefined
   /** Called when a value has been chosen in this leader's ballot. */
   onChosen(value: ConfigState): void
   /**
@@ -525,6 +527,11 @@ export class Leadership {
       },
       electorate,
       out: host.out,
+      storable: (next, chosen) => {
+        const voters = next.group === DEFAULT_GROUP ? next.configServers : electorate.servers
+        const versions = voters.map(({ storeId }) => this.#rounds.versionOf(storeId) ?? host.versionOf(storeId))
+        return storableBy(versions, next, chosen)
+      },
       onProposing: (value) => {
         this.#proposing.set(proposer, host.now)
         if (value.group === DEFAULT_GROUP) electorate.follow(value.configServers)

@@ -5,27 +5,20 @@ import type { Accepted, Ballot, ConfigState, Epoch, NodeId, StoreId } from '@cop
 import { compareBallots } from '@coppice/configsvc'
 import { check } from '../kernel/violation.js'
 
-/** A value as JSON: all of it, and the part that a config server before 0.9.0 keeps. */
-interface Text {
-  readonly whole: string
-  readonly older: string
-}
 interface Vote {
-  readonly value: Text
+  readonly value: string
   readonly stores: Set<StoreId>
   chosen: boolean
 }
 interface Chosen {
-  readonly value: Text
+  readonly value: string
   /** The lowest ballot in which the value was chosen. */
   readonly ballot: Ballot
 }
 
 export class Registers {
-  /** Whether config servers of an older release may run. */
-  hasOlderVoters = false
   readonly #votes = new Map<string, Vote>()
-  readonly #texts = new WeakMap<ConfigState, Text>()
+  readonly #texts = new WeakMap<ConfigState, string>()
   readonly #chosenByVersion = new Map<number, Chosen>()
   readonly #begun = new Set<string>()
   readonly #heldByStore = new Map<StoreId, number>()
@@ -51,9 +44,10 @@ export class Registers {
 
   /** Called when a config server regards this value as chosen. Checks that the voters' disks confirm the choice. */
   learned(id: NodeId, value: ConfigState): void {
+    if (!value.configServers.some((voter) => voter.id === id)) return
     const { version } = value
     const chosen = this.#chosenByVersion.get(version)
-    check(chosen !== undefined && this.#agree(chosen.value, this.#textOf(value)), 'P1', () => {
+    check(chosen !== undefined && chosen.value === this.#textOf(value), 'P1', () => {
       return `${id} takes version ${version} for chosen, which no majority of its config servers holds`
     })
   }
@@ -64,6 +58,9 @@ export class Registers {
    */
   accepted(store: StoreId, accepted: Accepted): ConfigState | undefined {
     const { ballot, version, value } = accepted
+    this.#heldByStore.set(store, Math.max(version, this.#heldByStore.get(store) ?? 0))
+    // A server that is joining or has left may run an older release than the voters. Its copy counts for nothing.
+    if (!value.configServers.some((voter) => voter.storeId === store)) return undefined
     const key = `${ballot.round}/${ballot.node}/${version}`
     const text = this.#textOf(value)
     this.#begins(ballot, version, text)
@@ -72,13 +69,8 @@ export class Registers {
       vote = { value: text, stores: new Set(), chosen: false }
       this.#votes.set(key, vote)
     }
-    check(
-      this.#agree(vote.value, text),
-      'P1',
-      () => `two values in ballot ${key}: ${vote.value.whole} and ${text.whole}`,
-    )
+    check(vote.value === text, 'P1', () => `two values in ballot ${key}: ${vote.value} and ${text}`)
     vote.stores.add(store)
-    this.#heldByStore.set(store, Math.max(version, this.#heldByStore.get(store) ?? 0))
     const { stores } = vote
     if (
       vote.chosen ||
@@ -90,7 +82,7 @@ export class Registers {
   }
 
   /** Checks P2: a ballot's first proposal must not lose or replace any value that was chosen in a lower ballot. */
-  #begins(ballot: Ballot, version: number, text: Text): void {
+  #begins(ballot: Ballot, version: number, text: string): void {
     const name = `${ballot.round}/${ballot.node}`
     if (this.#begun.has(name)) return
     this.#begun.add(name)
@@ -100,33 +92,27 @@ export class Registers {
       check(version >= v, 'P2', () => {
         return `ballot ${name} begins at version ${version}, and version ${v} was chosen before it: it is lost`
       })
-      check(version > v || this.#agree(text, before.value), 'P3', () => {
-        return `ballot ${name} begins with another version ${version} than the one that was chosen: ${text.whole}`
+      check(version > v || text === before.value, 'P3', () => {
+        return `ballot ${name} begins with another version ${version} than the one that was chosen: ${text}`
       })
       return
     }
   }
 
   /** Values are shared between simulated hosts, so each one is serialized only once. */
-  #textOf(value: ConfigState): Text {
+  #textOf(value: ConfigState): string {
     let text = this.#texts.get(value)
     if (text === undefined) {
-      const { preferred: _preferred, standbys: _standbys, nonVoting: _nonVoting, ...older } = value
-      text = { whole: jsonOf(value), older: jsonOf(older) }
+      text = jsonOf(value)
       this.#texts.set(value, text)
     }
     return text
   }
 
-  /** P9: a copy that has passed through an older config server lacks the placement. It may differ in nothing else. */
-  #agree(a: Text, b: Text): boolean {
-    return a.whole === b.whole || (this.hasOlderVoters && (a.whole === b.older || a.older === b.whole))
-  }
-
-  #chosen(ballot: Ballot, version: number, value: ConfigState, text: Text): ConfigState | undefined {
+  #chosen(ballot: Ballot, version: number, value: ConfigState, text: string): ConfigState | undefined {
     const before = this.#chosenByVersion.get(version)
-    check(before === undefined || this.#agree(before.value, text), 'P3', () => {
-      return `version ${version} chosen twice: ${before!.value.whole} and ${text.whole}`
+    check(before === undefined || before.value === text, 'P3', () => {
+      return `version ${version} chosen twice: ${before!.value} and ${text}`
     })
     if (before !== undefined) {
       if (compareBallots(ballot, before.ballot) < 0) this.#chosenByVersion.set(version, { value: text, ballot })

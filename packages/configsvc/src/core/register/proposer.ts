@@ -23,6 +23,8 @@ export interface ProposerHost {
   readonly out: Outbox
   /** The number of groups in the cluster. */
   readonly groups: number
+  /** P9: the value `next` without the fields that a voter could not store. */
+  storable(next: ConfigState, chosen: ConfigState): ConfigState
   /** Called before a value is proposed. If the value belongs to `main`, its config servers become the voters. */
   onProposing(value: ConfigState): void
   /** Called when a value is chosen, before the proposal's own callback. */
@@ -126,7 +128,10 @@ export class Proposer {
       const { mutate, done } = this.#queue.shift()!
       const next = mutate(this.chosen)
       if (next === undefined) done(undefined)
-      else this.#propose(fitted({ ...next, version: this.chosen.version + 1 }, this.#host.groups), done)
+      else {
+        const value = { ...this.#host.storable(next, this.chosen), version: this.chosen.version + 1 }
+        this.#propose(fitted(value, this.#host.groups), done)
+      }
     }
   }
 
