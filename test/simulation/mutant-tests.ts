@@ -41,6 +41,7 @@ export const CENTRAL_MUTANTS = [
   'two config servers changed at once',
   'a restart forgets the commit index',
   'a tail is dropped without a copy',
+  'one upgraded backup is enough for a switch',
 ]
 
 /** These mutants show that one particular check of the majority model can fail. */

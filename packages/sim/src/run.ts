@@ -86,7 +86,9 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
           orderedWrites: false,
           fragmentBytes: undefined,
         }
-  const plan: Plan = { ...planOf(random.fork()), ...quiet, ...options.plan }
+  // A caller that chooses the programs also chooses their release.
+  const release = options.plan?.programs === undefined ? {} : { oldRelease: undefined }
+  const plan: Plan = { ...planOf(random.fork()), ...quiet, ...release, ...options.plan }
   const cluster = new Cluster(plan, random, trace, options.ports)
   const workload = new Workload(cluster)
   cluster.workload = workload
