@@ -65,6 +65,17 @@ function withOneInvalidPart(given, read) {
 
 const withoutComputed = (value) => (isRecord(value) ? { ...value, computed: undefined } : value)
 
+/** Whether a write reads back as it was given, except for a computed field, and for fields that are undefined. */
+const readsAsGiven = ({ value: { read }, note: { given } }) =>
+  isDeepStrictEqual(...[read.result, given].map((each) => withoutUndefined(withoutComputed(each))))
+
+function withoutUndefined(value) {
+  if (Array.isArray(value)) return value.map(withoutUndefined)
+  if (!isRecord(value)) return value
+  const defined = Object.entries(value).filter(([, part]) => part !== undefined)
+  return Object.fromEntries(defined.map(([name, part]) => [name, withoutUndefined(part)]))
+}
+
 const acceptsWithoutLoss = ({ step, older, newer }) =>
   isRefused(older) &&
   isAccepted(newer) &&
@@ -252,8 +263,7 @@ export const LISTED = [
     matches: ({ step, older, newer }) =>
       isAccepted(older) &&
       (changesUneditedPart(older) || ignoresEdit(step, older)) &&
-      (isRefused(newer) ||
-        (isAccepted(newer) && isDeepStrictEqual(...[newer.value.read.result, newer.note.given].map(withoutComputed)))),
+      (isRefused(newer) || (isAccepted(newer) && readsAsGiven(newer))),
   },
   {
     name: 'lost fields of a new key',
@@ -279,8 +289,34 @@ export const LISTED = [
     reason: 'A comparison with the value that was just read failed for ever, because that value would not read back.',
     matches: ({ older, newer }) =>
       older.value.write?.result === false &&
-      (isRefused(newer) ||
-        (newer.value.write.result === true && isDeepStrictEqual(newer.value.read.result, newer.note.given))),
+      (isRefused(newer) || (newer.value.write.result === true && readsAsGiven(newer))),
+  },
+  {
+    name: 'edits that do not read back',
+    kind: 'typed',
+    isIn: only('0.6.0'),
+    isRare: true,
+    reason: 'Over a stored value, a typed view stored one that read back differently. Since 0.7.0 that write fails.',
+    matches: ({ older, newer }) =>
+      older.note?.before !== undefined &&
+      isAccepted(older) &&
+      !readsAsGiven(older) &&
+      isRefused(newer) &&
+      isDeepStrictEqual(newer.value.read, newer.note.before),
+  },
+  {
+    name: 'edits that are taken for inputs',
+    kind: 'typed',
+    isIn: only('0.6.0'),
+    isRare: true,
+    reason:
+      'A typed view refused an edit that its schema would convert. Without `exact`, it is stored as given since 0.7.0 (docs/status.md).',
+    matches: ({ step, older, newer }) =>
+      step.edit > 0 &&
+      isRefused(older) &&
+      older.note.message.includes('would read back') &&
+      isAccepted(newer) &&
+      isDeepStrictEqual(newer.value.stored, JSON.parse(JSON.stringify(newer.note.given))),
   },
   {
     name: 'own ttl of a registered key',
