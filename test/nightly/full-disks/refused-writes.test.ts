@@ -16,6 +16,6 @@ test.runIf(canMount).each([
     await Promise.all(cluster.replicas.map((replica) => replica.kill().then(() => replica.start())))
     await model.check(db)
     // A full disk keeps 40 MiB of history, which covers the rounds and at least the last 8 MiB before them.
-    await model.checkHistory(db, 256)
+    await model.checkHistory(db, { newest: 256, every: 1 })
   },
 )

@@ -3,5 +3,6 @@ import { test } from 'vitest'
 import { canMount, expectToOutlastFullDisk } from '../support/full-disk.js'
 
 test.runIf(canMount)('a small store loses nothing when the disk refuses its journal or its snapshot', async () => {
-  await expectToOutlastFullDisk(1, 1, ['journal', 'snapshot'])
+  const { db, model } = await expectToOutlastFullDisk(1, 1, ['journal', 'snapshot'])
+  await model.checkHistory(db, { every: 1 })
 })

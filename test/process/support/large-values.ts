@@ -48,8 +48,8 @@ export class ValueModel {
   }
 
   /** Compares a sample of the earlier values, or of those of the `newest` writes. */
-  async checkHistory(db: Db, newest = Infinity): Promise<void> {
-    for (const { key, write, version } of this.history.slice(-newest).filter((_, i) => i % 53 === 0))
+  async checkHistory(db: Db, { newest = Infinity, every = 53 } = {}): Promise<void> {
+    for (const { key, write, version } of this.history.slice(-newest).filter((_, i) => i % every === 0))
       expect((await db.kv.get(key, { at: version, from: 'primary' })) === this.valueOf(write), key).toBe(true)
   }
 }
