@@ -1,6 +1,6 @@
 // A file that holds disk space for the writes that free space on a full disk (PROTOCOL 7 V4). The stores of a process
 // share it. Its bytes are random, because a file system may compress or deduplicate anything else.
-import { randomBytes } from 'node:crypto'
+import { randomFill } from 'node:crypto'
 import { open, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -11,6 +11,8 @@ export const BALLAST_BYTES = 32 * MiB
 /** The file grows and shrinks in steps, so that no flush delays the log, and another program finds little to take. */
 const STEP_BYTES = 4 * MiB
 const STEPS_AT_ONCE = 2
+/** A step is written from one small buffer, because the allocator would keep the memory of large ones. */
+const PIECE_BYTES = 64 * 1024
 
 /** Release 0.8.0 keeps a file of zeros under the same name, and of any size. */
 export const ballastPathIn = (dataDir: string): string => join(dataDir, 'log', 'reserve')
@@ -77,7 +79,11 @@ export class Ballast {
       // After a downgrade, zeros may follow the random bytes.
       if (missing < 0) await truncate(this.path, BALLAST_BYTES)
       if (missing > 0) {
-        await file.appendFile(await promisify(randomBytes)(Math.min(missing, STEP_BYTES)))
+        const piece = Buffer.allocUnsafeSlow(PIECE_BYTES)
+        for (let left = Math.min(missing, STEP_BYTES); left > 0; left -= PIECE_BYTES) {
+          await promisify(randomFill)(piece)
+          await file.appendFile(piece.subarray(0, left))
+        }
         await file.datasync()
       }
       this.#isRandom = true
