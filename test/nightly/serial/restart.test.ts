@@ -149,7 +149,7 @@ test('restart refuses an unhealthy cluster for the problem that status, doctor a
   const before = pidById()
   const effect =
     '2 of 3 config servers are up (c1, c2), which is a quorum, but one more failure stops the config service'
-  const problem = `c3 does not answer. ${effect}. Start it again: "coppice chaos resume c3`
+  const problem = `c3 does not answer. ${effect}. A killed server is restarted automatically, unless it is kept down. To resume it: "coppice chaos resume c3`
   const json = async (command: string) => JSON.parse((await dev.coppice([command, '-o', 'json'])).out)
   await expect.poll(async () => (await json('status')).problems).toContainEqual(expect.stringContaining(problem))
   await expect.poll(dashboardProblems).toContainEqual(expect.stringContaining(problem))

@@ -117,7 +117,7 @@ test('status names a config server that is down, and exits with 0', async () => 
   expect({ code, err }).toEqual({ code: 0, err: '' })
   expect(out).toContain(`1 of 7 processes does not answer: ${id}\n`)
   expect(out).toContain(
-    `one more failure stops the config service. Start it again: "coppice chaos resume ${id} --data ${dev.dataDir}".`,
+    `one more failure stops the config service. A killed server is restarted automatically, unless it is kept down. To resume it: "coppice chaos resume ${id} --data ${dev.dataDir}".`,
   )
   expect((await status()).unreachable).toEqual([id])
   expect((await dev.coppice(['chaos', 'resume', id])).code).toBe(0)
@@ -132,7 +132,7 @@ test('status says how many config servers are needed while the config service is
   const { code, out, err } = await dev.coppice(['status', '--timeout', '30s'])
   expect({ code, err }).toEqual({ code: 0, err: '' })
   expect(out).toContain('the config service is stopped: 1 of 3 config servers is up')
-  expect(out).toContain(`Start at least 1 of them again: "coppice chaos resume ${down[0]!.id} --data`)
+  expect(out).toContain(`To resume at least 1 of them: "coppice chaos resume ${down[0]!.id} --data`)
   for (const { id } of down) expect((await dev.coppice(['chaos', 'resume', id])).code).toBe(0)
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
 })

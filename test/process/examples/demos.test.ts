@@ -1,8 +1,10 @@
 // The demos of the README run from start to audit.
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
+import { Dev } from '../../kit/dev.mjs'
+import { until } from '../../kit/index.mjs'
 
 const cwd = fileURLToPath(new URL('../../..', import.meta.url))
 const { scripts } = JSON.parse(readFileSync(`${cwd}package.json`, 'utf8'))
@@ -20,4 +22,12 @@ test.each([
   expect(code, out + err).toBe(0)
   expect(out).toMatch(/\| killed by SIGKILL\n[^]*== Killing the primary (r\d)[^]*\1 died \(SIGKILL\)/)
   expect(out.trimEnd().split('\n').at(-1)).toBe(`audit passed: ${summary}`)
+})
+
+test("the counts of the bank in a dev cluster end with the dashboard's address", async () => {
+  const dev = new Dev()
+  onTestFinished(() => dev.remove())
+  await dev.start(['--demo', '--config-servers', '1', '--replicas', '1', '--spares', '0'])
+  const counts = await until('counts of the bank', () => /^.* transfers .*(?=\n)/m.exec(dev.out)?.[0])
+  expect(counts).toContain(`right │ look: http://${dev.clusterJson.configServers[0]!.address}/`)
 })

@@ -59,7 +59,7 @@ test('no impossible command is suggested when all replicas are dead', () => {
 
 test('one dead replica of three is replaced automatically', () => {
   expect(problemsOf(state(), without('r2'), 'dev')).toEqual([
-    'r2 does not answer. Group main fails over automatically to r1 and r3, and r4 can become a member. Start it again: "coppice chaos resume r2".',
+    'r2 does not answer. Group main fails over automatically to r1 and r3, and r4 can become a member. A killed server is restarted automatically, unless it is kept down. To resume it: "coppice chaos resume r2".',
   ])
 })
 
@@ -94,7 +94,7 @@ test.each([[['r2']], [['r2', 'r3']]])(
 test('a group is reported if it lacks members and no spare answers', () => {
   const two = state({ members: ['r1', 'r2'], servers: ['r1', 'r2', 'r3'].map(server) })
   expect(problemsOf(two, without('r3', 'r4'), 'dev')).toEqual([
-    'r3 does not answer. Group main has 2 of 3 members and stops accepting writes if one more fails. Start it again: "coppice chaos resume r3".',
+    'r3 does not answer. Group main has 2 of 3 members and stops accepting writes if one more fails. A killed server is restarted automatically, unless it is kept down. To resume it: "coppice chaos resume r3".',
   ])
 })
 
@@ -119,7 +119,7 @@ test('the advice for a server of coppice run is to start it on its host', () => 
 
 test('a dead spare is reported although the group has all its members', () => {
   expect(problemsOf(state(), without('r4'), 'dev')).toEqual([
-    'r4 does not answer. Group main has all of its 3 members, but no spare can replace one that fails. Start it again: "coppice chaos resume r4".',
+    'r4 does not answer. Group main has all of its 3 members, but no spare can replace one that fails. A killed server is restarted automatically, unless it is kept down. To resume it: "coppice chaos resume r4".',
   ])
 })
 

@@ -2,10 +2,13 @@
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { showProgress } from '@coppice/server/internal/base'
 import { fileOfCheckout } from '../base/checkout.js'
 import { note, paint } from '../base/output.js'
 
 const ATTACHED = fileURLToPath(new URL('./attached.js', import.meta.url))
+/** The line that the demo prints every second. */
+const COUNTS = /^bank: (\d+ transfers) \(.*\), (.*)$/
 const TERM_GRACE_MS = 3_000
 
 export interface Demo {
@@ -26,8 +29,15 @@ export function startDemo(configAddresses: readonly string[]): Demo | undefined 
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     env: { ...process.env, COPPICE_CONFIG: configAddresses.join(',') },
   })
-  for (const stream of [child.stdout, child.stderr])
-    createInterface({ input: stream! }).on('line', (line) => note(`${paint('cyan', 'bank │', process.stderr)} ${line}`))
+  const forward = (line: string): void => {
+    const [, transfers, audits] = COUNTS.exec(line) ?? []
+    if (transfers === undefined) return note(`${paint('cyan', 'bank │', process.stderr)} ${line}`)
+    // The last line always has the dashboard's address. A terminal redraws that line, so nothing else scrolls away.
+    const page = `http://${configAddresses[0]}/`
+    if (process.stderr.isTTY) showProgress(`${page} │ ${transfers}, ${audits}`)
+    else note(`bank │ ${line} │ look: ${page}`)
+  }
+  for (const stream of [child.stdout, child.stderr]) createInterface({ input: stream! }).on('line', forward)
   const ended = new Promise<void>((resolve) => child.once('close', () => resolve()))
   let stopping = false
   child.once('exit', (code, signal) => {

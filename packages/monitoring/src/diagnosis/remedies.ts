@@ -81,13 +81,16 @@ export function bringBack(
   if (dead.length === 0) return together(...cures)
   const which = dead.length === 1 ? 'it' : atLeast < dead.length ? `at least ${atLeast} of them` : 'them'
   const start = `Start ${which} again`
-  const known = dead.flatMap(({ id, startWith }) => {
-    if (startWith !== undefined) return [startWith]
-    // Suggest the command only if the server's id is known. A server that has never answered is known only by its
-    // address.
-    return context.by === 'dev' && isName(id) ? [commandOf(context, `chaos resume ${id}`)] : []
-  })
+  const known = dead.flatMap(({ startWith }) => startWith ?? [])
   if (known.length === dead.length) return together(...cures, run(start, ...new Set(known)))
+  // Only its supervisor knows why a server of a dev cluster is silent. One that has never answered has no known id.
+  if (context.by === 'dev' && dead.every(({ id }) => isName(id))) {
+    const resumes = dead.map(({ id }) => commandOf(context, `chaos resume ${id}`))
+    return together(
+      ...cures,
+      run(`A killed server is restarted automatically, unless it is kept down. To resume ${which}`, ...resumes),
+    )
+  }
   const ids = dead.map(({ id }) => id)
   const id = ids.length === 1 && isName(ids[0]!) ? ids[0]! : 'ID'
   const how =
