@@ -161,3 +161,10 @@ test('a directory that is lost before its store opens is reported again', async 
   expect(await new Promise<string>((resolve) => (lock.onLost = resolve))).toContain('was deleted')
   lock.release()
 })
+
+test('a new or empty directory ignores itself in git, and one with files of the user is left alone', async () => {
+  mkdirSync(join(base, 'empty'))
+  for (const each of [dir, join(base, 'empty'), base]) (await lockDataDir(each, 'a test')).release()
+  spawnSync('git', ['init', '--quiet'], { cwd: base })
+  expect(spawnSync('git', ['status', '--porcelain'], { cwd: base, encoding: 'utf8' }).stdout).toBe('?? LOCK\n')
+})

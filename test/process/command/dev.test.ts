@@ -1,7 +1,8 @@
 // `coppice dev`: a whole cluster by one command, and nothing of it left when it ends, however it
 // ends.
-import { existsSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { execFileSync } from 'node:child_process'
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { allGone, Dev, isAlive } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
@@ -57,6 +58,16 @@ test('the kv commands work from a shell', async () => {
   expect((await dev.coppice(['kv', 'ls'])).out).toBe('bytes\ngreeting\n')
   expect((await dev.coppice(['kv', 'del', 'bytes'])).code).toBe(0)
   expect((await dev.coppice(['kv', 'del', 'bytes'])).code).toBe(3)
+})
+
+test('the directory of the cluster is small, and git ignores it', () => {
+  const files = readdirSync(dev.dataDir, { recursive: true, encoding: 'utf8' })
+  const sizes = files.map((file) => statSync(join(dev.dataDir, file), { throwIfNoEntry: false })?.size ?? 0)
+  expect(files.filter((file) => file.endsWith('reserve'))).toEqual([])
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(16 * 2 ** 20)
+  const git = (...args: string[]) => execFileSync('git', args, { cwd: dirname(dev.dataDir), encoding: 'utf8' })
+  git('init', '--quiet')
+  expect(git('status', '--porcelain')).toBe('')
 })
 
 test('lock passes its token to the command and returns its exit code', async () => {

@@ -127,6 +127,7 @@ class Launcher {
       times: this.#disks.timesOf(id),
       wallMs: this.network.time.wallMs,
       clockErrorMs: ONE_CLOCK_ERROR_MS,
+      hasBallast: false,
       group: name,
       configServers: this.#named(configServers),
       ...(machine === undefined ? storeParts({}) : { machine: machine.inDevelopment ?? machine }),

@@ -206,6 +206,8 @@ export interface StartReplicaOptions {
    * The supervisor that started the replica, which determines the texts and buttons of its dashboard. Default: none.
    */
   readonly supervisor?: ServerSupervisor | undefined
+  /** @internal Whether the replica holds disk space for freeing space on a full disk. Default: true. */
+  readonly hasBallast?: boolean | undefined
   /** @deprecated Use `supervisor`. */
   readonly keeper?: ServerSupervisor | undefined
   /** HTTP routes that expose the state machine's data. */

@@ -11,13 +11,15 @@
 // replaced.
 import { closeSync, constants, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeDirectory } from '../process/make-directory.js'
 import { StartupError } from '../process/startup-error.js'
 import { lockByName } from './abstract-lock.js'
+import { makeDataDir, unusable } from './data-dir.js'
 import { DirectoryWatch, type OpenFile } from './directory-watch.js'
 import { noSpaceCodeOf } from './no-space.js'
 import { restrictToOwner } from './owner-only.js'
 import { isLockedBySocket, lockBySocket } from './socket-lock.js'
+
+export type { OpenFile }
 
 /** The lock of this process on a data directory. */
 export interface DataDirLock {
@@ -48,9 +50,9 @@ const O_EXLOCK = 0x20
  * With `isOwn`, other users lose their access to the directory and to the entries whose names it accepts.
  */
 export async function lockDataDir(dir: string, what: string, isOwn?: (name: string) => boolean): Promise<DataDirLock> {
+  makeDataDir(dir)
   let identity: string
   try {
-    makeDirectory(dir)
     if (isOwn !== undefined) restrictToOwner(dir, (name) => name === LOCK_FILE || isOwn(name))
     identity = identityOf(dir)
   } catch (error) {
@@ -113,11 +115,6 @@ export async function lockForReading(dir: string): Promise<{ release(): void }> 
 function identityOf(dir: string): string {
   const { dev, ino } = statSync(dir, { bigint: true })
   return `coppice-${dev.toString(16)}-${ino.toString(16)}`
-}
-
-function unusable(dir: string, problem: string, error: unknown): StartupError {
-  const message = `data directory ${dir} cannot be ${problem}: ${(error as Error).message}`
-  return new StartupError('DIRECTORY_UNUSABLE', message, error)
 }
 
 function inUse(dir: string): StartupError {

@@ -13,6 +13,7 @@ import { makeDirectory } from '@coppice/runtime'
 import type { Mergeable } from '@coppice/vkv/core'
 import { vkvParts } from '@coppice/vkv/server'
 import { syncDirectory } from '@coppice/runtime/server'
+import { GIT_IGNORE_FILE, makeDataDir } from '@coppice/runtime/internal/helpers'
 import { ExitError, EXIT } from '../base/exit.js'
 import { endProgress, note, showProgress } from '../base/note.js'
 import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../machines/archive.js'
@@ -66,6 +67,7 @@ export async function restoreDirectory(
 ): Promise<RestoredGroup[]> {
   const { directory } = options
   refuseExistingStore(directory)
+  makeDataDir(directory)
   const staging = join(directory, STAGING_DIR)
   rmSync(staging, { recursive: true, force: true })
   makeDirectory(staging)
@@ -89,7 +91,7 @@ export async function restoreDirectory(
  * an interruption.
  */
 export async function moveStaged(staging: string, directory: string): Promise<void> {
-  for (const name of readdirSync(staging).filter((each) => !each.startsWith('LOCK'))) {
+  for (const name of readdirSync(staging).filter((each) => !each.startsWith('LOCK') && each !== GIT_IGNORE_FILE)) {
     rmSync(join(directory, name), { recursive: true, force: true })
     renameSync(join(staging, name), join(directory, name))
   }

@@ -3,6 +3,7 @@ import type { RunningConfigServer } from '@coppice/configsvc/server'
 import type { ServerSupervisor } from '@coppice/monitoring'
 import { DEFAULT_AFFINITY, DEFAULT_GROUP, type Release } from '@coppice/protocol'
 import { createLogger } from '@coppice/runtime/server'
+import { makeDataDir } from '@coppice/runtime/internal/helpers'
 import { supervisorOfProcess } from '../process/parent.js'
 import { ServerSecurity } from '../security/server-security.js'
 import { findConfigServers, type ConfigServerAddress, type NamedServer } from './find-config-servers.js'
@@ -58,6 +59,7 @@ export async function serveSupervisedConfig(
     ...(advertise === undefined ? {} : { advertise }),
     ...(join === undefined ? {} : { join: true }),
   }
+  makeDataDir(dataDir)
   const security = await ServerSecurity.open({ ...options, configServers: peers, logger })
   return security.through((transport) =>
     startConfigServer({

@@ -5,6 +5,7 @@ import { DEFAULT_GROUP, type Release } from '@coppice/protocol'
 import type { RunningReplica } from '@coppice/replica/server'
 import { createLogger, type Logger } from '@coppice/runtime/server'
 import type { Mergeable } from '@coppice/vkv/core'
+import { makeDataDir } from '@coppice/runtime/internal/helpers'
 import { OwnBackups, type BackupOptions } from '../backup/own-backups.js'
 import { ExitError, EXIT } from '../base/exit.js'
 import { readMachine } from '../host/machine-file.js'
@@ -73,6 +74,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       EXIT.usage,
       '--backup-to cannot be combined with --cert: run "coppice backup DIR --every 1h" with a token that has the scope admin',
     )
+  makeDataDir(dataDir)
   const backups = options.backups && (await OwnBackups.open({ id, dataDir, group }, options.backups))
   const loggerOf = options.groupLogger ?? ((of) => createLogger({ id, role: 'replica', level: 'info', group: of }))
   const logger = options.logger ?? loggerOf(group)
@@ -121,6 +123,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
         backups: () => backups?.status,
       },
       holdVersion: options.holdVersion,
+      hasBallast: !loading.inDevelopment,
       nonVoting: options.standby,
       valueCacheBytes: options.valueCacheBytes,
       adoptGroups: options.adoptGroups ?? true,

@@ -136,7 +136,11 @@ class OwnedProcess implements GroupProcess {
       transport,
       speaks: maxProtocolVersion,
     })
-    this.machine = new HostMonitor(dataDir, (free) => store.heldBytes?.(free) ?? Promise.resolve(0))
+    this.machine = new HostMonitor(
+      dataDir,
+      (free) => store.heldBytes?.(free) ?? Promise.resolve(0),
+      first.options.hasBallast,
+    )
     const { knock } = transport ?? wsTransport
     this.#dialChecks = knock && new DialChecks(id, knock, this.wire)
   }

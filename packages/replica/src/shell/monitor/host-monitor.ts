@@ -31,10 +31,10 @@ export class HostMonitor implements MachineView {
   readonly #probe: DiskProbe
 
   /** `heldBytes` returns the disk space that the store has reserved and will reuse. */
-  constructor(dir: string | undefined, heldBytes: (freeBytes: number) => Promise<number>) {
-    this.ballast = dir === undefined ? undefined : new Ballast(dir)
+  constructor(dir: string | undefined, heldBytes: (freeBytes: number) => Promise<number>, hasBallast = true) {
+    this.ballast = dir === undefined || !hasBallast ? undefined : new Ballast(dir)
     this.#freeSpace = new FreeSpace(dir, (freeBytes) => {
-      void this.ballast!.refill(this.diskRefusal === undefined ? freeBytes : 0)
+      void this.ballast?.refill(this.diskRefusal === undefined ? freeBytes : 0)
       return heldBytes(freeBytes)
     })
     this.#memory = dir === undefined ? undefined : new FreeMemory()

@@ -189,9 +189,9 @@ export class DiskStore implements ReplicaStorage {
 
   outlastFullDisk(host: SpaceHost): void {
     this.#files.space.serve(host)
-    // Under release 0.8.0, every additional group has a file of its own.
+    // Under release 0.8.0, every additional group has a file of its own. Under 0.9.0, a dev cluster has one.
     const own = ballastPathIn(dirname(this.path))
-    if (host.ballast !== undefined && host.ballast.path !== own) rmSync(own, { force: true })
+    if (host.ballast?.path !== own) rmSync(own, { force: true })
   }
 
   async heldBytes(freeDiskBytes = Infinity): Promise<number> {
