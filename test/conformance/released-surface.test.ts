@@ -26,6 +26,8 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 const ADDED = [
   // One line for each purpose, below a comment that names it.
   '',
+  // Errors are recognized across copies of the packages, except by a replica that evaluates a merge.
+  'recognizeAllCopies isOwnMergeError',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

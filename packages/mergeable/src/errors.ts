@@ -21,8 +21,32 @@ export interface Conflict {
 /** Field names, map keys, element ids and positions that lead to a part of a value, outermost first. */
 export type Path = readonly (string | number)[]
 
+/** As the function of this name in `protocol`, which this package does not import. */
+export function recognizeAllCopies(type: abstract new (...args: never[]) => Error, name: string): void {
+  const mark = Symbol.for(`@coppice/mergeable: ${name}`)
+  Object.defineProperty(type.prototype, mark, { value: true })
+  Object.defineProperty(type, Symbol.hasInstance, {
+    value(this: object, value: unknown): boolean {
+      return this === type ? mark in Object(value) : isOfThisCopy(this, value)
+    },
+  })
+}
+
+const isOfThisCopy = (type: object, value: unknown): boolean => Function.prototype[Symbol.hasInstance].call(type, value)
+
+/**
+ * Whether this copy of the package has made the error. Replicas evaluate merges with this test, because they must give
+ * the same replies as those of earlier releases, which recognize no other copy.
+ * @internal
+ */
+export const isOwnMergeError = (error: unknown): error is MergeError => isOfThisCopy(MergeError, error)
+
 /** Thrown when a merge has no correct result, or when a value is not valid for its type. */
 export class MergeError extends Error {
+  static {
+    recognizeAllCopies(this, 'MergeError')
+  }
+
   override readonly name = 'MergeError'
   readonly code: MergeErrorCode
   /** The location in the value: field names, keys and element ids or positions, outermost first. */
@@ -53,7 +77,7 @@ export function within<T>(step: string | number, work: () => T): T {
   try {
     return work()
   } catch (error) {
-    throw error instanceof MergeError ? error.under(step) : error
+    throw isOwnMergeError(error) ? error.under(step) : error
   }
 }
 

@@ -21,6 +21,7 @@ export {
   CompactedError,
   CoppiceError,
   isPermanent,
+  recognizeAllCopies,
   type ErrorCode,
   type ErrorDetails,
   type Outcome,

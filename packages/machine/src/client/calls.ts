@@ -1,6 +1,13 @@
 // The client side of a machine, typed by its definition. Commands run exactly once, and any replica answers queries.
 import { observed, warnOfOptions, WriteSlot } from '@coppice/clerk/core'
-import { CoppiceError, MAX_OPERATION_BYTES, positiveDuration, problemOfText, type BytesPort } from '@coppice/protocol'
+import {
+  CoppiceError,
+  MAX_OPERATION_BYTES,
+  positiveDuration,
+  problemOfText,
+  recognizeAllCopies,
+  type BytesPort,
+} from '@coppice/protocol'
 import { putOwn, type Data } from '../core/data/data.js'
 import { timeLimitOf, type AnyDefinition, type Command, type Query } from '../core/definition.js'
 import { isKeyedCall, MAX_KEY_LENGTH, ONCE } from '../core/work/idempotency.js'
@@ -38,6 +45,10 @@ export type Calls<Commands, Queries> = { readonly [K in keyof Commands]: CallOf<
  * data properties of the error that was thrown.
  */
 export class MachineError extends Error {
+  static {
+    recognizeAllCopies(this, 'MachineError')
+  }
+
   readonly code: string | undefined
   readonly outcome = 'not-applied'
   /** The properties of the thrown error, such as `error.available`. */

@@ -1,8 +1,13 @@
 // The error for nondeterministic calls, and the record of which user code is running.
+import { recognizeAllCopies } from '@coppice/protocol'
 import type { GuardScope, Sources } from '../core/ports.js'
 
 /** A command or a query used something that differs between replicas, such as `setTimeout`. */
 export class ForbiddenError extends Error {
+  static {
+    recognizeAllCopies(this, 'ForbiddenError')
+  }
+
   override readonly name = 'ForbiddenError'
   readonly code = 'FORBIDDEN'
 }

@@ -1,4 +1,5 @@
 // The errors of working copies. The expected results of a sync are outcomes, not errors.
+import { recognizeAllCopies } from '../errors.js'
 
 /** The kind of a CopiesError. */
 export type CopiesErrorCode =
@@ -12,6 +13,10 @@ export type CopiesErrorCode =
 
 /** Thrown when working copies cannot be opened, edited or saved. */
 export class CopiesError extends Error {
+  static {
+    recognizeAllCopies(this, 'CopiesError')
+  }
+
   override readonly name = 'CopiesError'
   readonly code: CopiesErrorCode
 

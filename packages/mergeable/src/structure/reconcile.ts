@@ -3,7 +3,7 @@
 import { type Element, elementOf, type Json, jsonOf } from '../elements/element.js'
 import { longestIncreasing } from '../elements/increasing.js'
 import { keyOf } from '../elements/order.js'
-import { MergeError, type Path } from '../errors.js'
+import { isOwnMergeError, type MergeError, type Path } from '../errors.js'
 import type { MergeType } from '../merge-type.js'
 import { withAllFields } from './evolve.js'
 import { type ReportLoss, type Step, type SupersededReason, traitsOf } from './traits.js'
@@ -80,7 +80,7 @@ export function jsonOfView(view: unknown, stored: () => Json): Json {
   try {
     return jsonOf(elementOf(view ?? null))
   } catch (error) {
-    if (!(error instanceof MergeError)) throw error
+    if (!isOwnMergeError(error)) throw error
     return stored()
   }
 }
@@ -142,12 +142,12 @@ export function mergeYielding(type: MergeType, base: unknown, theirs: unknown, m
       try {
         return work()
       } catch (error) {
-        if (error instanceof MergeError) return error
+        if (isOwnMergeError(error)) return error
         throw error
       }
     }
     let result = attempt(() => at.merge(ancestor, t, m))
-    if (!(result instanceof MergeError)) return result
+    if (!isOwnMergeError(result)) return result
     const { container, mergeRegions } = traitsOf(at)
     if (container !== undefined) {
       // First merge the children one by one. Then merge the container as if this side had not changed those children,
@@ -160,7 +160,7 @@ export function mergeYielding(type: MergeType, base: unknown, theirs: unknown, m
         unchanged.set(step, a === undefined ? child.empty : a)
       })
       result = attempt(() => at.merge(ancestor, t, container.with(m, unchanged)))
-      if (!(result instanceof MergeError)) return container.with(result, children)
+      if (!isOwnMergeError(result)) return container.with(result, children)
     }
     const why = path.reduceRight((error, step) => error.under(step), result as MergeError).message
     const found = { path, why, base: l === undefined ? l : at.toJson(l), mine: at.toJson(m), theirs: at.toJson(t) }
@@ -174,7 +174,7 @@ export function mergeYielding(type: MergeType, base: unknown, theirs: unknown, m
         }),
       ),
     )
-    const isPartial = partly !== undefined && !(partly instanceof MergeError)
+    const isPartial = partly !== undefined && !isOwnMergeError(partly)
     contradictions.push(isPartial ? { ...found, regions } : found)
     return isPartial ? partly : t
   }

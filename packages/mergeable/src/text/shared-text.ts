@@ -2,7 +2,7 @@
 // merge knows exactly what each side inserted and deleted. Unlike a CRDT it needs no tombstones,
 // because a three-way merge has the common ancestor.
 import type { Json } from '../elements/element.js'
-import { invalid, MergeError, within } from '../errors.js'
+import { invalid, isOwnMergeError, within } from '../errors.js'
 import { arrayOf, mergeType, type MergeType } from '../merge-type.js'
 import { MAX_LITERAL_CHARS, type PatchLimits } from '../structure/patch.js'
 import type { Chunked } from '../structure/traits.js'
@@ -88,7 +88,7 @@ function patched(runs: Runs, delta: Json, { parse, maxChars }: PatchLimits): Run
     after = new StoredRuns(before).patched(delta, maxChars, (json) => runsFrom(parse(json)))
   } catch (error) {
     // The caller then parses the whole text, and reports the error with its position in that text.
-    if (!(error instanceof MergeError || error instanceof SyntaxError)) throw error
+    if (!(isOwnMergeError(error) || error instanceof SyntaxError)) throw error
   }
   // Checking the ids now, while the difference is small, saves later merges from checking the whole text.
   return after !== undefined && hasUniqueIds(before) && hasUniqueIds(after, before) ? arrayOfRuns(after) : undefined

@@ -48,14 +48,32 @@ export interface ErrorDetails {
   readonly unsupported?: boolean | undefined
 }
 
-/** A process may have loaded several copies of this file: as an ES module and as CommonJS, or from two packages. */
-const MARK = Symbol.for('@coppice/protocol: CoppiceError')
+/**
+ * Makes `instanceof type` accept the errors of every loaded copy of this class. A process may have several: as an ES
+ * module and as CommonJS, in a bundle, or from two installed packages. `name` is given, because bundlers rename classes.
+ * @internal
+ */
+export function recognizeAllCopies(type: abstract new (...args: never[]) => Error, name: string): void {
+  const mark = Symbol.for(`@coppice/protocol: ${name}`)
+  Object.defineProperty(type.prototype, mark, { value: true })
+  Object.defineProperty(type, Symbol.hasInstance, {
+    value(this: unknown, value: unknown): boolean {
+      // A subclass inherits this method.
+      if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value)
+      return typeof value === 'object' && value !== null && mark in value
+    },
+  })
+}
 
 /**
  * The error of every failure in the SDK. Expected results, such as a failed comparison or a missing key, are returned
  * as values.
  */
 export class CoppiceError extends Error {
+  static {
+    recognizeAllCopies(this, 'CoppiceError')
+  }
+
   readonly code: ErrorCode
   readonly outcome: Outcome
   readonly retryable: boolean
@@ -80,17 +98,6 @@ export class CoppiceError extends Error {
     this.clerkId = details.clerkId
     this.requestId = details.requestId
     if (details.unsupported === true) this.unsupported = true
-  }
-
-  /** @internal */
-  get [MARK](): true {
-    return true
-  }
-
-  /** Makes `instanceof` recognize errors from every loaded copy of this class. */
-  static override [Symbol.hasInstance](value: unknown): boolean {
-    if (this !== CoppiceError) return Function.prototype[Symbol.hasInstance].call(this, value)
-    return typeof value === 'object' && value !== null && MARK in value
   }
 }
 
@@ -118,6 +125,10 @@ export function isPermanent(error: unknown): error is CoppiceError {
  * entry.
  */
 export class CompactedError extends CoppiceError {
+  static {
+    recognizeAllCopies(this, 'CompactedError')
+  }
+
   /** The lowest index from which all changes are kept. */
   readonly floor: Index
 

@@ -1,5 +1,6 @@
 // An expected reason why a server cannot start, as opposed to a bug. The CLI prints the error's message without a stack
 // trace.
+import { recognizeAllCopies } from '@coppice/protocol'
 
 /** Kind of a StartupError. */
 export type StartupProblem =
@@ -13,6 +14,10 @@ export type StartupProblem =
 
 /** The reason why a server cannot start, with a message for its operator. */
 export class StartupError extends Error {
+  static {
+    recognizeAllCopies(this, 'StartupError')
+  }
+
   override readonly name = 'StartupError'
   readonly code: StartupProblem
   constructor(code: StartupProblem, message: string, cause?: unknown) {

@@ -1,5 +1,5 @@
 // Runs a user-defined machine under many seeds, and shrinks the first run that fails.
-import { CoppiceError, parseDuration, type Duration, type Index } from '@coppice/protocol'
+import { CoppiceError, parseDuration, recognizeAllCopies, type Duration, type Index } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
 import type { SimPorts } from '../cluster.js'
 import type { Fault, Plan } from '../plan.js'
@@ -50,6 +50,10 @@ export interface Simulated {
  * Thrown when a seed has found a bug. The message includes the transcript of the smallest failing run that was found.
  */
 export class SimulationError extends Error {
+  static {
+    recognizeAllCopies(this, 'SimulationError')
+  }
+
   override readonly name = 'SimulationError'
   readonly seed: number
   readonly #transcript: readonly string[]

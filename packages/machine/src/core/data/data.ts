@@ -1,5 +1,5 @@
 // The types that states, inputs and results consist of, and the errors for values outside these types.
-import { problemOfText } from '@coppice/protocol'
+import { problemOfText, recognizeAllCopies } from '@coppice/protocol'
 import { formerly, LEGACY } from './legacy-messages.js'
 
 /** A value that can be a Map key or a Set element. Atoms are compared by value. */
@@ -34,11 +34,19 @@ export const NO_PROPERTIES = 'a named property cannot be stored on a Map, a Set,
 
 /** A command, a query or an upgrade step used the state or its context in an unsupported way. */
 export class StateError extends Error {
+  static {
+    recognizeAllCopies(this, 'StateError')
+  }
+
   override readonly name = 'StateError'
 }
 
 /** A value cannot be stored or sent. The message starts with the path to the value. */
 export class NoDataError extends Error {
+  static {
+    recognizeAllCopies(this, 'NoDataError')
+  }
+
   override readonly name = 'NoDataError'
   constructor(path: string, reason: string) {
     super(path === '' ? reason : `${path}: ${reason}`)

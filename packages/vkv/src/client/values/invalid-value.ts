@@ -1,5 +1,5 @@
 // The error for a value that its codec or schema rejects. It names the key and the path in the value.
-import { CoppiceError, type Index, type Outcome } from '@coppice/protocol'
+import { CoppiceError, recognizeAllCopies, type Index, type Outcome } from '@coppice/protocol'
 
 /** Steps from the value's root to the part that is wrong; empty: the whole value. */
 export type ValuePath = readonly (string | number)[]
@@ -20,6 +20,10 @@ export class ValueProblem extends Error {
  * same call also made a write.
  */
 export class InvalidValueError extends CoppiceError {
+  static {
+    recognizeAllCopies(this, 'InvalidValueError')
+  }
+
   /** The key as it is stored, with its prefix. */
   readonly key: string
   readonly path: ValuePath

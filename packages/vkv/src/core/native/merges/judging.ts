@@ -1,7 +1,14 @@
 // The inputs, results and checks that are shared by the current and the legacy evaluation of a merge's edits. An
 // evaluation changes nothing. It must never throw because of a user's data, because it runs at every replica on a log
 // entry that is already durable.
-import { type Chars, MergeError, type Json, type MergeAnswer, type MergeProblem } from '@coppice/mergeable/core'
+import {
+  type Chars,
+  isOwnMergeError,
+  MergeError,
+  type Json,
+  type MergeAnswer,
+  type MergeProblem,
+} from '@coppice/mergeable/core'
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { KeyInfo, MergeTable, VersionStep } from '../../store/merge-table.js'
 import type { ParsedEdit } from '../../wire/operations/merge-operations.js'
@@ -63,7 +70,7 @@ export function answering(evaluate: () => Verdict): Verdict {
   } catch (error) {
     // Use a fixed message for an error from a custom type or rule. The error's own message can differ between
     // platforms, and all replicas must give the same reply.
-    if (!(error instanceof MergeError)) return { conflict: problem('INVALID_VALUE', 'the type or the rule has failed') }
+    if (!isOwnMergeError(error)) return { conflict: problem('INVALID_VALUE', 'the type or the rule has failed') }
     if (error.code === 'TOO_LARGE') return { tooLarge: true }
     const { code, message, path, conflict } = error
     return { conflict: { ...problem(code, message), path, ...(conflict === undefined ? {} : { sides: conflict }) } }
