@@ -12,21 +12,11 @@ import { basename, join, relative } from 'node:path'
 import { format, resolveConfig } from 'prettier'
 import { Declarations } from './api/declarations.mjs'
 import { codeOf, docOf, isDeprecated, isInternal, kindOf, referencesOf } from './api/describe.mjs'
-import { publicPackages } from './pack.mjs'
+import { isPublic, publicPackages } from './package/entries.mjs'
 import { compile } from './prepack.mjs'
 import { root } from './setup.mjs'
 
 const OUT = join(root, 'docs', 'api')
-// Entry points that only this repository uses, and former names.
-const OWN_ENTRIES = new Set([
-  '@coppice/cli/bench',
-  '@coppice/monitoring/diagnostics',
-  '@coppice/lookout',
-  '@coppice/lookout/diagnostics',
-  '@coppice/lookout/words',
-  '@coppice/vkv/etcd',
-  '@coppice/vkv/internal',
-])
 /** The packages that applications use, in the order of the overview. They document what they export from the others. */
 const MAIN_PACKAGES = ['vkv', 'machine', 'mergeable', 'embedded', 'simulate', 'server']
 const GENERATED = '<!-- Written by scripts/api-docs.mjs from the docstrings: npm run docs:api -->'
@@ -44,7 +34,7 @@ const allPackages = publicPackages().map((dir) => {
       ? []
       : [{ specifier: name + path.slice(1), file: join(dir, entry.types), source: join(dir, entry['coppice-source']) }],
   )
-  const entries = all.filter(({ specifier }) => !OWN_ENTRIES.has(specifier) && !specifier.includes('/internal/'))
+  const entries = all.filter(({ specifier }) => isPublic({ name: specifier }))
   return { name, description, page: `${basename(dir)}.md`, rank: MAIN_PACKAGES.indexOf(basename(dir)), entries, all }
 })
 const fileOf = new Map(allPackages.flatMap(({ all }) => all.map(({ specifier, file }) => [specifier, file])))

@@ -4,6 +4,7 @@
 //   dist/packages/NAME/…    each public package, and the bundled command
 //   dist/adapters/NAME/…    each adapter
 //   dist/entries/NAME.js    the entry point `coppice/NAME`; its types are dist/NAME.d.ts
+//   dist/entries/NAME.cjs   the same as CommonJS, with its code in dist/commonjs
 //
 // An installed package has no workspaces, so imports between packages are rewritten to relative paths.
 import { createHash } from 'node:crypto'
@@ -14,12 +15,14 @@ import { pathToFileURL } from 'node:url'
 import { withBuildLock } from './package/build-lock.mjs'
 import { bundleClient } from './package/bundle-client.mjs'
 import { bundleCommand, bundleMachinePrograms, BUNDLER_FILES } from './package/bundle-command.mjs'
-import { cjsShim, declaredExports, genericClasses, loadedExports } from './package/cjs-shim.mjs'
+import { commonJsFiles } from './package/commonjs-build.mjs'
+import { commonJsTypes, declaredExports, genericClasses, loadedExports } from './package/commonjs-types.mjs'
 import {
   adapterDirs,
   entriesOf,
   ENTRY_DIR,
   entryFiles,
+  isPublic,
   manifestOf,
   publicPackages,
   reexport,
@@ -77,7 +80,23 @@ function packageFiles(dirs) {
     files.set(join(into, 'package.json'), JSON.stringify({ name, version, type, imports, browser }))
   }
   removeUnusedTypes(files, [...byName.values()])
+  loadEntriesWithTypes(files, byName)
   return files
+}
+
+/**
+ * Makes every program that uses a module's types load its entry point, and the main one of its package. TypeScript then
+ * names those types as imports of `coppice/NAME` in the user's declaration files, and not by a path that is not exported.
+ */
+function loadEntriesWithTypes(files, byName) {
+  for (const entry of [...byName.values()].filter(isPublic)) {
+    const types = join(DIST, entry.file.replace(/\.js$/, '.d.ts'))
+    const main = byName.get(entry.name.split('/', 2).join('/'))
+    const imports = [...new Set([entry, main])].map(
+      ({ path }) => `import '${specifierOf(types, join(DIST, path))}.js';\n`,
+    )
+    files.set(types, files.get(types) + imports.join(''))
+  }
 }
 
 /** Removes the declaration files that no entry point imports, directly or not. npm spends time on each file. */
@@ -129,26 +148,19 @@ function compileAdapters(entries) {
   }
 }
 
-/** Writes the files that `coppice/NAME` resolves to. */
+/** Writes the ECMAScript module of `coppice/NAME`, and its types. */
 async function writeEntry(entry, generics) {
   const [code, types, target] = [join(DIST, ENTRY_DIR, entry.path), join(DIST, entry.path), join(DIST, entry.file)]
   writeIfChanged(`${code}.js`, reexport(specifierOf(code, target), entry))
   writeIfChanged(`${types}.d.ts`, reexport(specifierOf(types, target), entry))
-  const shim = cjsShim({
-    name: entry.path === 'index' ? 'coppice' : `coppice/${entry.path}`,
-    module: `./${posix.basename(entry.path)}.js`,
-    kinds: await (entry.isAdapter ? declaredExports(target) : loadedExports(target)),
-    late: specifierOf(code, join(DIST, 'late-module.cjs')),
-    generics,
-  })
-  writeIfChanged(`${code}.cjs`, shim.code)
-  writeIfChanged(`${types}.d.cts`, shim.types)
+  const kinds = await (entry.isAdapter ? declaredExports(target) : loadedExports(target))
+  writeIfChanged(`${types}.d.cts`, commonJsTypes(`./${posix.basename(entry.path)}.js`, kinds, generics))
 }
 
-/** Removes the files of entry points that no longer exist. The others may be in use, and are replaced atomically. */
-function removeStaleEntries(entries) {
-  const current = new Set(entries.flatMap(entryFiles).map((file) => join(DIST, file)))
-  const others = ['packages', 'adapters', 'late-module.cjs']
+/** Removes the files of former entry points and chunks. The others may be in use, and are replaced atomically. */
+function removeStaleEntries(entries, commonJs) {
+  const current = new Set([...entries.flatMap(entryFiles).map((file) => join(DIST, file)), ...commonJs.keys()])
+  const others = ['packages', 'adapters']
   for (const name of readdirSync(DIST).filter((each) => !others.includes(each))) removeOthers(join(DIST, name), current)
 }
 
@@ -174,10 +186,11 @@ export function makeOnePackage() {
     await copyPackages(dirs)
     const entries = entriesOf([...dirs, ...adapterDirs()])
     compileAdapters(entries)
-    writeIfChanged(join(DIST, 'late-module.cjs'), read(join(root, 'scripts', 'package', 'late-module.cjs')))
     const generics = genericClasses(join(DIST, 'packages'))
     for (const entry of entries) await writeEntry(entry, generics)
-    removeStaleEntries(entries)
+    const commonJs = await commonJsFiles(DIST, entries)
+    for (const [file, code] of commonJs) writeIfChanged(file, code)
+    removeStaleEntries(entries, commonJs)
     if (process.env.npm_command === 'pack') beginPack()
   })
 }

@@ -90,6 +90,9 @@ function readModule(file) {
   const { program, comments, errors } = parseSync(file, text)
   if (errors.length > 0) throw new Error(`${file}: ${errors[0].message}`)
   const module = { text, comments, local: new Map(), imported: new Map(), named: new Map(), stars: [] }
+  // The compiler writes an inferred type of another module as `import("source").Name`.
+  for (const [, source, name] of text.matchAll(/\bimport\("([^"]+)"\)\.(\w+)/g))
+    module.imported.set(name, { source, name })
   for (const statement of program.body) readStatement(module, statement)
   return module
 }

@@ -77,6 +77,7 @@ export function referencesOf({ nodes }, { text, comments }) {
     if (node.type === 'TSTypeParameter') bound.add(node.name.name ?? node.name)
     if (node.type === 'TSTypeReference') names.add(leftmost(node.typeName))
     if (node.type === 'TSTypeQuery') names.add(leftmost(node.exprName))
+    if (node.type === 'TSImportType' && node.qualifier) names.add(leftmost(node.qualifier))
     if (node.type === 'TSClassImplements') return
     if (node.type === 'TSInterfaceHeritage') names.add(leftmost(node.expression))
     if (node.type === 'ClassDeclaration' && node.superClass) names.add(leftmost(node.superClass))

@@ -2,13 +2,12 @@
 // fraction of the time that it needs to resolve and link hundreds of modules. command-loader.cjs runs the script.
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { dirname, join, relative, sep } from 'node:path'
+import { dirname, join, sep } from 'node:path'
 import { directImports, singleExports } from './direct-imports.mjs'
 import { writeIfChanged } from './entries.mjs'
 import { bundleWithNotices } from './notices.mjs'
+import { withOwnUrl } from './own-url.mjs'
 
-const require = createRequire(import.meta.url)
 /** The libraries that are bundled: small ones without native code. All others are loaded from node_modules. */
 const BUNDLED_LIBRARIES = /^(zod|commander|node-diff3)(\/|$)/
 /** A dynamic import of a library or of a user's file. A script cannot import by itself, so the loader does it. */
@@ -20,6 +19,7 @@ export const BUNDLER_FILES = [
   'bundle-client.mjs',
   'light-zod.mjs',
   'notices.mjs',
+  'own-url.mjs',
   'direct-imports.mjs',
   'command-loader.cjs',
 ].map((name) => new URL(name, import.meta.url))
@@ -91,11 +91,9 @@ const oneLanguage = {
   },
 }
 
-/** Prepares our own modules. Each keeps its original `import.meta.url`, so that it still finds the files beside it. */
 const ownModules = (packages, outdir) => ({
   name: 'own modules',
   setup({ onLoad }) {
-    const { transform } = require('esbuild')
     const withDirectImports = directImports()
     onLoad({ filter: /\.js$/, namespace: 'file' }, async ({ path }) => {
       if (!path.startsWith(`${packages}${sep}`)) return undefined
@@ -103,11 +101,7 @@ const ownModules = (packages, outdir) => ({
         // esbuild drops the unused parts of zod only if it is imported as a namespace.
         .replace("import { z } from 'zod'", "import * as z from 'zod'")
         .replace(IMPORT_OUTSIDE, 'await importOutside(')
-      if (!code.includes('import.meta.url')) return { contents: code }
-      const place = relative(outdir, dirname(path)).split(sep).join('/') || '.'
-      const here = `const urlOfThisModule = new URL('${place}/module.js', bundleUrl).href\n`
-      const define = { 'import.meta.url': 'urlOfThisModule' }
-      return { contents: here + (await transform(code, { define, format: 'esm', target: 'node20' })).code }
+      return { contents: await withOwnUrl(code, path, outdir) }
     })
   },
 })

@@ -52,6 +52,19 @@ export function entriesOf(dirs) {
   })
 }
 
+/** Former names, and entry points that only this repository uses, like all those below `internal`. */
+const OWN_ENTRIES = new Set([
+  '@coppice/cli/bench',
+  '@coppice/monitoring/diagnostics',
+  '@coppice/lookout',
+  '@coppice/lookout/diagnostics',
+  '@coppice/lookout/words',
+  '@coppice/vkv/etcd',
+  '@coppice/vkv/internal',
+])
+
+export const isPublic = ({ name }) => !OWN_ENTRIES.has(name) && !name.includes('/internal/')
+
 /** The code and the types of an entry point, for `import` and for `require`, relative to `dist`. */
 export function entryFiles({ path }) {
   return [`${ENTRY_DIR}/${path}.js`, `${ENTRY_DIR}/${path}.cjs`, `${path}.d.ts`, `${path}.d.cts`]

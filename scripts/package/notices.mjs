@@ -10,11 +10,17 @@ export async function bundleWithNotices(options) {
   // esbuild is loaded here, because nothing may be installed yet when this file is imported.
   const { build } = await import('esbuild')
   const { outputFiles, metafile } = await build({ ...options, bundle: true, write: false, metafile: true })
-  const [{ inputs }] = Object.values(metafile.outputs)
+  return outputFiles[0].text + noticesOf(Object.values(metafile.outputs)[0], options.absWorkingDir)
+}
+
+/** The notices for one output of a metafile, whose paths are relative to `workingDir`. */
+export function noticesOf({ inputs }, workingDir) {
   const included = Object.keys(inputs).filter((file) => inputs[file].bytesInOutput > 0)
   const libraries = new Set(included.flatMap((file) => LIBRARY_DIR.exec(file) ?? []))
-  const notices = [...libraries].sort().map((dir) => noticeOf(resolve(options.absWorkingDir, dir)))
-  return outputFiles[0].text + notices.join('')
+  return [...libraries]
+    .sort()
+    .map((dir) => noticeOf(resolve(workingDir, dir)))
+    .join('')
 }
 
 /** Minifiers keep a comment that begins with an exclamation mark. */

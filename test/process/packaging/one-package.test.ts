@@ -84,28 +84,9 @@ test('a program runs an embedded cluster, in TypeScript and in CommonJS', async 
 test('require and import in one process share the same modules', async () => {
   project.write(
     'both.cjs',
-    `const { connect, CoppiceError } = require('coppice')
-    const machine = require('coppice/machine')
-    void (async () => {
-      const { connect: imported } = await import('coppice')
-      for (const each of [connect, imported])
-        await each('nowhere').catch((error) => console.log(error instanceof CoppiceError, error.code))
-      await import('coppice/machine')
-      console.log(typeof machine.defineMachine)
-    })()`,
+    `import('coppice').then(({ connect }) => console.log(connect === require('coppice').connect))`,
   )
-  const expected = { code: 0, out: 'true INVALID_ARGUMENT\ntrue INVALID_ARGUMENT\nfunction\n', err: '' }
-  expect(await project.run(['both.cjs'])).toEqual(expected)
-  // As Node before 20.19 and 22.12, which cannot require a module.
-  const asBefore = '--no-experimental-require-module'
-  const before = process.allowedNodeEnvironmentFlags.has(asBefore) ? [asBefore] : []
-  expect(await project.run([...before, 'both.cjs'])).toEqual(expected)
-  project.write('early.cjs', `const { defineMachine } = require('coppice/machine')`)
-  if (before.length > 0)
-    expect(await project.run([...before, 'early.cjs'])).toMatchObject({
-      code: 1,
-      err: expect.stringContaining(`take "await import('coppice/machine')"`),
-    })
+  expect(await project.run(['both.cjs'])).toEqual({ code: 0, out: 'true\n', err: '' })
 })
 
 test('a bundled client runs without installed packages', async () => {

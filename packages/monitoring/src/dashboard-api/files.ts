@@ -1,6 +1,6 @@
 // Serves the dashboard's files and its chart library. The dashboard loads nothing from other origins, and
 // other pages may not embed it in a frame.
-import { readAsset, readStartPage, type Asset } from '@coppice/dashboard'
+import type { Asset } from '@coppice/dashboard'
 import { sendText, type Call, type Route } from '../http/route.js'
 import { itself, type ObservedServer } from '../observed-server.js'
 
@@ -8,6 +8,8 @@ import { itself, type ObservedServer } from '../observed-server.js'
 export const fileRoute: Route = {
   for: 'readers',
   answer: async (call) => {
+    // That package uses `import.meta`, which Babel cannot convert, so an embedded cluster must start without it.
+    const { readAsset } = await import('@coppice/dashboard')
     sendFile(call, await readAsset(call.url.pathname.slice('/page/'.length)))
   },
 }
@@ -18,6 +20,7 @@ export function startRoute(server: ObservedServer): Route {
     answer: async (call) => {
       const others = (await addressesOf(server)).map((address) => `${call.who.secure ? 'https' : 'http'}://${address}`)
       call.response.setHeader('content-security-policy', policy(others))
+      const { readStartPage } = await import('@coppice/dashboard')
       sendFile(call, await readStartPage())
     },
   }

@@ -47,6 +47,7 @@ export class Db {
   readonly ports: KvPorts
   readonly #sessions: Sessions
 
+  /** @internal */
   constructor(clerk: ClosableClerk, ports: KvPorts) {
     this.clerk = clerk
     this.ports = ports

@@ -48,6 +48,7 @@ export class Bank {
   readonly #kv: Kv
   readonly #options: BankOptions
 
+  /** @internal */
   constructor(clerk: ClerkLike, ports: KvPorts, options: BankOptions = {}) {
     this.#clerk = clerk
     this.#ports = ports

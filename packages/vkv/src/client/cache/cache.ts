@@ -81,6 +81,7 @@ export class Cache<V = string> {
   readonly #flights = new Map<string, Flight>()
   readonly #storedForm: Holder = (key) => this.#entries.get(this.#ports.text.decode(key))?.found
 
+  /** @internal */
   constructor(clerk: ClerkLike, ports: KvPorts, kv: Kv<string, V>, options: CacheOptions<V> = {}) {
     checkOptions(options, KNOWN.cached, 'cached')
     this.#clerk = clerk

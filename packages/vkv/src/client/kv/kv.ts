@@ -83,6 +83,7 @@ export class Kv<K = string, V = string, W = never, R = unknown, U = never> {
   readonly #guards: readonly Guard[]
   readonly #hot: HotPath<K, V>
 
+  /** @internal */
   constructor(clerk: ClerkLike, ports: KvPorts, view: View<K, V>, guards: readonly Guard[] = []) {
     this.#clerk = clerk
     this.#ports = ports

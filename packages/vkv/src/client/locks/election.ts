@@ -40,6 +40,7 @@ export class Leadership {
   readonly lock: HeldLock
   readonly #ports: KvPorts
 
+  /** @internal */
   constructor(lock: HeldLock, ports: KvPorts) {
     this.lock = lock
     this.#ports = ports

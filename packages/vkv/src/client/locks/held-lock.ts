@@ -84,6 +84,7 @@ export class HeldLock {
   /**
    * `sentAt` is an upper bound on the time at which the client sent the request that obtained the lock: either the
    * acquire, or the renewal that confirmed a grant.
+   * @internal
    */
   constructor(clerk: ClerkLike, ports: KvPorts, holding: Holding, token: Index, taken: Taken, sentAt: Millis) {
     this.#clerk = clerk

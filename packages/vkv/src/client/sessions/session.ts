@@ -33,6 +33,7 @@ export class Session {
   /** Whether a permanent error has ended the session, so that the store can no longer be notified. */
   #failed = false
 
+  /** @internal */
   constructor(clerk: ClerkLike, ports: KvPorts, keeping: Keeping, id: Index, ttlMs: Millis, sentAt: Millis) {
     this.#clerk = clerk
     this.#ports = ports

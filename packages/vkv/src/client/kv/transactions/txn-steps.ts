@@ -117,6 +117,7 @@ export class Branch<K, V, Results extends readonly unknown[] = [], W = never> {
   readonly #view: View<K, V>
   readonly #list: StepList
 
+  /** @internal */
   constructor(view: View<K, V>, list: StepList) {
     this.#view = view
     this.#list = list

@@ -112,6 +112,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   /** Names the call in traces and timeouts. */
   readonly #operation: string
 
+  /** @internal */
   constructor(ports: KvPorts, { clerk, view, guards }: TxnPart<K, V>, operation = 'txn') {
     this.#operation = operation
     this.#clerk = clerk

@@ -1,10 +1,9 @@
-// Generates the CommonJS side of an entry point, with its types. Node 20.19, 22.12 and newer require the ECMAScript
-// module itself, so a process that also imports it loads it only once. Older versions get late-module.cjs.
+// Generates the types of an entry point for `require`. They refer to the declarations of the ECMAScript module, so a
+// project that both imports and requires the package has one type for each class.
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-const ASYNC = Object.getPrototypeOf(async () => {}).constructor
 const GENERIC_CLASS = /^export declare (?:abstract )?class (\w+)<([^{]*?)>(?= \{| implements| extends)/gm
 const CLASS = /^export declare (?:abstract )?class (\w+)/gm
 
@@ -18,13 +17,10 @@ export function genericClasses(directory) {
   return new Map(declarationsIn(directory, GENERIC_CLASS).map(([, name, parameters]) => [name, parameters]))
 }
 
-function kindOf(value) {
-  if (typeof value !== 'function') return 'value'
-  if (value instanceof ASYNC) return 'async'
-  return /^class\b/.test(Function.prototype.toString.call(value)) ? 'class' : 'value'
-}
+const kindOf = (value) =>
+  typeof value === 'function' && /^class\b/.test(Function.prototype.toString.call(value)) ? 'class' : 'value'
 
-/** Loads a module and returns the kind of each export: `class`, `async` or `value`. */
+/** Loads a module and returns the kind of each export: `class` or `value`. */
 export async function loadedExports(file) {
   const exported = Object.entries(await import(pathToFileURL(file).href))
   return Object.fromEntries(exported.map(([key, value]) => [key, kindOf(value)]))
@@ -40,17 +36,8 @@ export async function declaredExports(file) {
   return Object.fromEntries(exports.map((key) => [key, classes.has(key) ? 'class' : 'value']))
 }
 
-/** Returns the shim's `code` and `types`. `module` and `late` are import specifiers, relative to the shim. */
-export function cjsShim({ name, module, kinds, late, generics }) {
-  const code = [
-    `'use strict'`,
-    `try {`,
-    `  module.exports = require('${module}')`,
-    `} catch (error) {`,
-    `  if (error.code !== 'ERR_REQUIRE_ESM') throw error`,
-    `  module.exports = require('${late}')('${name}', () => import('${module}'), ${JSON.stringify(kinds)})`,
-    `}`,
-  ]
+/** `module` is the import specifier of the ECMAScript module's types, and `kinds` describes its exports. */
+export function commonJsTypes(module, kinds, generics) {
   const from = `from '${module}' with { 'resolution-mode': 'import' }`
   const types = [`import type * as all ${from}`, `export type * ${from}`]
   for (const [key, kind] of Object.entries(kinds)) {
@@ -58,7 +45,7 @@ export function cjsShim({ name, module, kinds, late, generics }) {
     else types.push(`export declare const ${key}: typeof all.${key}`)
     if (kind === 'class') types.push(typeOfClass(key, generics.get(key)))
   }
-  return { code: `${code.join('\n')}\n`, types: `${types.join('\n')}\n` }
+  return `${types.join('\n')}\n`
 }
 
 function typeOfClass(name, parameters) {
