@@ -138,6 +138,7 @@ class World {
       ...{ location: this.location, folder: host, group: 'main', everyMs: 1, keep: cluster.keep },
       cluster: () => Promise.resolve(cluster.id),
       onFailure: () => expect.unreachable(),
+      onWarning: () => expect.unreachable(),
       onListed: (files, id) => {
         const others = this.clusters.filter(
           (each) => each.family !== cluster.family && this.filesOf(each.id).length > 0,

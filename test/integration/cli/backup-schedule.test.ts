@@ -1,5 +1,5 @@
 // When a schedule takes its backups, and which files it removes.
-import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
@@ -46,6 +46,7 @@ async function runUntilItWaits(more: Partial<ScheduleOptions> = {}) {
     cluster: () => Promise.resolve('own'),
     takeBackup: async (_dir, sequence) => (taken.push(sequence), create(nameOf(sequence, Date.now())), 'own'),
     onFailure: (error) => failures.push(error),
+    onWarning: (message) => failures.push(message),
     ...more,
   }).run(timers.ended.signal)
   return { taken, failures, waitMs: timers.waits[0] }
@@ -61,6 +62,24 @@ test('a schedule keeps its last files, leaves all other files alone, and removes
   expect(readdirSync(location)).toHaveLength(9)
   expect(await runUntilItWaits()).toEqual({ taken: [4], failures: [], waitMs: HOUR_MS })
   expect(readdirSync(location).sort()).toEqual([old[2], nameOf(4), ...others].sort())
+})
+
+test('a file that cannot be removed fails no backup, and does not keep the other expired ones', async () => {
+  const old = [1, 2, 3].map((sequence) => nameOf(sequence, NOW_MS - (5 - sequence) * HOUR_MS))
+  create(...old)
+  const warnings: string[] = []
+  const ran = await runUntilItWaits({
+    // Unlike a missing right, a directory also stops root.
+    onListed(files) {
+      if (files.length === old.length) return
+      rmSync(join(location, old[0]!))
+      mkdirSync(join(location, old[0]!))
+    },
+    onWarning: (message) => warnings.push(message),
+  })
+  expect(ran).toEqual({ taken: [4], failures: [], waitMs: HOUR_MS })
+  expect(warnings).toEqual([expect.stringContaining('1 expired backup cannot be removed')])
+  expect(readdirSync(location).sort()).toEqual([old[0], old[2], nameOf(4)].sort())
 })
 
 test('backups that lack values replace only each other, count as failures, and keep the interval', async () => {

@@ -116,7 +116,7 @@ test('a file that is no backup, or has a later format, is refused with that reas
     'BackupError: is not a Coppice backup file',
   )
   expect(await problemIn(Buffer.from('coppice backup 7\n and more'))).toContain(
-    'format 7, but this version reads only formats 1 and 2',
+    'format 7, but this version reads only formats 1 to 3',
   )
   const odd = encodeBlock({ kind: BLOCK_HEAD, number: 0, content: Buffer.from('{}') })
   expect(await problemIn(Buffer.concat([firstLine(), odd]))).toContain('its header is missing or invalid')

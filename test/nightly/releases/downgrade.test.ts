@@ -1,5 +1,6 @@
 // The way back that docs/operating/upgrade.md describes, with the packages of the earlier releases.
-import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { cpSync, existsSync, readFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -152,5 +153,25 @@ test.each([
   await serving(release, [], async (db) => {
     expect(await db.kv.getMany(['first', 'visits', 'etcd'])).toEqual(['of 0.2.0', '3', '1'])
     await withShop(async (calls) => expect(await calls.sell()).toBe(sold + 1))
+  })
+})
+
+test('the last release refuses the backup file of a cluster that is not held, but its servers get a group from it', async () => {
+  const [file, target] = [join(dir, 'new.backup'), join(dir, 'restored')]
+  await serving('current', [], async (db) => {
+    await db.kv.put('text', 'a line of text '.repeat(1_000))
+    expect(await runCommand(['backup', file, '--config', config])).toMatchObject({ code: 0 })
+  })
+  const refused = spawnSync(process.execPath, [commands[LAST]!, 'restore', file, target], { encoding: 'utf8' })
+  expect(refused).toMatchObject({ status: 4, stderr: expect.stringContaining('has backup format 3') })
+  expect(existsSync(target)).toBe(false)
+
+  for (const id of ['c1', 'r1']) rmSync(join(dir, id), { recursive: true })
+  await serving(LAST, [], async () => {
+    const coppice = (...args: string[]) => runCommand([...args, '--config', config])
+    expect(await coppice('group', 'create', 'copy', '--restore', file, '--source', 'main')).toMatchObject({ code: 0 })
+    expect((await coppice('--group', 'copy', 'kv', 'get', 'text')).out).toContain('a line of text')
+    expect(await coppice('backup', file)).toMatchObject({ code: 0 })
+    expect(readFileSync(file).toString('latin1', 0, 17)).toBe('coppice backup 2\n')
   })
 })

@@ -1,10 +1,13 @@
 // One backup file for all groups, and the restore of single groups from it.
+import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync, existsSync } from 'node:fs'
+import { createServer, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@coppice/vkv'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 
@@ -74,6 +77,7 @@ afterAll(async () => {
 
 test('a backup holds all groups, or names those that it leaves out', async () => {
   expect(await json(old, 'backup', 'verify', file('all.backup'))).toMatchObject({ groups: ['main', 'orders', 'shop'] })
+  expect(readFileSync(file('all.backup')).toString('latin1', 0, 17)).toBe('coppice backup 3\n')
   const one = await json(old, '--group', 'orders', 'backup', file('orders.backup'))
   expect(one).toMatchObject({
     group: 'orders',
@@ -110,6 +114,26 @@ test('group create --restore reads the backup format 1 of earlier releases', asy
   const ran = await old.coppice(['group', 'create', 'earlier', '--restore', '-', '--members', '2'], { stdin: bytes })
   expect(ran).toMatchObject({ code: 0 })
   expect((await old.coppice(['--group', 'earlier', 'kv', 'get', 'a'])).out.trim()).toBe('1')
+})
+
+test('a backup goes on without a group that is removed meanwhile', async () => {
+  await json(old, 'group', 'create', 'doomed')
+  const { processes } = await json(old, '--group', 'orders', 'status')
+  const { address } = processes.find(({ role }: { role: string }) => role === 'primary')
+  const proxy = createServer(async (incoming, response) => {
+    const { url, headers } = incoming
+    if (/^\/backup\?.*doomed/.test(url!)) await json(old, 'group', 'rm', 'doomed', '--yes')
+    request(`http://${address}${url}`, { headers }, (answer) =>
+      answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+    ).end()
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => proxy.close().closeAllConnections())
+  const from = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  const ran = await old.coppice(['backup', file('rest.backup'), '--from', from])
+  expect(ran, ran.err).toMatchObject({ code: 0, err: expect.stringContaining('removed meanwhile') })
+  const { groups } = await json(old, 'backup', 'verify', file('rest.backup'))
+  expect([groups.includes('shop'), groups.includes('doomed')]).toEqual([true, false])
 })
 
 test('a call that was pending in the backup is sent again after a restore, and later calls run once', async () => {

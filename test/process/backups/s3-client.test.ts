@@ -27,5 +27,5 @@ test.skipIf(!canIsolate)('the S3 client repeats transient errors, renews credent
   onTestFinished(() => void child.kill('SIGKILL'))
   const { code, out, err } = await endOf(child)
   expect(code, out + err).toBe(0)
-  expect(out).toMatch(/^# pass 27$/m)
+  expect(out).toMatch(/^# pass 28$/m)
 })

@@ -1,5 +1,5 @@
 // A hold restricts only what its release cannot read, and 0.7.0 reads value files.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -33,6 +33,7 @@ test('a replica and a restore that are held at 0.7.0 use value files, which that
   expect((await coppice('status')).out).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0; held at 0.7.0 by r1')
   const file = join(dir, 'backup')
   expect(await coppice('backup', file)).toMatchObject({ code: 0 })
+  expect(readFileSync(file).toString('latin1', 0, 17)).toBe('coppice backup 2\n')
 
   await cluster.upgrade('r1', join(unpackPackages(dir, '0.7.0'), '@coppice/cli/dist/main.js'))
   await model.check(db)

@@ -177,6 +177,19 @@ test('an upload into a bucket with Object Lock survives each kind of transient e
   assert.deepEqual(Object.values(faults).flat(), [])
 })
 
+test('a response that ends without its result is repeated', async () => {
+  const endAfter = (text) => (response) => response.end(`<?xml version="1.0"?>\n${text}`)
+  faults = {
+    start: [endAfter('<InitiateMultipartUploadResult><UploadId>')],
+    complete: [endAfter('   '), endAfter('<Compl'), endAfter('<Error><Co')],
+    list: [endAfter('<ListBucketResult><Contents>')],
+  }
+  await upload(Buffer.from('whole'))
+  assert.equal(String(stored), 'whole')
+  assert.deepEqual(await filesBelow('s3://bucket'), ['file'])
+  assert.deepEqual(Object.values(faults).flat(), [])
+})
+
 test('a permanent error is not repeated', async () => {
   faults = {
     part: [refuse(403, 'AccessDenied')],

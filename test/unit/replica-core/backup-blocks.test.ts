@@ -1,7 +1,9 @@
 // Which blocks of a backup file are compressed.
 import { createHash } from 'node:crypto'
+import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { BLOCK_SNAPSHOT, encodeBlock, packBlock } from '../../../packages/replica/src/shell/backup/blocks.js'
+import { BLOCK_SNAPSHOT, encodeBlock, packBlock, readBlock } from '../../../packages/replica/src/shell/backup/blocks.js'
+import { ByteQueue } from '../../../packages/replica/src/shell/backup/byte-queue.js'
 
 const random = (outputLength: number, seed = 0) =>
   createHash('shake128', { outputLength }).update(String(seed)).digest()
@@ -10,7 +12,7 @@ const values = (count: number, valueOf: (n: number) => (Uint8Array | string)[]) 
 
 async function isEncodedAs(content: Uint8Array, isCompressed: boolean): Promise<boolean> {
   const block = { kind: BLOCK_SNAPSHOT, number: 1, content }
-  return Buffer.from(await packBlock(block)).equals(encodeBlock(block, isCompressed))
+  return Buffer.from(await packBlock(block, 2)).equals(encodeBlock(block, isCompressed))
 }
 
 test.each([
@@ -26,3 +28,14 @@ test.each([
   ['copies of three random values', values(32, (n) => [`key${n}`, random(8_192, n % 3)])],
   ['zeros', Buffer.alloc(131_072)],
 ])('a block of %s is compressed', async (_, bytes) => expect(await isEncodedAs(bytes, true)).toBe(true))
+
+test.each([
+  ['JSON', values(3_000, (n) => [JSON.stringify({ name: `pod-${n}`, port: n * 7_919 })]), 2],
+  ['random data', random(131_072), 0],
+  ['nothing', Buffer.alloc(0), 0],
+])('in format 3, a block of %s is read back as it was', async (_, content, packing) => {
+  const packed = await packBlock({ kind: BLOCK_SNAPSHOT, number: 1, content }, 3)
+  expect(packed[1]).toBe(packing)
+  const block = await readBlock(new ByteQueue(Readable.from([packed])), 1)
+  expect(content.equals(block.content())).toBe(true)
+})

@@ -3,6 +3,7 @@
 import type { GroupView } from '@coppice/clerk'
 import { CoppiceError, machineCodeSchema } from '@coppice/protocol'
 import type { BackupManifest, ConfigState, GroupHere, GroupName, GroupSettings, MachineCode } from '@coppice/protocol'
+import type { BackupFormat } from '@coppice/replica/server'
 import { retiredConfigServers } from '@coppice/server/internal/backup'
 import { ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { readMachine } from '@coppice/server/internal/host'
@@ -12,7 +13,7 @@ import { askHttp, httpWayTo } from '../base/ask-http.js'
 import { devCluster, withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { groupsAt, groupsEver, KnowsOneGroup } from '../groups/ask-groups.js'
-import { ASK_TIMEOUT_MS, rankReplicas } from './find-replica.js'
+import { ASK_TIMEOUT_MS, backupFormatOf, rankReplicas } from './find-replica.js'
 import { localAuthority } from './local-authority.js'
 
 export interface BackupRequest {
@@ -36,6 +37,7 @@ export interface GroupSource {
 }
 
 export interface BackupPlan {
+  readonly format: BackupFormat
   readonly manifest: BackupManifest
   readonly sources: ReadonlyMap<GroupName, GroupSource>
   /** The groups that are omitted because no replica could supply them. */
@@ -104,12 +106,15 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
       }
   }
 
+  // A group that is removed while this plan is made cannot answer, but is not missing from the backup.
+  const ended =
+    unavailable.length === 0 ? (listed?.ended ?? []) : ((await removedGroups(settings)) ?? listed?.ended ?? [])
   const { ca, authority } = await localAuthority(settings)
   const configServers = view?.state.configServers ?? host?.configServers ?? []
   const manifest = {
     groups: [...sources.keys()],
-    omitted,
-    removedGroups: [...(listed?.ended ?? [])],
+    omitted: omitted.filter(({ group }) => !ended.includes(group)),
+    removedGroups: ended.filter((group) => !sources.has(group)),
     configServers: view === undefined ? configServers.map(({ id }) => id) : retiredConfigServers(view.state),
     addresses: { configServers: configServers.map(({ address }) => address), replicas },
     ca,
@@ -117,7 +122,20 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
       ca.length > 0 || settings.proxy === true ? await fetchNames(settings, first.addresses) : undefined,
     authority: request.withCaKey ? authority : undefined,
   }
-  return { manifest, sources, unavailable }
+  const format = await backupFormatOf(settings, first.addresses)
+  return { format, manifest, sources, unavailable: unavailable.filter((group) => !ended.includes(group)) }
+}
+
+/** Whether a group of the plan, other than the first, has been removed since. */
+export async function hasLostGroup(settings: Settings, { manifest }: BackupPlan): Promise<boolean> {
+  const others = manifest.groups.slice(1)
+  return others.length > 0 && (await removedGroups(settings))?.some((group) => others.includes(group)) === true
+}
+
+/** Returns undefined if no config leader lists the groups. */
+async function removedGroups(settings: Settings): Promise<readonly GroupName[] | undefined> {
+  const view = await viewOf(settings).catch(() => undefined)
+  return view && (await groupsEver(settings, view).catch(() => undefined))?.ended
 }
 
 /** The additional names in the certificates, from the first replica that answers. The data is worth saving without them. */

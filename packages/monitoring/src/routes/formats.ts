@@ -1,6 +1,6 @@
 // /formats: the data format of every group that this replica hosts, from which `coppice status` derives how far the
 // cluster can be downgraded.
-import type { GroupName, Release } from '@coppice/protocol'
+import { newestBackupFormat, type GroupName, type Release } from '@coppice/protocol'
 import type { ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../http/route.js'
 
@@ -11,6 +11,8 @@ import { sendJson, type Route } from '../http/route.js'
 export interface Formats {
   /** The release at which this replica holds the formats, if any. */
   readonly hold?: Release | undefined
+  /** The newest format of backup files that this replica, or the release that holds it, reads. Absent up to 0.9.0. */
+  readonly backupFormat?: number
   /** A group that is still loading is left out. One that has value files is listed again, with its store's format. */
   readonly groups: readonly { readonly group: GroupName; readonly format: string }[]
 }
@@ -23,7 +25,8 @@ export function formatsRoute(hosted: () => readonly ObservedServer[]): Route {
       const groups = all.flatMap(({ group, format: own, storeFormat }) =>
         [own, storeFormat].flatMap((format) => (format === undefined ? [] : { group, format })),
       )
-      sendJson(response, { hold: all[0]?.holdVersion, groups } satisfies Formats)
+      const hold = all[0]?.holdVersion
+      sendJson(response, { hold, backupFormat: newestBackupFormat(hold), groups } satisfies Formats)
     },
   }
 }

@@ -97,6 +97,7 @@ export class OwnBackups {
         const isForming = exitCodeOf(error) === EXIT.noQuorum && Date.now() < this.status.sinceMs + FORMATION_MS
         if (!isForming) this.#onFailure(messageOf(error))
       },
+      onWarning: (message) => serverNote(`${this.#owner.id} has taken its scheduled backup, but ${message}`),
       onListed: (files, cluster) => this.#onListed(files, cluster, isNew),
     }).run(ended.signal)
   }

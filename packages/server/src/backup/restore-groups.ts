@@ -27,7 +27,7 @@ import { loadMachine } from '../machines/own-machine.js'
 const STAGING_DIR = 'restore-staging'
 
 /** A group's state with its settings. `epoch` is the highest epoch that the old cluster is known to have reserved. */
-export interface GroupSource extends Omit<GroupSection, 'head' | 'lost'> {
+export interface GroupSource extends Omit<GroupSection, 'format' | 'head' | 'lost'> {
   readonly head: Pick<BackupHead, 'group' | 'epoch'> & { readonly version: string | undefined }
 }
 

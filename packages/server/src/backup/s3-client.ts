@@ -27,6 +27,8 @@ export interface S3Request {
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: Uint8Array
   readonly signal?: AbortSignal | undefined
+  /** The root element of the response, and a pattern that the response matches once it has all that is needed. */
+  readonly result?: readonly [root: string, isComplete: RegExp]
 }
 
 /** A failed request. `code` is S3's error code, or '' if there is none. */
@@ -99,13 +101,24 @@ export class S3Client {
       try {
         const response = await this.send(request)
         const xml = await text(this.read(response))
-        // S3 can report a failure in the body of a response with status 200.
-        if (/^\s*(<\?xml[^>]*>\s*)?<Error[\s>]/.test(xml)) throw this.#refusal(response, xml)
+        this.#checkBody(request, response, xml)
         return { xml, headers: response.headers }
       } catch (error) {
         await backOff(error, attempt, request.signal)
       }
     }
+  }
+
+  /** S3 sends status 200 before it knows the result, and may then report a failure or end the response early. */
+  #checkBody({ result }: S3Request, response: IncomingMessage, xml: string): void {
+    const body = xml.replace(/^\s*(<\?xml[^>]*>\s*)?/, '')
+    const root = /^<(\w+)[\s/>]/.exec(body)?.[1]
+    if (root === 'Error' && body.includes('</Code>')) throw this.#refusal(response, xml)
+    if (root !== 'Error' && (result === undefined || result[1].test(body))) return
+    // Any other page, such as that of a proxy, must not count as a result.
+    const isCutShort = root === 'Error' || root === result?.[0] || /^(<[^>]*)?$/.test(body)
+    const problem = isCutShort ? 'has ended without a result' : 'is not that of an S3 server; check AWS_ENDPOINT_URL'
+    throw new S3Error(EXIT.error, `${this.#name}: the response ${problem}`, '', isCutShort)
   }
 
   /** Sends a request once. Resolves with a successful response, whose body the caller must `read`. */

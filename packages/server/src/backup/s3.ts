@@ -61,9 +61,9 @@ export class S3Location {
       query: { uploads: '' },
       headers: this.#encryption,
       signal,
+      result: ['InitiateMultipartUploadResult', /<UploadId>[^<]*<\/UploadId>/],
     })
-    const [uploadId] = valuesOf('UploadId', started.xml)
-    if (uploadId === undefined) throw this.#unexpected()
+    const uploadId = valuesOf('UploadId', started.xml)[0]!
     try {
       const parts: string[] = []
       const hash = createHash('sha256')
@@ -90,8 +90,8 @@ export class S3Location {
   async #complete(uploadId: string, parts: readonly string[], sha256: string, signal: AbortSignal): Promise<void> {
     const body = Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`)
     try {
-      const { xml } = await this.#client.call({ method: 'POST', key: this.key, query: { uploadId }, body, signal })
-      if (!xml.includes('<CompleteMultipartUploadResult')) throw this.#unexpected()
+      const result = ['CompleteMultipartUploadResult', /<CompleteMultipartUploadResult/] as const
+      await this.#client.call({ method: 'POST', key: this.key, query: { uploadId }, body, signal, result })
     } catch (error) {
       // An attempt whose response was lost may have completed the upload.
       if (!(error instanceof S3Error && error.code === 'NoSuchUpload')) throw error
@@ -149,9 +149,8 @@ export class S3Location {
         prefix: this.key,
         ...(next === undefined ? {} : { 'continuation-token': next }),
       }
-      const { xml } = await this.#client.call({ method: 'GET', query })
-      // Any other page, such as that of a proxy, must not count as an empty location.
-      if (!xml.includes('<ListBucketResult')) throw this.#unexpected()
+      const result = ['ListBucketResult', /<\/ListBucketResult>|<ListBucketResult[^>]*\/>/] as const
+      const { xml } = await this.#client.call({ method: 'GET', query, result })
       keys.push(...valuesOf('Key', xml))
       next = valuesOf('IsTruncated', xml)[0] === 'true' ? valuesOf('NextContinuationToken', xml)[0] : undefined
     } while (next !== undefined)
@@ -169,9 +168,5 @@ export class S3Location {
 
   async abort(key: string, uploadId: string, signal?: AbortSignal): Promise<void> {
     await this.#client.call({ method: 'DELETE', key, query: { uploadId }, signal })
-  }
-
-  #unexpected(): ExitError {
-    return new ExitError(EXIT.error, `${this.#url}: the response is not that of an S3 server; check AWS_ENDPOINT_URL`)
   }
 }

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_TIMER_MS, type ClusterId } from '@coppice/protocol'
 import { makeDirectory } from '@coppice/runtime'
-import { EXIT, exitCodeOf } from '../base/exit.js'
+import { EXIT, exitCodeOf, messageOf } from '../base/exit.js'
 import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from './backup-file.js'
 import { contentOf, expiredFiles, highestSequence, lastWritten, parseFileName } from './catalog.js'
 import type { BackupContent, ScheduledFile } from './catalog.js'
@@ -26,6 +26,8 @@ export interface ScheduleOptions {
   /** Receives the files before each backup, and returns the time by which to postpone it. If it throws, the backup fails. */
   holdMs?(files: readonly ScheduledFile[]): number
   onFailure(error: unknown): void
+  /** Receives the reason why old files remain. The backup itself has not failed. */
+  onWarning(message: string): void
   /** Receives the files of the whole location whenever they have been listed. */
   onListed?(files: readonly ScheduledFile[], cluster: ClusterId): void
 }
@@ -72,7 +74,7 @@ export class Schedule {
 
   /** Takes one backup. Complete files are removed only after it has succeeded, so a series of failures removes none. */
   async backUp(): Promise<void> {
-    const { location, folder, group, everyMs, keep, takeBackup, onListed } = this.#options
+    const { location, group, everyMs, takeBackup, onListed } = this.#options
     const nextDueMs = performance.now() + everyMs
     const before = await this.#list()
     const holdMs = this.#options.holdMs?.(before) ?? 0
@@ -89,18 +91,27 @@ export class Schedule {
     this.#dueMs = nextDueMs
     const files = await this.#list()
     onListed?.(files, cluster)
-    for (const { path } of expiredFiles(files, folder, cluster, keep)) await removeFile(pathBelow(location, path))
+    await this.#removeExpired(files, cluster)
     await removeUnfinished(this.#dir, (name) => {
       const file = name.includes('/') ? undefined : parseFileName(name, group)
       return file !== undefined && file.content?.cluster === cluster && file.sequence <= sequence
-    })
+    }).catch((error: unknown) => this.#options.onWarning(`unfinished backups cannot be removed: ${messageOf(error)}`))
   }
 
   /** A lost value makes every backup partial until its key is written, so partial files replace each other. */
   async #removeOldPartial(cluster: ClusterId): Promise<void> {
-    const { location, folder, keep } = this.#options
     const partial = (await this.#list()).filter((file) => file.content?.isPartial === true)
-    for (const { path } of expiredFiles(partial, folder, cluster, keep)) await removeFile(pathBelow(location, path))
+    await this.#removeExpired(partial, cluster)
+  }
+
+  /** A file that cannot be removed, such as a locked one, does not keep the others. */
+  async #removeExpired(files: readonly ScheduledFile[], cluster: ClusterId): Promise<void> {
+    const { location, folder, keep, onWarning } = this.#options
+    const errors: unknown[] = []
+    for (const { path } of expiredFiles(files, folder, cluster, keep))
+      await removeFile(pathBelow(location, path)).catch((error: unknown) => errors.push(error))
+    const count = `${errors.length} expired backup${errors.length === 1 ? '' : 's'}`
+    if (errors.length > 0) onWarning(`${count} cannot be removed: ${messageOf(errors[0])}`)
   }
 
   /** Continues the interval of the last file that this schedule wrote before it was restarted. */

@@ -214,7 +214,7 @@ async function backUp(
 ): Promise<{ cluster: ClusterId; failure?: string }> {
   const atMs = Date.now()
   const named = sequence === undefined ? targetAt(destination) : undefined
-  const { planBackup } = await import('../../backup/plan-backup.js')
+  const { hasLostGroup, planBackup } = await import('../../backup/plan-backup.js')
   const { fetchBackup } = await import('../../backup/fetch-backup.js')
   signal.throwIfAborted()
   const plan = await new Promise<BackupPlan>((resolve, reject) => {
@@ -229,7 +229,17 @@ async function backUp(
     path = pathBelow(destination, fileNameOf(head.group, { atMs, sequence, content }))
     return targetAt(path)
   }
-  const { heads, bytes, lost } = await fetchBackup(settings, plan, targetFor, destination === PIPE, signal)
+  const fetched = await fetchBackup(settings, plan, targetFor, destination === PIPE, signal).catch(
+    async (error: unknown) => {
+      // The start of a file lists its groups, and a pipe cannot begin again.
+      if (destination === PIPE || signal.aborted || !(await hasLostGroup(settings, plan))) throw error
+    },
+  )
+  if (fetched === undefined) {
+    note('a group has been removed meanwhile; beginning again without it')
+    return backUp(settings, destination, sequence, request, signal)
+  }
+  const { heads, bytes, lost } = fetched
   if (path === PIPE) {
     note(`${bytesText(bytes)}, ${describe(heads, manifest)}`)
     warningsOf(heads, manifest).forEach(warn)
@@ -277,6 +287,7 @@ async function backUpEvery(
         return cluster
       },
       onFailure: (error) => warn(`the backup failed: ${messageOf(error)}`),
+      onWarning: warn,
       onListed: (files, cluster) => {
         const others = unrelatedClusters(files, cluster).join(', ')
         if (others !== '' && others !== reported)

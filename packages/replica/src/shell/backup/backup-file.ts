@@ -1,13 +1,14 @@
-// A backup file with any number of groups (format 2). It embeds one complete format 1 stream per group (blocks.ts):
+// A backup file with any number of groups (formats 2 and 3). It embeds one complete format 1 stream per group (blocks.ts):
 //
 //   "coppice backup 2\n" · manifest block · for each group in the manifest: settings block · format 1 stream
 //
+// Format 3 differs only in that blocks may be compressed with Brotli. Its first line lets older releases refuse it at once.
 // A file of format 1 is read as a file with one group, no manifest and no settings.
 import { backupHeadSchema, backupManifestSchema, groupSettingsSchema } from '@coppice/protocol'
 import type { BackupHead, BackupManifest, GroupName, GroupSettings } from '@coppice/protocol'
 import { BackupError, BLOCK_END, BLOCK_HEAD, BLOCK_LOST, BLOCK_MANIFEST, BLOCK_SETTINGS } from './blocks.js'
 import { damaged, expectEnd, firstLine, jsonBlock, parseBlock, readBlock, readFormat, truncated } from './blocks.js'
-import { parseLostValues, type LostValue } from './blocks.js'
+import { parseLostValues, type BackupFormat, type LostValue } from './blocks.js'
 import { ByteQueue } from './byte-queue.js'
 
 /**
@@ -15,6 +16,8 @@ import { ByteQueue } from './byte-queue.js'
  * @internal
  */
 export interface GroupSection {
+  /** The format of the file, which says how the blocks may be compressed. */
+  readonly format: BackupFormat | 1
   readonly settings: GroupSettings
   readonly head: BackupHead
   /** The group's format 1 stream. It can be read once, and only before the next section is requested. */
@@ -40,8 +43,9 @@ export interface BackupFile {
 export async function* encodeBackupFile(
   manifest: BackupManifest,
   sectionOf: (group: GroupName) => Pick<GroupSection, 'settings' | 'bytes'>,
+  format: BackupFormat = 2,
 ): AsyncGenerator<Uint8Array, void, void> {
-  yield firstLine(2)
+  yield firstLine(format)
   yield jsonBlock(BLOCK_MANIFEST, 0, manifest)
   for (const [i, group] of manifest.groups.entries()) {
     const { settings, bytes } = sectionOf(group)
@@ -51,14 +55,15 @@ export async function* encodeBackupFile(
 }
 
 /**
- * Reads the start of a file of either format. Rejects with a BackupError.
+ * Reads the start of a file of any format. Rejects with a BackupError.
  * @internal
  */
 export async function openBackupFile(source: AsyncIterable<Uint8Array>): Promise<BackupFile> {
   const bytes = new ByteQueue(source)
-  if ((await readFormat(bytes)) === 1) return { manifest: undefined, groups: sectionsIn(bytes, undefined) }
+  const format = await readFormat(bytes)
+  if (format === 1) return { manifest: undefined, groups: sectionsIn(bytes, format, undefined) }
   const manifest = await readJson(bytes, 0, BLOCK_MANIFEST, backupManifestSchema, 'manifest')
-  return { manifest, groups: sectionsIn(bytes, manifest) }
+  return { manifest, groups: sectionsIn(bytes, format, manifest) }
 }
 
 /**
@@ -75,21 +80,29 @@ export async function* streamOfGroup(
   for await (const section of groups) if (position++ === wanted) yield* section.bytes
 }
 
-async function* sectionsIn(bytes: ByteQueue, manifest: BackupManifest | undefined): AsyncGenerator<GroupSection> {
-  if (manifest === undefined) yield* section(bytes, {})
+async function* sectionsIn(
+  bytes: ByteQueue,
+  format: GroupSection['format'],
+  manifest: BackupManifest | undefined,
+): AsyncGenerator<GroupSection> {
+  if (manifest === undefined) yield* section(bytes, { format, settings: {} })
   for (const [i, group] of (manifest?.groups ?? []).entries()) {
     const settings = await readJson(bytes, i + 1, BLOCK_SETTINGS, groupSettingsSchema, `settings of group ${group}`)
     const expected = firstLine()
     const line = await bytes.take(expected.length)
     if (line === undefined) throw truncated(bytes)
     if (line.some((byte, at) => byte !== expected[at])) throw damaged(bytes)
-    yield* section(bytes, settings, group)
+    yield* section(bytes, { format, settings }, group)
   }
   await expectEnd(bytes)
 }
 
 /** Yields one group's section, then skips any of its blocks that the caller did not read. */
-async function* section(bytes: ByteQueue, settings: GroupSettings, group?: GroupName): AsyncGenerator<GroupSection> {
+async function* section(
+  bytes: ByteQueue,
+  known: Pick<GroupSection, 'format' | 'settings'>,
+  group?: GroupName,
+): AsyncGenerator<GroupSection> {
   let block = await readBlock(bytes, 0)
   const head = parseBlock({ kind: block.kind, content: block.content() }, BLOCK_HEAD, backupHeadSchema, 'header')
   if (group !== undefined && head.group !== group)
@@ -105,7 +118,7 @@ async function* section(bytes: ByteQueue, settings: GroupSettings, group?: Group
       yield* block.raw
     }
   }
-  yield { settings, head, bytes: stream(), lost }
+  yield { ...known, head, bytes: stream(), lost }
   while (block.kind !== BLOCK_END) block = await readBlock(bytes, ++number)
 }
 

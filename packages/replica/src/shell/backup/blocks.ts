@@ -9,9 +9,9 @@
 //        4   end        JSON; the last block
 //        7   lost       JSON: the values that the next chunk lacks. Only an incomplete backup has such blocks, so
 //                       releases up to 0.7.0, which would restore wrong values, reject it.
-//   packing  0: none; 1: raw deflate
+//   packing  0: none; 1: raw deflate; 2: Brotli, only within a file of format 3
 import { promisify } from 'node:util'
-import { constants, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
+import { brotliCompress, brotliDecompressSync, constants, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { MAX_MESSAGE_BYTES, readU32, writeU32 } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { uninitialized } from '@coppice/runtime/server'
@@ -26,7 +26,7 @@ const CRC_BYTES = 4
  * value.
  */
 const MAX_CONTENT_BYTES = 2 * MAX_MESSAGE_BYTES
-/** The compression level. Higher levels save too little space for the CPU time that they cost. */
+/** The level of both methods. Higher ones save too little space for their CPU time. Brotli's 0 can lose a fifth to deflate. */
 const LEVEL = 1
 /** The samples of `isIncompressible`: the number of single bytes, and the length of a stretch, which is zlib's window. */
 const SAMPLE = { bytes: 4_096, stretchBytes: 32 * 1024 }
@@ -34,13 +34,18 @@ const SAMPLE = { bytes: 4_096, stretchBytes: 32 * 1024 }
 const MAX_COLLISIONS = 1.1 / 256
 /** Compression is not worth its time if it saves less than this fraction. */
 const MIN_SAVING = 0.03
+const PACKING = { none: 0, deflate: 1, brotli: 2 } as const
 const deflateInPool = promisify(deflateRaw)
+const brotliInPool = promisify(brotliCompress)
+
+/** @internal The formats of a file with a manifest (backup-file.ts). */
+export type BackupFormat = 2 | 3
 
 export const BLOCK_HEAD = 1
 export const BLOCK_SNAPSHOT = 2
 export const BLOCK_LOG = 3
 export const BLOCK_END = 4
-/** These two kinds occur in format 2 only (backup-file.ts). */
+/** These two kinds do not occur in format 1 (backup-file.ts). */
 export const BLOCK_MANIFEST = 5
 export const BLOCK_SETTINGS = 6
 export const BLOCK_LOST = 7
@@ -78,21 +83,25 @@ export class BackupError extends Error {
   override readonly name = 'BackupError'
 }
 
-export function firstLine(format: 1 | 2 = 1): Uint8Array {
+export function firstLine(format: BackupFormat | 1 = 1): Uint8Array {
   return nodeText.encode(`${MAGIC}${format}\n`)
 }
 
 /** With `pack`, the content is compressed if that makes it smaller. */
 export function encodeBlock(block: Block, pack = false): Uint8Array {
-  return framed(block, pack ? deflateRawSync(block.content, { level: LEVEL }) : block.content)
+  return framed(block, pack ? deflateRawSync(block.content, { level: LEVEL }) : block.content, PACKING.deflate)
 }
 
 /** Like `encodeBlock` with `pack`, for large blocks. zlib runs in the thread pool. */
-export async function packBlock(block: Block): Promise<Uint8Array> {
-  return framed(block, (await isIncompressible(block.content)) ? block.content : await deflated(block.content))
+export async function packBlock(block: Block, format: BackupFormat): Promise<Uint8Array> {
+  const { content } = block
+  if (await isIncompressible(content)) return encodeBlock(block)
+  if (format === 2) return framed(block, await deflated(content), PACKING.deflate)
+  const params = { [constants.BROTLI_PARAM_QUALITY]: LEVEL }
+  return framed(block, await brotliInPool(content, { params, chunkSize: chunkSizeFor(content) }), PACKING.brotli)
 }
 
-/** zlib is slowest on data that it cannot shorten, such as encrypted values, so samples decide whether it runs. */
+/** Compression wastes its time on data such as encrypted values, so samples decide whether it runs. */
 async function isIncompressible(bytes: Uint8Array): Promise<boolean> {
   if (bytes.length < 2 * SAMPLE.stretchBytes) return false
   const counts = new Uint32Array(256)
@@ -106,11 +115,15 @@ async function isIncompressible(bytes: Uint8Array): Promise<boolean> {
 }
 
 function deflated(bytes: Uint8Array): Promise<Uint8Array> {
-  // With space for the whole result, the thread does not return to the event loop in between.
-  return deflateInPool(bytes, { level: LEVEL, chunkSize: Math.max(bytes.length, constants.Z_MIN_CHUNK) })
+  return deflateInPool(bytes, { level: LEVEL, chunkSize: chunkSizeFor(bytes) })
 }
 
-function framed({ kind, number, content }: Block, packed: Uint8Array): Uint8Array {
+/** With space for the whole result, the thread does not return to the event loop in between. */
+function chunkSizeFor({ length }: Uint8Array): number {
+  return Math.max(length, constants.Z_MIN_CHUNK)
+}
+
+function framed({ kind, number, content }: Block, packed: Uint8Array, packing: number): Uint8Array {
   if (content.length > MAX_CONTENT_BYTES)
     throw new RangeError(`a block of a backup file holds at most ${MAX_CONTENT_BYTES} bytes, not ${content.length}`)
   const isPacked = packed.length < content.length
@@ -118,7 +131,7 @@ function framed({ kind, number, content }: Block, packed: Uint8Array): Uint8Arra
   const end = HEAD_BYTES + stored.length
   const block = uninitialized(end + CRC_BYTES)
   block[0] = kind
-  block[1] = isPacked ? 1 : 0
+  block[1] = isPacked ? packing : PACKING.none
   writeU32(block, 2, number)
   writeU32(block, 6, stored.length)
   block.set(stored, HEAD_BYTES)
@@ -168,16 +181,17 @@ export async function* readBlocks(
   }
 }
 
-export async function readFormat(bytes: ByteQueue): Promise<1 | 2> {
+export async function readFormat(bytes: ByteQueue): Promise<BackupFormat | 1> {
   const found = await bytes.take(firstLine().length)
   if (found === undefined && bytes.taken === 0) throw new BackupError('is empty')
   const text = found === undefined ? '' : nodeText.decode(found)
   if (text === `${MAGIC}1\n`) return 1
   if (text === `${MAGIC}2\n`) return 2
+  if (text === `${MAGIC}3\n`) return 3
   if (text.startsWith('age-encryption.')) throw new BackupError('is encrypted: decrypt it with age first')
   if (!text.startsWith(MAGIC)) throw new BackupError('is not a Coppice backup file')
   const format = text.slice(MAGIC.length).trim()
-  throw new BackupError(`has backup format ${format}, but this version reads only formats 1 and 2: use a newer release`)
+  throw new BackupError(`has backup format ${format}, but this version reads only formats 1 to 3: use a newer release`)
 }
 
 export async function readBlock(bytes: ByteQueue, number: number): Promise<StoredBlock> {
@@ -208,10 +222,11 @@ export async function expectEnd(bytes: ByteQueue): Promise<void> {
 }
 
 function unpacked(stored: Uint8Array, packing: number, bytes: ByteQueue): Uint8Array {
-  if (packing === 0) return stored
-  if (packing !== 1) throw damaged(bytes)
+  if (packing === PACKING.none) return stored
+  if (packing > PACKING.brotli) throw damaged(bytes)
   try {
-    return inflateRawSync(stored, { maxOutputLength: MAX_CONTENT_BYTES })
+    const unpack = packing === PACKING.brotli ? brotliDecompressSync : inflateRawSync
+    return unpack(stored, { maxOutputLength: MAX_CONTENT_BYTES })
   } catch {
     throw damaged(bytes)
   }
