@@ -104,6 +104,19 @@ export const QUIESCENCE_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
+    name: 'a group rests while it lacks space',
+    rule: 'PROTOCOL 2',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/quiescence.js',
+        find: 'shortage !== undefined || ofGroup !== undefined',
+        replace: 'false',
+      },
+    ],
+    scenario: 'idle-group-outlasts-full-disks',
+    seeds: 1,
+  },
+  {
     name: 'a heartbeat hides the end of a shortage of space',
     rule: 'PROTOCOL 2',
     edits: [{ file: REPORT, find: ' || s.space.ofGroup !== undefined', replace: '' }],

@@ -160,6 +160,21 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
     },
     { idles: true },
   ),
+  // A resting replica sends no report, so nobody would learn that its disk has space again.
+  scripted(
+    'idle-group-outlasts-full-disks',
+    async (s) => {
+      const client = s.client('writer')
+      for (const member of s.members) member.freeDiskBytes = 1_000_000
+      while ((await client.put('x')) === 'ok') await s.sleep(100)
+      await s.sleep(5_000)
+      for (const member of s.members) member.freeDiskBytes = FREE_BYTES
+      await s.sleep(2_000)
+      await untilAllQuiescent(s)
+      await client.puts('x', 1)
+    },
+    { rests: true, healMs: 25_000 },
+  ),
   // A heartbeat carries no news, so it must not take the place of an answer that has some.
   scripted(
     'idle-cluster-gets-news',

@@ -3,13 +3,14 @@ import type { GroupStats, GroupName } from '@coppice/protocol'
 import { table } from '../base/output.js'
 
 export function groupsTable(groups: ReadonlyMap<GroupName, GroupStats>): string {
-  const rows = [...groups].map(([name, { epoch, wanted, serving, silent, spares, hasPrimary }]) => [
+  const rows = [...groups].map(([name, { epoch, wanted, serving, silent, spares, hasPrimary, isFull }]) => [
     name,
     epoch,
     `${serving} of ${wanted}`,
     silent,
     spares,
-    hasPrimary === 1 ? 'yes' : 'no',
+    // A write needs every member.
+    hasPrimary === 0 || silent > 0 ? 'no' : isFull ? 'no (out of space)' : 'yes',
   ])
   return table(['group', 'epoch', 'members', 'silent', 'spares', 'accepts writes'], rows)
 }

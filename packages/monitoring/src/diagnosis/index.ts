@@ -93,7 +93,7 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
 
 /**
  * Reports whether the cluster can serve the inspecting client. `hasQuorum` is whether the config service has a quorum.
- * `stopped` lists the groups that have a failed member, or whose primary the client cannot reach.
+ * `stopped` lists the groups that have a failed member or no space, or whose primary the client cannot reach.
  * @internal
  */
 export function availabilityOf(looked: InspectedCluster): {
@@ -103,7 +103,10 @@ export function availabilityOf(looked: InspectedCluster): {
   const { groups, seen, context } = assessInspected(looked, 'server')
   const isReachable = (id: string | undefined): boolean =>
     !seen.some((each) => each.id === id && each.role === 'unreachable')
-  const stopped = groups.filter((health) => !acceptsWrites(health) || !isReachable(health.members.ids[0]))
+  const isFull = (group: string): boolean => looked.groupStats?.get(group)?.isFull === true
+  const stopped = groups.filter(
+    (health) => !acceptsWrites(health) || !isReachable(health.members.ids[0]) || isFull(health.group),
+  )
   // A config leader before 0.3.0 reports the other groups only in its stats.
   const others = [...(looked.groupStats ?? [])].flatMap(([name, { epoch, silent }]) =>
     groups.every(({ group }) => group !== name) && (epoch === 0 || silent > 0) ? [name] : [],

@@ -105,6 +105,8 @@ export interface GroupStats {
   readonly spares: number
   /** 1 if the group's primary reports that it is leading. */
   readonly hasPrimary: 0 | 1
+  /** Set if the group rejects the writes that need space. */
+  readonly isFull?: true
 }
 
 /**

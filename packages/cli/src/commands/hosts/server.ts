@@ -190,9 +190,10 @@ async function runServer(
   // Validate the address before the server waits for the config servers.
   const problem = flags.advertise === undefined ? undefined : advertiseProblem(flags.advertise)
   if (problem !== undefined) throw new ExitError(EXIT.usage, `--${problem}`)
-  const { createLogger, fenceOf, onShutdownSignals, queueStandardStreams, tuneCollector } =
+  const { createLogger, fenceOf, muteLmdbWriteErrors, onShutdownSignals, queueStandardStreams, tuneCollector } =
     await import('@coppice/runtime/server')
   queueStandardStreams()
+  muteLmdbWriteErrors()
   tuneCollector()
   const group = role === 'replica' ? { group: settings.group } : {}
   const logger = createLogger({ id: flags.id, role, level: settings.logLevel ?? 'info', ...group })

@@ -2,6 +2,7 @@
 import type { GroupStats, GroupLiveness, NodeId } from '@coppice/protocol'
 import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
 import { minReplicas } from '../liveness/verdict.js'
+import { groupIsFull } from './cures.js'
 import { missingHistoryOf } from './history-holders.js'
 import { candidatesOf, preferredOf } from './preference.js'
 import type { SlowServers } from './slow-servers.js'
@@ -15,7 +16,8 @@ export function statsOf(detector: Detector): GroupStats {
   const spares = candidatesOf(chosen).filter((id) => !members.includes(id) && isAlive(id)).length
   const primary = members[0] === undefined ? undefined : detector.freshReport(now, members[0])
   const hasPrimary = primary?.leading === true && primary.epoch === epoch ? 1 : 0
-  return { epoch, wanted, serving, silent: members.length - serving, spares, hasPrimary }
+  const full = groupIsFull(chosen, detector) !== undefined && { isFull: true as const }
+  return { epoch, wanted, serving, silent: members.length - serving, spares, hasPrimary, ...full }
 }
 
 export function livenessOf(detector: Detector, { servers: slow, probation }: SlowServers): GroupLiveness {

@@ -10,7 +10,10 @@ import type { Services } from '../services/services.js'
 import type { Watches } from './watches/watches.js'
 import type { Replication } from './writes/replication.js'
 
-type Needs = Pick<Services, 'activity' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'step' | 'versions'>
+type Needs = Pick<
+  Services,
+  'activity' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'step' | 'versions'
+>
 
 /** The messages that servers exchange even when there is no work to do. They do not wake a replica. */
 const IDLE_MESSAGES: ReadonlySet<string> = new Set([
@@ -77,6 +80,7 @@ export class Quiescence implements Task {
     const { log } = this.#s
     const { configuration } = this.#s.role
     const version = configuration?.version ?? 0
+    if (this.#s.activity.resting && this.#lacksSpace) this.#wake()
     if (log.nextIndex === this.#nextIndex && version === this.#version) return
     this.#nextIndex = log.nextIndex
     this.#version = version
@@ -101,6 +105,11 @@ export class Quiescence implements Task {
     this.#reporter.soon()
   }
 
+  get #lacksSpace(): boolean {
+    const { shortage, ofGroup } = this.#s.space
+    return shortage !== undefined || ofGroup !== undefined
+  }
+
   /** Whether every member has the whole log and knows that it is committed, and no client is waiting. */
   get #isIdle(): boolean {
     const s = this.#s
@@ -109,6 +118,8 @@ export class Quiescence implements Task {
     // A group that has no members yet is about to start, so it is not idle.
     if (configuration === undefined || configuration.members.length === 0) return false
     if (s.role.leaving || s.role.drain !== undefined) return false
+    // R4: only reports and their answers end a shortage of space.
+    if (s.options.restAfterMs !== undefined && this.#lacksSpace) return false
     // A spare is idle once it has left its last epoch.
     if (!configuration.members.includes(s.options.id)) return !s.role.activated
     if (!s.role.running || configuration.epoch !== s.role.meta.epoch) return false

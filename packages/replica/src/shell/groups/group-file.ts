@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:
 import { join } from 'node:path'
 import { groupSpecIn, isName, textOfGroupSpec, type GroupName, type GroupSpec } from '@coppice/protocol'
 import { makeDirectory, wallMs } from '@coppice/runtime'
-import { StartupError } from '@coppice/runtime/server'
+import { noSpaceCodeOf, StartupError } from '@coppice/runtime/server'
 import { replaceFile } from '@coppice/runtime/internal/files'
 
 export const GROUPS_DIR = 'groups'
@@ -61,13 +61,19 @@ export function clearUnborn(dataDir: string, group: GroupName): void {
 
 /** Moves a group's data aside, and returns its new location. */
 export function putAside(dataDir: string, group: GroupName): string {
-  makeDirectory(join(dataDir, REMOVED_DIR))
   const at = new Date(wallMs()).toISOString().replaceAll(/[-:]|\.\d+/g, '')
-  const free = (n: number): string => {
-    const path = join(dataDir, REMOVED_DIR, n === 0 ? `${group}-${at}` : `${group}-${at}-${n}`)
-    return existsSync(path) ? free(n + 1) : path
+  const moveTo = (base: string, n = 0): string => {
+    const path = n === 0 ? base : `${base}-${n}`
+    if (existsSync(path)) return moveTo(base, n + 1)
+    renameSync(directoryOf(dataDir, group), path)
+    return path
   }
-  const path = free(0)
-  renameSync(directoryOf(dataDir, group), path)
-  return path
+  try {
+    makeDirectory(join(dataDir, REMOVED_DIR))
+    return moveTo(join(dataDir, REMOVED_DIR, `${group}-${at}`))
+  } catch (error) {
+    if (noSpaceCodeOf(error) === undefined) throw error
+    // A new directory needs a block or an inode, and another name does not. No group can have this name.
+    return moveTo(`${directoryOf(dataDir, group)}@removed-${at}`)
+  }
 }

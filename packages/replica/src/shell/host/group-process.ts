@@ -24,6 +24,8 @@ export interface GroupParts {
   readonly lookout: Lookout
   readonly cluster: ClusterCheck
   readonly halt: ServerLife['halt']
+  /** Passes the latest measurements to the group's core. */
+  readonly checkHealth: () => void
   event(name: EventName, fields: LogFields): void
 }
 
@@ -91,7 +93,11 @@ function joinProcess(shared: SharedHost, group: GroupParts): GroupProcess {
     // The heartbeats of the first group prove liveness for all.
     quiescence: { restAfterMs: REST_AFTER_MS },
     isPulsed: true,
-    start: () => wire.listen(),
+    start() {
+      shared.machine.onLessSpace?.add(group.checkHealth)
+      return wire.listen()
+    },
+    stop: () => void shared.machine.onLessSpace?.delete(group.checkHealth),
   }
 }
 

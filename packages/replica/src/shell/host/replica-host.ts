@@ -66,6 +66,7 @@ export class ReplicaHost implements LivingServer {
       cluster: this.#cluster,
       halt,
       event,
+      checkHealth: () => this.#runner.driver?.lookNow(),
     })
     this.#runner = new CoreRunner(this.#options, {
       life,

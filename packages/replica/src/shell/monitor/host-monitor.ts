@@ -1,11 +1,14 @@
 // Monitors the replica's host: free disk space, free memory and disk latency. The groups of one process share the
 // measurements, and the ballast.
-import { FREE_DISK_WATERMARK_BYTES, type MemoryRoom } from '@coppice/protocol'
+import { FREE_DISK_WATERMARK_BYTES, shortageOf, type MemoryRoom } from '@coppice/protocol'
 import type { DiskSpace, SpaceHost } from '../store/storage.js'
 import { Ballast } from './ballast.js'
 import { DiskProbe } from './disk-probe.js'
 import { FreeMemory } from './free-memory.js'
 import { FreeSpace } from './free-space.js'
+
+/** The free disk space has shrunk noticeably once only this part of it is left. */
+const SHRUNK_PART = 0.99
 
 /** @internal The latest measurements. */
 export interface MachineView {
@@ -18,6 +21,8 @@ export interface MachineView {
   readonly memory: MemoryRoom | undefined
   /** The duration of a small durable write. Undefined if it is not known yet, or if there is no disk. */
   readonly diskMs: number | undefined
+  /** Each of these is called when there is noticeably less space, for a group that rests and reads no measurements. */
+  readonly onLessSpace?: Set<() => void>
 }
 
 export function spaceOf({ diskBytes, bareDiskBytes = diskBytes, diskRefusal }: MachineView): DiskSpace {
@@ -29,16 +34,29 @@ export class HostMonitor implements MachineView {
   readonly #freeSpace: FreeSpace
   readonly #memory: FreeMemory | undefined
   readonly #probe: DiskProbe
+  readonly #onLessSpace = new Set<() => void>()
+  /** The most free disk space since the listeners were last called, and whether anything else was short at the last look. */
+  #seen = { diskBytes: 0, isShort: false }
 
   /** `heldBytes` returns the disk space that the store has reserved and will reuse. */
   constructor(dir: string | undefined, heldBytes: (freeBytes: number) => Promise<number>, hasBallast = true) {
     this.ballast = dir === undefined || !hasBallast ? undefined : new Ballast(dir)
     this.#freeSpace = new FreeSpace(dir, (freeBytes) => {
       void this.ballast?.refill(this.diskRefusal === undefined ? freeBytes : 0)
+      this.#announceLessSpace()
       return heldBytes(freeBytes)
     })
     this.#memory = dir === undefined ? undefined : new FreeMemory()
     this.#probe = new DiskProbe(dir)
+  }
+
+  #announceLessSpace(): void {
+    const { bareDiskBytes: diskBytes, diskRefusal, memory } = this
+    const isShort = (diskRefusal ?? shortageOf({ freeDiskBytes: Infinity, memory })) !== undefined
+    const hasShrunk = diskBytes < SHRUNK_PART * this.#seen.diskBytes || (isShort && !this.#seen.isShort)
+    this.#seen = { diskBytes: hasShrunk ? diskBytes : Math.max(diskBytes, this.#seen.diskBytes), isShort }
+    // The measurement that is under way ignores errors, so the listeners run outside it.
+    if (hasShrunk) for (const listener of this.#onLessSpace) queueMicrotask(listener)
   }
 
   get diskBytes(): number {
@@ -71,6 +89,7 @@ export class HostMonitor implements MachineView {
     const watch = this
     return {
       ballast: this.ballast,
+      onLessSpace: this.#onLessSpace,
       get diskBytes() {
         return watch.bareDiskBytes + watch.#ballastCredit
       },
