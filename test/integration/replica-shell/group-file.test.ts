@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { groupsIn, putAside, writeGroup } from '../../../packages/replica/src/shell/groups/group-file.js'
 
 vi.mock('@coppice/runtime', async (original) => {
-  const runtime = await original<typeof import('@coppice/runtime')>()
+  const runtime = await original<{ makeDirectory: typeof makeDirectory }>()
   return { ...runtime, makeDirectory: vi.fn(runtime.makeDirectory) }
 })
 

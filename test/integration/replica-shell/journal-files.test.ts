@@ -66,6 +66,28 @@ test('a fill closes the gaps between files, and replaces a file that was deleted
     expect(await each.execute({ op: 'read', id: 1, at: 0, length: 65 })).toEqual(new Uint8Array(65).fill(2).fill(1, 55))
 })
 
+test('a fill of packed blocks leaves holes, also at the end of a file', async () => {
+  const dir = join(freshDir(), 'journal')
+  const files = filesIn(dir)
+  const fill = {
+    op: 'fill',
+    id: 1,
+    at: 0,
+    blocks: [Uint8Array.of(1, 2), Uint8Array.of(3)],
+    lengths: [MiB, MiB],
+  } as const
+  const model = new JournalContent()
+  for (const request of [append(2 * MiB, 10, 4), fill]) {
+    model.execute(request)
+    await files.execute(request)
+  }
+  const read = { op: 'read', id: 1, at: 0, length: 2 * MiB + 10 } as const
+  for (const each of [files, filesIn(dir)]) {
+    expect(Buffer.compare((await each.execute(read))!, model.execute(read)!)).toBe(0)
+    expect(each.holeBytes).toBeGreaterThan(MiB)
+  }
+})
+
 test('appends that wait together are written together, but never before the removal of their journal', async () => {
   const files = filesIn(join(freshDir(), 'journal'))
   const requests = Array.from({ length: 20 }, (_, i): BlockRequest[] => [

@@ -179,3 +179,18 @@ test('values that are longer than the pieces of a copy survive it', async () => 
   expect(files.bytesBelow(end)).toBeLessThan(5.1e6)
   expect(lostIn(files, values)).toEqual([])
 })
+
+test('a restart keeps the values of copied history, until a snapshot has passed them', async () => {
+  const disk = new UnreliableDisk()
+  const empty = { values: new Map(), end: 0 }
+  const files = await opened(disk, empty)
+  const [kept, later] = [Buffer.alloc(100, 'kept'), Buffer.alloc(50, 'later')]
+  await files.execute({ op: 'appendValues', address: 0, parts: [kept, later] })
+  await files.execute({ op: 'syncValues' })
+  await files.execute({ op: 'keepValues', end: 100 })
+  await files.endKeeping(99)
+  const restarted = await opened(disk, empty)
+  expect([restarted.end, lostIn(restarted, new Map([[0, kept]]))]).toEqual([100, []])
+  await restarted.endKeeping(100)
+  expect((await opened(disk, empty)).end).toBe(0)
+})

@@ -183,11 +183,23 @@ test('a purge removes old values from all members and from their backups, also a
   expect(await valuesOf('key')).toEqual(['next', 'current'])
 })
 
+test('a purge warns if purged values share a block with later ones, and names the point that drops it', async () => {
+  await db.kv.put('shared', 'purged')
+  const { version } = await db.kv.put('shared', 'kept')
+  await db.kv.put('shared', 'later')
+  // A large value ends the open block.
+  await db.kv.put('large', 'd'.repeat(200_000))
+  const purge = async (before: unknown) => (await coppice('kv', 'purge-history', '--yes', '--before', `${before}`)).err
+  const [, blockEnd] = /purge with --before (\d+)/.exec(await purge(version)) ?? []
+  expect(await purge(blockEnd)).toBe('')
+})
+
 test('a backup with --no-history restores only the current values', async () => {
+  await db.kv.put('shared', 'newest')
   await succeed('backup', file, '--no-history')
-  expect(await valuesOf('key')).toEqual(['next', 'current'])
+  expect(await valuesOf('shared')).toEqual(['newest', 'later'])
   await restore()
-  expect(await valuesOf('key')).toEqual(['next'])
+  expect(await valuesOf('shared')).toEqual(['newest'])
 })
 
 test('after reset-cluster-id, versions are new, and a client of either API that resumes is told to list again', async () => {

@@ -1,7 +1,7 @@
 // Directed scenarios about the journal: crashes while it is being written, transfers, and a damaged disk.
 import { Db } from '@coppice/vkv/core'
 import { purgeHistory } from '@coppice/vkv/internal'
-import { check, type ReplicaHost, type Scenario, type Script, scripted } from '@coppice/sim/internal/kit'
+import { check, refusalOf, type ReplicaHost, type Scenario, type Script, scripted } from '@coppice/sim/internal/kit'
 
 /** Blocks hold about 40 puts, nearly all are on the disk, and none is dropped. */
 const PLAN = { changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 20_000 }
@@ -58,7 +58,78 @@ async function moveToSpare(s: Script): Promise<void> {
   await s.client('later').puts('x', 2)
 }
 
+/** Overwrites large values, and then adds a spare to the group while `disturb` runs. Returns it once it has the history. */
+async function copyLargeValues(s: Script, disturb: (spare: ReplicaHost) => Promise<unknown>): Promise<ReplicaHost> {
+  const client = s.client('writer')
+  const db = new Db(client.clerk, { text: s.c.text })
+  for (let n = 0; n < 150; n++) await db.kv.put(`large${(n * 7) % 60}`, s.fresh().padEnd(400, '.'))
+  const spare = s.c.replicas.find((replica) => !s.members.includes(replica))!
+  const { onEvent } = s.c
+  s.c.onEvent = (node, name, fields) => {
+    check(name !== 'historyDamaged', 'journal', () => `${node} has damaged history`)
+    onEvent?.(node, name, fields)
+  }
+  s.c.requestReconfiguration([...s.members, spare])
+  check(await s.until(() => spare.store.snapshot !== undefined, 8_000), 'I10', () => 'the spare gets no snapshot')
+  await disturb(spare)
+  await expectCopied(s, spare)
+  // The oracle reads all blocks of a restarted replica again.
+  await restart(s, spare)
+  await client.puts('x', 2)
+  return spare
+}
+
+const LARGE_PLAN = { ...PLAN, changeLogBytes: 100_000, valueFiles: true, spares: 1, healMs: 40_000 }
+
 export const JOURNAL_SCENARIOS: readonly Scenario[] = [
+  scripted(
+    'history-is-copied-with-each-value-once',
+    async (s) => {
+      let sentBytes = 0
+      s.onMessage((_from, _to, message) => {
+        if (message.kind === 'snapshotChunk') sentBytes += message.bytes.length
+      })
+      const spare = await copyLargeValues(s, async () => undefined)
+      const storedBytes = ({ store }: ReplicaHost): number =>
+        store.journal.values.extents.reduce((sum, { bytes }) => sum + bytes.length, 0)
+      const usual = storedBytes(s.members[0]!)
+      check(storedBytes(spare) <= 1.2 * usual, 'journal', () => `${storedBytes(spare)} bytes are stored, not ${usual}`)
+      check(sentBytes <= 1.6 * usual, 'journal', () => `${sentBytes} bytes are sent for values of ${usual} bytes`)
+    },
+    LARGE_PLAN,
+  ),
+  // Each crash follows a span, and comes before the next snapshot.
+  scripted(
+    'copy-of-the-history-is-interrupted-by-crashes',
+    async (s) => {
+      await copyLargeValues(s, async (spare) => {
+        await s.until(() => missingAt(spare) < Infinity && s.members.includes(spare), 8_000)
+        for (let round = 0; round < 6; round++) {
+          const before = missingAt(spare)
+          await s.until(() => missingAt(spare) < before, 2_000)
+          await s.sleep(round)
+          await restart(s, spare)
+        }
+      })
+    },
+    LARGE_PLAN,
+  ),
+  // Writes replace the values that the history names, and their snapshots reclaim space between the steps of a span.
+  scripted(
+    'history-is-copied-while-its-values-are-replaced',
+    async (s) => {
+      await copyLargeValues(s, async (spare) => {
+        const db = new Db(s.client('replacer').clerk, { text: s.c.text })
+        spare.journalDisk.slowness = 10
+        await s.until(() => missingAt(spare) < Infinity && s.members.includes(spare), 8_000)
+        for (let n = 0; missingAt(spare) > 0; n++) {
+          // The deletes of a missing key lengthen the log, but not the journal.
+          await db.kv.delete(n % 20 === 0 ? `large${n / 20}` : 'missing'.repeat(140))
+        }
+      })
+    },
+    LARGE_PLAN,
+  ),
   // A backup whose journal is slow crashes right after each of its snapshots.
   scripted(
     'journal-is-torn-by-crashes',
@@ -104,6 +175,49 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
       check(kept === 'kept'.repeat(30), 'journal', () => 'a purge has dropped newer history')
     },
     { ...PLAN, minLogBytesKept: 1_000_000, valueFiles: true, spares: 1, sliceWork: 10_000 },
+  ),
+  // Purges are applied while earlier writes are uncommitted or undelivered, and while watches begin.
+  scripted(
+    'purges-end-no-watch-that-keeps-up',
+    async (s) => {
+      const dbOf = (name: string): Db => new Db(s.client(name).clerk, { text: s.c.text })
+      const operator = dbOf('operator')
+      let isPurging = true
+      const versions: number[] = []
+      const write = async (db: Db, n: number): Promise<void> => {
+        while (isPurging) versions.push((await db.kv.put(`purge/${n}`, s.fresh().repeat(30))).version)
+      }
+      const watch = async (db: Db): Promise<void> => {
+        const seen: number[] = []
+        for await (const event of db.kv.watch('purge/')) {
+          if (event.type !== 'put') continue
+          if (event.key === 'purge/end') break
+          seen.push(event.version)
+        }
+        const written = versions.filter((version) => version >= seen[0]!).sort((a, b) => a - b)
+        check(
+          seen.join() === written.join(),
+          'I7',
+          () => `a watch has received ${seen.join()} instead of ${written.join()}`,
+        )
+      }
+      const writers = [1, 2, 3].map((n) => write(dbOf(`writer${n}`), n))
+      const watchers: Promise<string | undefined>[] = []
+      for (let n = 0; n < 24; n++) {
+        watchers.push(refusalOf(watch(dbOf(`watcher${n}`))))
+        await s.sleep(n / 8)
+        await purgeHistory(operator)
+      }
+      await s.sleep(100)
+      isPurging = false
+      await Promise.all(writers)
+      await operator.kv.put('purge/end', '')
+      const codes = (await Promise.all(watchers)).filter((code) => code !== undefined)
+      check(codes.length === 0, 'I7', () => `purges have ended ${codes.length} watches with ${codes[0]}`)
+      const keepsNone = (): boolean => s.members.every(({ view }) => view!.journal.watchStart === view!.journal.start)
+      check(await s.until(keepsNone, 1_000), 'journal', () => 'a member keeps purged records after their delivery')
+    },
+    { ...PLAN, sliceWork: 10_000 },
   ),
   // One member misses a purge, and another restarts right after it.
   scripted(

@@ -61,7 +61,11 @@ async function readAll(reader: ReturnType<Script['reader']>): Promise<number> {
 
 /** Returns a scenario of the journal with value files. Its longer values need a longer journal. */
 export function withValueFiles(scenario: Scenario): Scenario {
-  const plan = { ...scenario.plan, valueFiles: true, changeLogBytes: 40_000 }
+  const plan = {
+    ...scenario.plan,
+    valueFiles: true,
+    changeLogBytes: Math.max(40_000, scenario.plan?.changeLogBytes ?? 0),
+  }
   return { ...scenario, name: `${scenario.name}-with-values`, plan }
 }
 

@@ -112,6 +112,7 @@ const CLIENT_NEWS: Readonly<Record<number, News>> = {
     // An older server would misread the request without its `roles` field, so the request is not sent at all.
     admin: (message) => (message.roles === undefined ? message : undefined),
     groupAnswer: withoutRoles('state'),
+    statusAnswer: without('status.partlyDropped'),
   },
 }
 
@@ -259,6 +260,8 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     promise: withoutRoles('accepted.value'),
     preVoteReply: withoutRoles('newer.accepted.value'),
     chosen: withoutRoles('values'),
+    // An older replica sends the whole block, and answers that it has no block with the checksum of the parts.
+    fetchSnapshot: without('block.packed', 'block.within'),
   },
 })
 

@@ -38,7 +38,9 @@ const fetchSnapshot = z.strictObject({
    * Asks for a chunk of this block of the journal instead of a snapshot. Since protocol 10. With `key` (Latin-1), it asks
    * for the value that this key has had since `firstIndex`. Since protocol 12. With `reply`, that value also begins
    * `tail` bytes before the end of the reply to the entry `index`. Since protocol 13. Only release 0.8.0 sends
-   * `unverified`, to ask for a damaged copy too, and later releases ignore it.
+   * `unverified`, to ask for a damaged copy too, and later releases ignore it. With `packed`, the block may come without
+   * its large values. With `within`, `length` and `crc` are those of some parts (offset, length) of that block, one after
+   * another. Both since protocol 15.
    */
   block: z.optional(
     z.strictObject({
@@ -48,6 +50,8 @@ const fetchSnapshot = z.strictObject({
       key: z.optional(z.string()),
       reply: z.optional(z.strictObject({ index, tail: index })),
       unverified: z.optional(z.boolean()),
+      packed: z.optional(z.literal(true)),
+      within: z.optional(z.strictObject({ length: index, crc: index, parts: z.array(z.tuple([index, index])) })),
     }),
   ),
 })

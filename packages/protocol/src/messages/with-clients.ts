@@ -69,6 +69,8 @@ export const processStatusSchema = z.strictObject({
   machine: tag.optional(),
   /** Present at a standby: its state has every write that was acknowledged this many ms ago. Since protocol 14. */
   standbyLagMs: z.optional(index),
+  /** The first and the last index of the oldest block of the history, if it has records below the floor. Since protocol 15. */
+  partlyDropped: z.optional(z.tuple([index, index])),
 })
 /** The status of one server: a line of `coppice status`. */
 export type ProcessStatus = z.infer<typeof processStatusSchema>

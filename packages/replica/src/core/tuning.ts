@@ -51,6 +51,8 @@ export const HISTORY = {
   responsiveMs: 1_500,
   /** The number of blocks that are fetched at once. Each has one chunk in flight. */
   maxFetches: 4,
+  /** A copy remembers the addresses of this many replaced values, in about 100 bytes each. */
+  maxNotedValues: 1_000_000,
 } as const
 
 assert(HISTORY.retryMs < HISTORY.patienceMs, 'a reader waits until several servers have been asked')

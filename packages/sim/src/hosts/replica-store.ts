@@ -14,7 +14,7 @@ export interface StoreImage {
   readonly snapshot: SnapshotHeader | undefined
   readonly chunks: readonly (readonly [string, Uint8Array[]])[]
   readonly journals: readonly (readonly [number, JournalExtent[]])[]
-  readonly values: { readonly extents: readonly JournalExtent[]; readonly end: number }
+  readonly values: { readonly extents: readonly JournalExtent[]; readonly end: number; readonly keptEnd: number }
 }
 
 /** Called after each durable write, for the oracle. */
@@ -50,7 +50,11 @@ export class ReplicaStore extends StoreContent {
       snapshot: this.snapshot,
       chunks,
       journals,
-      values: { extents: copyOf(this.journal.values.extents), end: this.journal.values.end },
+      values: {
+        extents: copyOf(this.journal.values.extents),
+        end: this.journal.values.end,
+        keptEnd: this.journal.values.keptEnd,
+      },
     }
   }
 

@@ -1,7 +1,7 @@
 // coppice kv purge-history: drops the overwritten and deleted values before a point, on all members.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
-import { CompactedError, type Index } from '@coppice/protocol'
+import { CompactedError, type Index, type ProcessStatus } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { confirm } from '../../base/confirm.js'
@@ -23,7 +23,9 @@ export function addPurgeHistory(kv: Command): void {
       'after',
       `
 No key changes. Reads, watches and "kv undo" can no longer go back before that point, and later backups lack those
-values. The command waits until no member would send them to a new one. A purge cannot be undone, and the group cannot return to a release before 0.8.0 afterwards.
+values. The command waits until the members have removed them from their logs, and warns if a new member could still
+receive some: with --before, they can share a block of the history with later values. A purge cannot be undone, and the
+group cannot return to a release before 0.8.0 afterwards.
 
 Example:
   coppice kv purge-history --yes`,
@@ -41,10 +43,15 @@ Example:
         return purgeHistory(db, index)
       })
       const timeoutMs = settings.timeoutMs ?? DEFAULT_TIMEOUT_MS
-      const late = await withAdmin(settings, timeoutMs, (admin) => membersWithOldLog(admin, oldest, timeoutMs))
+      const { late, members } = await withAdmin(settings, timeoutMs, (admin) => awaitLogCuts(admin, oldest, timeoutMs))
       if (late.length > 0)
         warn(
           `${late.join(', ')} may still send purged values to a new member, until a snapshot has been written there, which needs free disk space and release 0.9.0 or later`,
+        )
+      const blockEnd = before && endOfMixedBlock(members, oldest)
+      if (blockEnd !== undefined)
+        warn(
+          `purged values share a block of the history with later ones. They cannot be read, but a new member receives them. To drop that block, purge with --before ${blockEnd}`,
         )
       if (settings.output === 'json') printJson({ before: oldest })
       else print(`dropped the history before version ${oldest}`)
@@ -57,12 +64,23 @@ function oldestKept(error: unknown): Index {
   return error.floor
 }
 
-/** Waits until the members have removed the entries up to `oldest` from their logs. Returns those that have not in time. */
-async function membersWithOldLog(admin: AdminClient, oldest: Index, timeoutMs: number): Promise<string[]> {
+/** Returns the last index of the blocks that have records of the entries up to `oldest`, if a member keeps one. */
+function endOfMixedBlock(members: readonly ProcessStatus[], oldest: Index): Index | undefined {
+  const ends = members.flatMap(({ partlyDropped: [first, last] = [Infinity, 0] }) => (first <= oldest ? last : []))
+  return ends.length === 0 ? undefined : Math.max(...ends)
+}
+
+/** Waits until the members have removed the entries up to `oldest` from their logs. `late` are those that have not in time. */
+async function awaitLogCuts(
+  admin: AdminClient,
+  oldest: Index,
+  timeoutMs: number,
+): Promise<{ late: string[]; members: ProcessStatus[] }> {
   for (const until = performance.now() + timeoutMs; ; await sleep(POLL_MS)) {
     const { state } = await admin.getGroup()
     const answers = [...(await askReplicas(admin, state, state.members))]
     const late = answers.flatMap(([id, answer]) => ('silence' in answer || answer.base <= oldest ? id : []))
-    if (late.length === 0 || performance.now() > until) return late
+    const members = answers.flatMap(([, answer]) => ('silence' in answer ? [] : answer))
+    if (late.length === 0 || performance.now() > until) return { late, members }
   }
 }

@@ -90,11 +90,11 @@ export class JournalIo {
 
   /** Returns the requests that are due. */
   take(): readonly JournalEffect[] {
-    const { id, start, values } = this.#journal
+    const { id, watchStart, values } = this.#journal
     if (id === undefined) return this.#effects
     this.#write(id)
     for (const [request, then] of values?.requests.splice(0) ?? []) this.request(request, ({ error }) => then(error))
-    const below = Math.min(start, this.#pinnedFrom)
+    const below = Math.min(watchStart, this.#pinnedFrom)
     if (below > this.#droppedTo) this.request({ op: 'drop', id, below: (this.#droppedTo = below) })
     const effects = this.#effects
     this.#effects = []
@@ -141,6 +141,11 @@ export class JournalIo {
         damaged.length === 0 ? onFilled(true) : this.#fillFromCopy(open!, damaged.at(-1)!, onFilled),
       )
     })
+  }
+
+  /** Keeps the snapshots that begin from now on from being completed, until the returned function is called. */
+  holdSnapshots(): () => void {
+    return this.#writes.holdSyncs()
   }
 
   /**
@@ -242,7 +247,7 @@ export class JournalIo {
 
   /** Gives up the history below `end`, because a part of it cannot be read. */
   #lose(end: Position, reason: string): void {
-    if (end <= this.#journal.start) return
+    if (end <= this.#journal.start) return this.#journal.releaseUndelivered(end)
     this.#journal.dropBefore(end)
     this.onProblem?.(reason)
   }

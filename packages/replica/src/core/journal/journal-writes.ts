@@ -18,6 +18,8 @@ export class JournalWrites {
   #state: 'flowing' | 'refused' | 'probing' = 'flowing'
   /** An append discards all later bytes, so the results of the writes that were sent behind a refused one do not count. */
   #refusals = 0
+  /** The syncs that wait for the end of a hold, while there is one. */
+  #held: Write[] | undefined
 
   constructor(send: (request: Request, then: (done: JournalDone) => void) => void) {
     this.#send = send
@@ -25,8 +27,18 @@ export class JournalWrites {
 
   add(request: Request, then: Write['then']): void {
     const write = { request, then }
+    if (request.op === 'sync' && this.#held !== undefined) return void this.#held.push(write)
     this.#writes.push(write)
     if (this.#state === 'flowing') this.#start(write)
+  }
+
+  /** Postpones new syncs until the returned function is called. There is one hold at a time. */
+  holdSyncs(): () => void {
+    const held: Write[] = (this.#held = [])
+    return () => {
+      this.#held = undefined
+      for (const { request, then } of held) this.add(request, then)
+    }
   }
 
   /** Tries the refused writes again, except for the blocks below `droppedTo`. Call it regularly. */

@@ -36,6 +36,7 @@ import {
   type Visit,
 } from './record.js'
 import { summarize } from './summary.js'
+import { Undelivered } from './undelivered.js'
 import { crcWithGaps } from './values/checksum.js'
 import { gapAt, type Gap, type ValueRef } from './values/packing.js'
 import type { ValueStore } from './values/value-store.js'
@@ -55,6 +56,7 @@ export class Journal implements ChangeSink {
   undoFloor: Index = GENESIS_NEXT
   /** The newest purge that was applied since the state was loaded: its entry, and the first index that it kept. */
   purged: { readonly at: Index; readonly keptFrom: Index } | undefined
+  readonly undelivered = new Undelivered()
   /** Set by a running replica that has a timeline. */
   chronology: Chronology | undefined
   /** The buffer in which `open` or `openUndo` has last reserved space. */
@@ -106,6 +108,10 @@ export class Journal implements ChangeSink {
   /** The position of the oldest record. */
   get start(): Position {
     return this.#blocks[0]?.at ?? this.#end
+  }
+  /** The position of the oldest record that a watch can still receive. */
+  get watchStart(): Position {
+    return Math.min(this.start, this.undelivered.start)
   }
   /** The position after the newest record. */
   get end(): Position {
@@ -297,18 +303,25 @@ export class Journal implements ChangeSink {
     const open = this.#newest
     const isDropped = (block: Block | undefined): boolean =>
       block !== undefined && block !== this.#newest && (dropsMore ? block.firstIndex : block.lastIndex) < keptFrom
-    while (isDropped(this.#blocks[0])) this.#drop()
+    while (isDropped(this.#blocks[0])) this.undelivered.add(this.#shift())
     if (open !== undefined && open.firstIndex < keptFrom && open.lastIndex >= keptFrom) this.#keepFrom(open, keptFrom)
     this.#complete()
-    while (isDropped(this.#blocks[0])) this.#drop()
+    while (isDropped(this.#blocks[0])) this.undelivered.add(this.#shift())
+  }
+
+  /** Declares that no watch needs the purged records below `position` any more. */
+  releaseUndelivered(position: Position): void {
+    if (this.undelivered.release(position)) this.onChange?.()
   }
 
   /** Replaces the open block, which must be the only one, with its records from `index` on. They keep their positions. */
   #keepFrom(open: Block, index: Index): void {
     const whole = open.bytes!
     let { undoBytes, portableUndoBytes } = open
+    let lastIndex = open.firstIndex
     const cut = scanRecords(whole, 0, open.length, (b, start, _end, found, undoAt) => {
       if (found >= index) return false
+      lastIndex = found
       undoBytes -= start - undoAt
       if (undoAt < start) portableUndoBytes -= portableBytesOf(b, start, undoAt)
       return true
@@ -325,6 +338,7 @@ export class Journal implements ChangeSink {
     this.#undoBytes = undoBytes
     this.#free = 0
     this.#withHoles.set(bytes, this.#newest)
+    this.undelivered.add({ ...open, length: cut, lastIndex })
   }
 
   /** Drops the complete blocks that begin below `position`, because one of them is lost. */
@@ -344,11 +358,13 @@ export class Journal implements ChangeSink {
     return firstWhere(this.#blocks, isReached)
   }
 
-  /** Returns the block that holds a position in [start, end). */
+  /** Returns the block that holds a position in [watchStart, end). */
   blockAt(position: Position): Block {
     const newest = this.#newest
     if (newest !== undefined && position >= newest.at) return newest
-    return this.#blocks[this.findBlock((block) => block.at + block.length > position)]!
+    return (
+      this.undelivered.blockAt(position) ?? this.#blocks[this.findBlock((block) => block.at + block.length > position)]!
+    )
   }
 
   /** Whether a scan can begin at this position without the disk. */
@@ -361,12 +377,17 @@ export class Journal implements ChangeSink {
     return this.#blocks[this.findBlock((block) => block.lastIndex >= index)]?.at ?? this.#end
   }
 
+  /** Like `blockStartOf`, but includes the purged records that watches can still receive. */
+  watchStartOf(index: Index): Position {
+    return this.undelivered.blockOf(index)?.at ?? this.blockStartOf(index)
+  }
+
   /**
    * Returns the position of the first record of entry `index` or a later one. Returns undefined if that takes the block
-   * at `blockStartOf(index)`, and the block is not in memory.
+   * at `watchStartOf(index)`, and the block is not in memory.
    */
   seek(index: Index): Position | undefined {
-    const at = this.blockStartOf(index)
+    const at = this.watchStartOf(index)
     if (at === this.#end || this.blockAt(at).firstIndex >= index) return at
     if (!this.isLoaded(at)) return undefined
     return this.scan(at, this.#end, Infinity, (_b, _start, _end, found) => found < index)
@@ -531,6 +552,11 @@ export class Journal implements ChangeSink {
   }
 
   #drop(): void {
+    this.undelivered.giveUp(this.#shift())
+  }
+
+  /** Removes the oldest block, and raises the floors above it. */
+  #shift(): Block {
     const block = this.#blocks.shift()!
     if (this.unwritten[0] === block) this.unwritten.shift()
     this.#filters.delete(block)
@@ -540,6 +566,7 @@ export class Journal implements ChangeSink {
     this.floor = Math.max(this.floor, block.lastIndex + 1)
     this.undoFloor = Math.max(this.undoFloor, block.undoIndex + 1)
     this.onChange?.()
+    return block
   }
 }
 

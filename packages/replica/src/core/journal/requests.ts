@@ -20,8 +20,14 @@ export type BlockRequest =
       readonly bytes: Uint8Array
       readonly holeBytes?: number
     }
-  /** Writes consecutive blocks at `at` durably, and leaves all other bytes as they are. */
-  | { readonly op: 'fill'; readonly id: number; readonly at: Position; readonly blocks: readonly Uint8Array[] }
+  /** Writes consecutive blocks at `at` durably, and leaves all other bytes as they are. Holes extend packed blocks to their `lengths`. */
+  | {
+      readonly op: 'fill'
+      readonly id: number
+      readonly at: Position
+      readonly blocks: readonly Uint8Array[]
+      readonly lengths?: readonly number[]
+    }
   /**
    * Replaces the bytes below `to` with what the journal `source` has of [from, to), mostly without copying. `source` must
    * not overwrite those bytes afterwards. They are durable after the next `sync`.
@@ -64,3 +70,6 @@ export interface JournalDone {
   /** Whether the disk has refused the request for lack of space, so that it may succeed later. */
   readonly isNoSpace?: boolean
 }
+
+/** @internal */
+export type FillRequest = Extract<BlockRequest, { op: 'fill' }>

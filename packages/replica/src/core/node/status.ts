@@ -32,6 +32,8 @@ export function statusOf(
   const { lacking } = s.access.callers
   const { freeDiskBytes, memory, forecast } = s.space
   const journal = s.recovered.changes
+  const [oldest] = journal.blocks
+  const isPartlyDropped = oldest !== undefined && oldest.firstIndex < journal.floor
   const role = s.role.leading ? 'primary' : s.role.activated ? 'backup' : 'spare'
   const standbyLagMs = s.lag.ms
   const isStuck = s.role.follows && standby.problem !== undefined
@@ -59,6 +61,7 @@ export function statusOf(
     ...(upgradesTo === undefined ? {} : { upgradesTo }),
     ...(code === undefined ? {} : { code }),
     ...(standbyLagMs === undefined ? {} : { standbyLagMs }),
+    ...(isPartlyDropped && { partlyDropped: [oldest.firstIndex, oldest.lastIndex] }),
     protocol: NEWEST_PROTOCOL,
     freeDiskBytes,
     ...(memory === undefined ? {} : { memory }),

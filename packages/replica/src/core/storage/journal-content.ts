@@ -2,7 +2,7 @@
 import type { SnapshotHeader } from '../stored.js'
 import { decodeMark, storedEnd } from '../journal/mark.js'
 import type { Position } from '../journal/record.js'
-import type { JournalRequest } from '../journal/requests.js'
+import type { FillRequest, JournalRequest } from '../journal/requests.js'
 import { isScrubRequest, type ScrubProgress } from '../journal/scrub-ports.js'
 import { markNeededValues } from '../journal/values/needed-values.js'
 import { unpackBlock, unpackChunk } from '../journal/values/packing.js'
@@ -40,7 +40,7 @@ export class JournalContent {
         break
       }
       case 'fill':
-        this.extentsById.set(id, filled(extents, request.at, request.blocks))
+        this.extentsById.set(id, filled(extents, request))
         break
       case 'link': {
         const { source, from, to } = request
@@ -112,13 +112,14 @@ function endOf({ at, bytes }: JournalExtent): Position {
   return at + bytes.length
 }
 
-function filled(extents: readonly JournalExtent[], at: Position, blocks: readonly Uint8Array[]): JournalExtent[] {
+function filled(extents: readonly JournalExtent[], { at, blocks, lengths }: FillRequest): JournalExtent[] {
   let end = at
-  const added = blocks.map((bytes) => ({
-    at: (end += bytes.length) - bytes.length,
-    bytes: bytes.slice(),
-    isDurable: true,
-  }))
+  const added = blocks.map((block, i) => {
+    const bytes = new Uint8Array(lengths?.[i] ?? block.length)
+    bytes.set(block)
+    end += bytes.length
+    return { at: end - bytes.length, bytes, isDurable: true }
+  })
   const before = extents.filter((e) => e.at < at).map((e) => ({ ...e, bytes: e.bytes.subarray(0, at - e.at) }))
   const after = extents
     .filter((e) => endOf(e) > end)

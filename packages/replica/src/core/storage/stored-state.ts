@@ -158,7 +158,7 @@ export class StoredState {
   #startAt(header: SnapshotHeader, elapsedMs: Millis): void {
     const { log } = this
     const { values } = this.changes
-    this.unfinishedValues.from = header.values?.end ?? 0
+    this.unfinishedValues.from = Math.max(header.values?.end ?? 0, values?.keptEnd ?? 0)
     if (values !== undefined) {
       values.atSnapshot = values.totals
       values.incoming = { bytes: Math.max(0, this.unfinishedValues.to - this.unfinishedValues.from), until: Infinity }

@@ -17,6 +17,7 @@ const FILE_BYTES = 1_024
 
 export class ValueContent implements ValueDisk {
   end = 0
+  keptEnd = 0
   isFast = true
   /** In ascending order. Each holds whole values. */
   extents: Extent[] = []
@@ -32,6 +33,9 @@ export class ValueContent implements ValueDisk {
         return
       case 'syncValues':
         for (const extent of this.extents) extent.isDurable = true
+        return
+      case 'keepValues':
+        this.keptEnd = request.end
         return
       case 'readValues':
         for (const gap of request.gaps) this.read(gap, request.into, gap.at)
@@ -52,7 +56,8 @@ export class ValueContent implements ValueDisk {
   reclaim(end: number, mark: (keep: (value: Omit<ValueRef, 'crc'>) => void) => void): void {
     const sweep = new Sweep(this.extents.map(fileOf), end, FILE_BYTES)
     mark((value) => {
-      assert(value.address + value.length <= end, 'a snapshot names only values that are older than it')
+      const namedEnd = Math.max(end, this.keptEnd)
+      assert(value.address + value.length <= namedEnd, 'a snapshot names only values that are older than it, or kept')
       sweep.keep(value)
     })
     const replacements = new Map<Extent, Extent[]>()
@@ -75,8 +80,9 @@ export class ValueContent implements ValueDisk {
     return this.extents[firstWhere(this.extents, ({ at }) => at > address) - 1]
   }
 
-  /** Discards the values from `end` on. */
-  truncate(end: number): void {
+  /** Discards the values after a snapshot that are not kept. */
+  truncate(snapshotEnd: number): void {
+    const end = Math.max(snapshotEnd, this.keptEnd)
     this.end = end
     this.extents = this.extents.filter(({ at }) => at < end)
     for (const extent of this.extents.slice(-1)) extent.bytes = extent.bytes.subarray(0, end - extent.at)

@@ -12,3 +12,21 @@ export async function writeAll(handle: Writable, buffers: readonly Uint8Array[],
     if (done > 0) left[0] = left[0]!.subarray(done)
   }
 }
+
+/** Bytes, and their position in a sequence that may span several files. */
+export interface Piece {
+  readonly at: number
+  readonly bytes: Uint8Array
+}
+
+/** Writes what the pieces have of the range that a file holds. */
+export async function writePieces(
+  handle: Writable,
+  file: { readonly at: number; readonly length: number },
+  pieces: readonly Piece[],
+): Promise<void> {
+  for (const { at, bytes } of pieces) {
+    const [from, to] = [Math.max(at, file.at), Math.min(at + bytes.length, file.at + file.length)]
+    if (from < to) await writeAll(handle, [bytes.subarray(from - at, to - at)], from - file.at)
+  }
+}

@@ -19,10 +19,14 @@ const UNFINISHED = 'compaction.tmp'
 /** The name of a deleted file's copy until that copy is durable. */
 const RESTORED = 'restore.tmp'
 
+/** An empty file of this name says that a restart keeps the values below that address. */
+const KEPT = /^kept-(\d+)$/
+
 export class ValueFiles implements ValueDisk {
   readonly dir: string
   readonly fileBytes: number
   end = 0
+  keptEnd = 0
   /** Invariant: their ranges ascend and do not overlap. */
   files: readonly ValueFile[] = []
   /** The file that takes the next values. */
@@ -47,6 +51,7 @@ export class ValueFiles implements ValueDisk {
   async open(): Promise<void> {
     const names = await this.#names()
     if (names.length === 0) return
+    this.keptEnd = Math.max(0, ...names.map((name) => Number(KEPT.exec(name)?.[1] ?? 0)))
     // The name of a compacted file must be durable before its sources are removed.
     await this.#fs.syncDirectory(this.dir)
     for (const name of [UNFINISHED, RESTORED]) await this.#fs.rm(join(this.dir, name), { force: true })
@@ -124,6 +129,8 @@ export class ValueFiles implements ValueDisk {
         return this.#queued(() => this.#append(request.address, request.parts))
       case 'syncValues':
         return this.#queued(() => this.#sync())
+      case 'keepValues':
+        return this.#queued(() => this.#keep(request.end))
       case 'dropValues':
         return this.#queued(() => this.remove(this.files.filter((f) => f.from >= request.from && f.to <= request.to)))
     }
@@ -131,13 +138,13 @@ export class ValueFiles implements ValueDisk {
 
   /**
    * Prepares the files for a new core, whose snapshots name values below `end`. Replaying the log adds the later ones
-   * again, so they are discarded.
+   * again, so they are discarded, unless they are kept for the history.
    */
   restart(end: number): Promise<void> {
     return this.#queued(async () => {
       await this.#sync()
       this.current = undefined
-      this.end = end
+      this.end = Math.max(end, this.keptEnd)
       const later = this.files.filter(({ from }) => from >= this.end)
       await this.remove(later)
       // A file that came back after a crash would claim the addresses of new values.
@@ -147,6 +154,27 @@ export class ValueFiles implements ValueDisk {
       assert(!last.isCompacted, 'only the values before a snapshot are compacted')
       await last.handle.truncate((last.size = this.end - last.from))
     })
+  }
+
+  /** Removes the effect of `keepValues` once a durable snapshot has this `end`, or a later one. */
+  async endKeeping(snapshotEnd: number): Promise<void> {
+    if (this.keptEnd === 0) return
+    await this.#queued(async () => {
+      if (this.keptEnd <= snapshotEnd) await this.#keep(0)
+    })
+  }
+
+  async #keep(end: number): Promise<void> {
+    const name = `kept-${end}`
+    if (end > 0) {
+      await this.#makeDirectory()
+      await (await retryWhileOutOfFiles(() => this.#fs.open(join(this.dir, name), 'w+', 0o600))).close()
+      await retryWhileOutOfFiles(() => this.#fs.syncDirectory(this.dir))
+    }
+    this.keptEnd = end
+    // The highest address counts, so it does no harm if a crash brings an older name back.
+    for (const other of await retryWhileOutOfFiles(() => this.#names()))
+      if (KEPT.test(other) && other !== name) await this.#fs.rm(join(this.dir, other), { force: true })
   }
 
   /** Replaces adjacent files with a compacted one, which `write` fills. At any moment, one of the two is durable. */

@@ -15,6 +15,8 @@ export type ValueRequest =
   | { readonly op: 'appendValues'; readonly address: number; readonly parts: readonly Uint8Array[] }
   /** A failure stops the replica. */
   | { readonly op: 'syncValues' }
+  /** Durably keeps a restart from discarding the values below `end`, which must be durable. It may fail for lack of space. */
+  | { readonly op: 'keepValues'; readonly end: number }
   /** Copies each value into its gap. A gap whose value cannot be read keeps arbitrary bytes. */
   | {
       readonly op: 'readValues'
@@ -36,6 +38,8 @@ export type SendRequest = (request: ValueRequest, then: (error: string | undefin
 export interface ValueDisk {
   /** The address at which a new core appends. */
   readonly end: number
+  /** The `end` of the last `keepValues`, unless a snapshot has passed it. */
+  readonly keptEnd?: number
   /** The size of the files. */
   readonly bytes?: number
   /** The total time for which slow reads have blocked the event loop. */

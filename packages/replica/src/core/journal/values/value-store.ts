@@ -74,6 +74,11 @@ export class ValueStore {
     return { storedBytes: this.storedBytes, releasedBytes: this.releasedBytes }
   }
 
+  /** The history may name the values below this address, even if they are newer than the snapshot (H2). */
+  get keptEnd(): number {
+    return this.#disk.keptEnd ?? 0
+  }
+
   /** Returns the space that a copy of the stored values needs, beyond the part of it that has arrived (R4). */
   copyBytes(now: Millis): number {
     const { incoming } = this
@@ -98,6 +103,12 @@ export class ValueStore {
   add(b: Uint8Array, start: number, end: number): ValueRef {
     assert(this.isInUse && end - start >= this.minBytes, 'only large values are stored, once the files are in use')
     return { address: this.writer.append(b, start, end), length: end - start, crc: this.#crc32(b, start, end) }
+  }
+
+  /** Adds a value that only the history names. Like a released one, it brings the next snapshot nearer (V4). */
+  addReplaced(b: Uint8Array, start: number, end: number): ValueRef {
+    this.releasedBytes += end - start
+    return this.add(b, start, end)
   }
 
   /** Notes that the state no longer has this value. It stays readable for the history and the snapshots. */

@@ -9,12 +9,12 @@ import { BulkProgress } from '../../services/bulk-progress.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
+import { runSteps } from '../scrub/routine.js'
+import type { Snapshots } from '../snapshots/snapshots.js'
 import type { BlockFetcher } from './block-fetcher.js'
+import { PackedCopy, type CopyNeeds } from './packed-copy.js'
 
-type Needs = Pick<
-  Services,
-  'bytes' | 'commits' | 'counts' | 'due' | 'options' | 'recovered' | 'role' | 'scheduler' | 'step'
->
+type Needs = CopyNeeds & Pick<Services, 'commits' | 'due' | 'options' | 'role' | 'scheduler' | 'step'>
 
 /** Consecutive blocks that are verified, and stored together if any of them had to be fetched. */
 interface Span {
@@ -30,6 +30,8 @@ interface Span {
 export class Backfill implements Task {
   readonly #s: Needs
   readonly #fetcher: BlockFetcher
+  readonly #snapshots: Snapshots
+  #packed: PackedCopy
   /** When the next span may begin. Infinity while one is in progress. */
   #nextAt: Millis
   /** R11: the receiver yields too, because the source may be a former member, which sees no commits. */
@@ -43,9 +45,11 @@ export class Backfill implements Task {
   /** The last reported failure to store a span. */
   #writeError: string | undefined
 
-  constructor(s: Needs, fetcher: BlockFetcher) {
+  constructor(s: Needs, fetcher: BlockFetcher, snapshots: Snapshots) {
     this.#s = s
     this.#fetcher = fetcher
+    this.#snapshots = snapshots
+    this.#packed = new PackedCopy(s, fetcher)
     this.#nextAt = s.step.now + HISTORY.startMs
     this.#uncopiedTo = s.recovered.changes.intactFrom
     s.recovered.journalIo.copies = {
@@ -60,7 +64,8 @@ export class Backfill implements Task {
   }
 
   get isActive(): boolean {
-    return this.#s.recovered.changes.missingBytes > 0 && !this.#s.role.reloading
+    // The journal may drop the rest between two spans. An empty span then ends the copy.
+    return (this.#s.recovered.changes.missingBytes > 0 || this.#progress !== undefined) && !this.#s.role.reloading
   }
 
   get wakeAt(): Millis {
@@ -78,15 +83,28 @@ export class Backfill implements Task {
     if (this.#s.step.now < this.#nextAt) return
     this.#nextAt = Infinity
     this.#progress ??= new BulkProgress(this.#s.step.now)
-    const top = this.#s.recovered.changes.intactFrom
-    this.#extend({ top, at: top, blocks: [], fetchedBytes: 0 })
+    const journal = this.#s.recovered.changes
+    const top = journal.intactFrom
+    const span: Span = { top, at: top, blocks: [], fetchedBytes: 0 }
+    if (this.#isRepair || top > this.#uncopiedTo || !this.#packed.isPossible) return this.#extend(span)
+    const first = journal.findBlock(({ at, length }) => at + length >= top - this.#spanBytes)
+    const blocks = journal.blocks.slice(
+      first,
+      journal.findBlock(({ at }) => at >= top),
+    )
+    runSteps(this.#packed.copy(blocks.reverse()), (copied) =>
+      copied === undefined ? this.#extend(span) : this.#onStored({ ...span, ...copied }, copied.error),
+    )
+  }
+
+  get #spanBytes(): number {
+    return (this.#s.options.changeLogBytes ?? CHANGE_LOG_BYTES) * HISTORY.spanPart
   }
 
   /** Adds the next older block to a span: the local copy if it is intact, and otherwise another server's. */
   #extend(span: Span): void {
     const { changes: journal, journalIo } = this.#s.recovered
-    const { changeLogBytes = CHANGE_LOG_BYTES } = this.#s.options
-    if (span.at <= journal.start || span.top - span.at > changeLogBytes * HISTORY.spanPart) return this.#store(span)
+    if (span.at <= journal.start || span.top - span.at > this.#spanBytes) return this.#store(span)
     const block = journal.blockAt(span.at - 1)
     const { length, crc } = block
     journalIo.reader.read(journal.id!, [block], ({ bytes }) => {
@@ -127,17 +145,21 @@ export class Backfill implements Task {
   #store(span: Span): void {
     const { changes: journal, journalIo } = this.#s.recovered
     if (span.fetchedBytes === 0 || span.top <= journal.start) return this.#finish(span)
-    journalIo.request({ op: 'fill', id: journal.id!, at: span.at, blocks: span.blocks.toReversed() }, ({ error }) => {
-      if (error === undefined) {
-        this.#fetchedBytes += span.fetchedBytes
-        return this.#finish(span)
-      }
-      // The span begins again later, when the disk may have space.
-      if (error !== this.#writeError)
-        this.#s.step.event('historyDamaged', { reason: `the journal cannot be written: ${error}` })
-      this.#writeError = error
-      this.#nextAt = this.#s.step.now + HISTORY.patienceMs
-    })
+    journalIo.request({ op: 'fill', id: journal.id!, at: span.at, blocks: span.blocks.toReversed() }, ({ error }) =>
+      this.#onStored(span, error),
+    )
+  }
+
+  #onStored(span: Span, error: string | undefined): void {
+    if (error === undefined) {
+      this.#fetchedBytes += span.fetchedBytes
+      return this.#finish(span)
+    }
+    // The span begins again later, when the disk may have space.
+    if (error !== this.#writeError)
+      this.#s.step.event('historyDamaged', { reason: `the journal cannot be written: ${error}` })
+    this.#writeError = error
+    this.#nextAt = this.#s.step.now + HISTORY.patienceMs
   }
 
   #finish({ top, at, fetchedBytes }: Span): void {
@@ -154,6 +176,8 @@ export class Backfill implements Task {
     if (journal.missingBytes > 0) return
     this.#pace = this.#progress = undefined
     if (this.#fetchedBytes > 0) step.event('historyCopied', { bytes: this.#fetchedBytes, floor: journal.floor })
+    if (this.#packed.keptEnd > 0) this.#snapshots.demand('copiedValues')
+    this.#packed = new PackedCopy(this.#s, this.#fetcher)
     this.#fetchedBytes = 0
     this.#isRepair = false
   }

@@ -2,9 +2,10 @@
 // so any server of the group may supply one, whatever its role, its epoch and the block's position in its files. A
 // damaged value (V3) is fetched in the same way.
 import { assert, backoffMs, CHUNK_BYTES } from '@coppice/protocol'
-import type { Millis, NodeId, Sender, SnapshotChunkMessage } from '@coppice/protocol'
+import type { Millis, NodeId, ReplicaToReplicaControl, Sender, SnapshotChunkMessage } from '@coppice/protocol'
 import type { Block } from '../../journal/mark.js'
-import type { Gap } from '../../journal/values/packing.js'
+import { Outline } from '../../journal/outline.js'
+import { isPacked, type Gap } from '../../journal/values/packing.js'
 import type { NamedValue, PlaceInReply } from '../../journal/values/ports.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
@@ -22,10 +23,13 @@ const VALUES_PROTOCOL = 12
 /** Receives the bytes of a block, or undefined if no server supplies it. */
 export type OnBlock = (bytes: Uint8Array | undefined) => void
 
-type Name = Pick<Block, 'firstIndex' | 'length' | 'crc'>
+export type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
 
-/** A block, or the value that `key` has had since the entry `firstIndex`. */
-type Wanted = Block | (Name & { readonly key: string; readonly reply?: PlaceInReply })
+/** Names a block, some parts of it, or the value that `key` has had since the entry `firstIndex`. */
+export type Name = NonNullable<FetchSnapshot['block']>
+
+/** `at` is the position of the block. A packed block is delivered as a disk has it, and the rest as it is. */
+type Wanted = Name & Partial<Pick<Block, 'at'>>
 
 /** Work that a failover may depend on waits only for `responsive` servers, because the silent one may be dead. */
 export type WaitsFor = 'allMembers' | 'responsive'
@@ -144,15 +148,18 @@ export class BlockFetcher implements Task {
     const { block, senders } = request
     const { now } = this.#s.step
     const at = senders.length * CHUNK_BYTES
-    if (m.bytes.length !== Math.min(CHUNK_BYTES, block.length - at)) return this.#passOver(from, m.token)
+    const isOutline = block.packed === true && at === 0 && isPacked(m.bytes) && m.bytes.length <= block.length
+    if (!isOutline && m.bytes.length !== Math.min(CHUNK_BYTES, block.length - at)) return this.#passOver(from, m.token)
     const bytes = (request.bytes ??= new Uint8Array(block.length))
     bytes.set(m.bytes, at)
     senders.push(from)
     this.#last = { id: from, ms: Math.min(now - request.askedAt, HISTORY.maxRetryMs) }
     // Queued requests profit from this progress too.
     for (const each of this.#requests) each.neededSince = Math.max(each.neededSince, now)
-    if (at + m.bytes.length === block.length) {
-      if (this.#s.bytes.crc32(bytes, 0, block.length) === block.crc) return this.#end(request, bytes)
+    if (isOutline || at + m.bytes.length === block.length) {
+      const { crc32 } = this.#s.bytes
+      if (isOutline ? Outline.of(bytes, block.crc, crc32) : crc32(bytes, 0, block.length) === block.crc)
+        return this.#end(request, bytes)
       if (senders.every((id) => id === from)) request.refusers.add(from)
       request.senders = []
     }
@@ -219,7 +226,7 @@ export class BlockFetcher implements Task {
     if (waitsFor === 'responsive') return neededSince + HISTORY.responsiveMs + 2 * this.#last.ms
     if (role.configuration?.members.every((id) => id === options.id || refusers.has(id)) !== true) return Infinity
     // Unlike a block, a value is asked for again later, so a spare that stays down need not delay each one.
-    const isInVain = 'key' in block && this.#unanswered(request).every((id) => this.#silent.has(id))
+    const isInVain = block.key !== undefined && this.#unanswered(request).every((id) => this.#silent.has(id))
     return neededSince + (isInVain ? HISTORY.responsiveMs : HISTORY.patienceMs) + 2 * this.#last.ms
   }
 
@@ -239,8 +246,7 @@ export class BlockFetcher implements Task {
     const sources = [...new Set([this.#last.id, ...known])].filter(
       (id) => known.includes(id) && id !== options.id && !refusers.has(id),
     )
-    if (sources.length === 0 || ('at' in block && block.at < recovered.changes.start))
-      return this.#end(request, undefined)
+    if (sources.length === 0 || (block.at ?? Infinity) < recovered.changes.start) return this.#end(request, undefined)
     if (request.token === 0) {
       this.#token ||= Math.floor(random() * 2 ** 32) * 2 ** 16
       request.token = ++this.#token
@@ -249,13 +255,20 @@ export class BlockFetcher implements Task {
     const rounds = Math.floor(silences / sources.length)
     request.retryAt = step.now + 2 * this.#last.ms + backoffMs(rounds, HISTORY.retryMs, HISTORY.maxRetryMs)
     request.source = sources[silences % sources.length]!
+    const { firstIndex, length, crc, key, reply, packed, within } = block
+    const details = {
+      ...(key !== undefined && { key }),
+      ...(reply && { reply }),
+      ...(packed && { packed }),
+      ...(within && { within }),
+    }
     step.send(request.source, {
       kind: 'fetchSnapshot',
       group: role.meta.group,
       token: request.token,
       snapshotId: BLOCK_SNAPSHOT_ID,
       chunk: request.senders.length,
-      block: 'at' in block ? { firstIndex: block.firstIndex, length: block.length, crc: block.crc } : block,
+      block: { firstIndex, length, crc, ...details },
     })
   }
 

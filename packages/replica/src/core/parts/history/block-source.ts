@@ -1,15 +1,16 @@
 // Sends a chunk of one of the journal's blocks, or of a value, to a replica that lacks it (PROTOCOL 7 H1, V3).
 import { CHUNK_BYTES } from '@coppice/protocol'
-import type { Index, NodeId, ReplicaToReplicaControl } from '@coppice/protocol'
+import type { Index, NodeId } from '@coppice/protocol'
 import type { Journal } from '../../journal/journal.js'
 import type { Block } from '../../journal/mark.js'
+import { Outline } from '../../journal/outline.js'
+import { bytesIn, isPacked, packedBytesOf } from '../../journal/values/packing.js'
 import type { Services } from '../../services/services.js'
 import type { CopyPace } from '../transfer/copy-pace.js'
 import type { ValueSource } from '../values/value-source.js'
+import type { FetchSnapshot, Name } from './block-fetcher.js'
 
 type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'role' | 'step'>
-type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
-type Name = NonNullable<FetchSnapshot['block']>
 /** Receives bytes that begin with the requested chunk, or nothing if this replica has no intact copy. */
 type Answer = (bytes?: Uint8Array) => void
 type OnRead = (bytes: Uint8Array | undefined, error?: string) => void
@@ -34,6 +35,7 @@ export function onFetchBlock(
   }
   const from = chunk * CHUNK_BYTES
   if (name === undefined || from >= name.length) answer()
+  else if (name.within !== undefined) readWithin(s, name.firstIndex, name.within, from, answer)
   else if (name.key === undefined) readBlock(s, name, from, answer)
   else {
     const key = new Uint8Array(name.key.length)
@@ -45,9 +47,7 @@ export function onFetchBlock(
 function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
   const { changes: journal, journalIo } = s.recovered
   if (journal.id === undefined) return answer()
-  const block = beginningAt(journal, name.firstIndex).find(
-    ({ length, crc }) => length === name.length && crc === name.crc,
-  )
+  const block = blockNamed(journal, name)
   if (block === undefined) return from === 0 ? s.due.between(() => readStart(s, name, answer)) : answer()
   // The whole block is verified for its first chunk. The receiver would notice damage too, but could not repair it here.
   const length = from === 0 ? block.length : Math.min(CHUNK_BYTES, block.length - from)
@@ -56,7 +56,52 @@ function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
     if (block.at < journal.writtenTo) journalIo.suspect(block, error)
     answer()
   }
-  readPart(s, block, from, length, verify)
+  const mayBePacked =
+    name.packed === true && from === 0 && journal.values?.isInUse === true && block.at < journal.writtenTo
+  if (!mayBePacked) return readPart(s, block, from, length, verify)
+  journalIo.reader.readStored(journal.id, [block], ({ bytes }) => {
+    if (bytes !== undefined && !isPacked(bytes)) return verify(bytes)
+    const isSendable =
+      bytes !== undefined &&
+      packedBytesOf(bytes) <= CHUNK_BYTES &&
+      Outline.of(bytes, block.crc, s.bytes.crc32) !== undefined
+    if (isSendable) answer(bytes.subarray(0, packedBytesOf(bytes)))
+    else readPart(s, block, from, length, verify)
+  })
+}
+
+/** Answers with the chunk at `from` of the joined parts. The receiver verifies them. */
+function readWithin(
+  s: Needs,
+  firstIndex: Index,
+  within: NonNullable<Name['within']>,
+  from: number,
+  answer: Answer,
+): void {
+  const journal = s.recovered.changes
+  const block = journal.id === undefined ? undefined : blockNamed(journal, { firstIndex, ...within })
+  const pieces: { readonly at: number; readonly length: number }[] = []
+  let offset = 0
+  let end = 0
+  for (const [at, length] of within.parts) {
+    if (at < end) return answer()
+    end = at + length
+    const [start, stop] = [Math.max(from - offset, 0), Math.min(from + CHUNK_BYTES - offset, length)]
+    if (start < stop) pieces.push({ at: at + start, length: stop - start })
+    offset += length
+  }
+  if (block === undefined || end > block.length || pieces.length === 0) return answer()
+  const first = pieces[0]!.at
+  readPart(s, block, first, pieces.at(-1)!.at + pieces.at(-1)!.length - first, (read) => {
+    if (read === undefined) return answer()
+    const chunk = new Uint8Array(bytesIn(pieces))
+    let to = 0
+    for (const { at, length } of pieces) {
+      chunk.set(read.subarray(at - first, at - first + length), to)
+      to += length
+    }
+    answer(chunk)
+  })
 }
 
 /** A replica asks for the start of its open block if that lacks a damaged value (V3). */
@@ -80,6 +125,10 @@ function readPart(s: Needs, block: Block, from: number, length: number, then: On
     const copy = bytes.slice(0, block.length)
     journal.values!.fill(copy, holes, () => then(copy.subarray(from, from + length)))
   }
+}
+
+function blockNamed(journal: Journal, name: Pick<Name, 'firstIndex' | 'length' | 'crc'>): Block | undefined {
+  return beginningAt(journal, name.firstIndex).find(({ length, crc }) => length === name.length && crc === name.crc)
 }
 
 function beginningAt(journal: Journal, firstIndex: Index): Block[] {

@@ -20,6 +20,13 @@ export function betweenEntries({ due, role, state }: Pick<Services, 'due' | 'rol
   return waitFor((then) => due.between(() => (role.reloading || state.stateless ? undefined : then())))
 }
 
+/** Runs steps that never sleep, and passes their result on. */
+export function runSteps<T>(steps: Steps<T>, then: (result: T) => void): void {
+  const next = steps.next()
+  if (next.done === true) then(next.value)
+  else next.value(() => runSteps(steps, then))
+}
+
 export class Routine {
   /** Infinity unless the routine sleeps. */
   wakeAt: Millis = Infinity

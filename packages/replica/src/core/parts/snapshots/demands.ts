@@ -23,6 +23,8 @@ const RULES = {
   purge: { duringCopy: 'isCommitted', cutsLog: true },
   /** V5: the committed snapshot holds many values that are now in the value files, which slows a restart. */
   movedValues: { duringCopy: 'isCommitted' },
+  /** H2: copied history names values after the committed snapshot, which releases up to 0.9.0 would discard at a start. */
+  copiedValues: { duringCopy: 'waits' },
   /** V3: repaired values have new addresses. */
   repairedValues: { duringCopy: 'isCommitted', discards: 'it may name a damaged value' },
   /** V6: the state in memory replaces a damaged snapshot, and all records of a damaged log. */

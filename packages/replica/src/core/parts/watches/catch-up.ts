@@ -50,9 +50,14 @@ export class CatchUp {
     this.#owner = owner
   }
 
+  /** The position of the watch that is furthest behind, or Infinity. */
+  get oldest(): Position {
+    return this.#scans[0]?.at ?? Infinity
+  }
+
   /** Adds a watch at its first index, which must not lie beyond the live scan. */
   start(watch: Watch): void {
-    this.add(watch, this.#journal.blockStartOf(watch.from))
+    this.add(watch, this.#journal.watchStartOf(watch.from))
     this.#scanOf.get(watch)!.starting.add(watch)
   }
 
@@ -121,12 +126,12 @@ export class CatchUp {
       this.#loaded = scan
     }
     this.#isReading = true
-    if (scan.at < this.#journal.start || this.#journal.isLoaded(scan.at)) resume()
+    if (scan.at < this.#journal.watchStart || this.#journal.isLoaded(scan.at)) resume()
     else this.#io.whenLoaded(scan.at, resume)
   }
 
   #advance(scan: LaggingScan, head: Position, meter: Meter): void {
-    if (scan.at < this.#journal.start) return scan.watches.forEach((watch) => this.#owner.onLost(watch))
+    if (scan.at < this.#journal.watchStart) return scan.watches.forEach((watch) => this.#owner.onLost(watch))
     const place = this.#placeOf(scan.at)
     const next = this.#scans[place + 1]
     const to = next?.at ?? head

@@ -30,6 +30,8 @@ export class Watch {
   readonly variant: string
   /** The first index whose changes are wanted, or 0 until the start of a watch from "now" is determined. */
   from: Index
+  /** Whether the watch began before its first entry was logged, and thus before any purge of that entry. */
+  isFromNow = false
   /** The watcher has been sent everything below this position. A watch that is blocked continues here. */
   at: Position = 0
   /** The number of bytes that may still be sent to the watcher. The last message may exceed the remaining credit. */

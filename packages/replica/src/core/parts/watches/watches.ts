@@ -189,7 +189,10 @@ export class Watches implements Task {
   }
 
   #beginAt(watch: Watch, from: Index): void {
+    const { undelivered, end } = this.#log
     watch.from = from
+    watch.isFromNow = from >= this.#s.log.nextIndex
+    undelivered.watchedFrom = Math.min(undelivered.watchedFrom, end)
     this.#ahead.add(watch)
     this.#hasNew = true
   }
@@ -234,11 +237,17 @@ export class Watches implements Task {
     this.#meet()
     this.#meter.left = WATCHES.stepWork
     this.#lagging.run(this.#live.at, this.#meter)
+    if (this.#open.size > 0 && !this.#hasNew) this.#deliveredTo(this.#live.at)
     // A watch's first change may be gigabytes away, and a client that hears nothing moves to another replica.
     for (const watch of this.#unanswered) this.#send(watch, NOTHING, 0, watch.at)
     for (const [watch, index] of this.#wantProgress)
       if (index < this.#headIndex && this.#wantProgress.delete(watch)) this.#notify(watch)
     if (this.#live.at - this.#progressFrom > WATCHES.progressEveryBytes) this.#sendProgress()
+  }
+
+  #deliveredTo(position: Position): void {
+    this.#log.undelivered.watchedFrom = position
+    this.#log.releaseUndelivered(Math.min(position, this.#lagging.oldest))
   }
 
   /** Renewals go first: after a delivery to a fleet, input has the process to itself, and the next changes accumulate. */
@@ -319,10 +328,10 @@ export class Watches implements Task {
     const live = this.#live
     const { commitIndex } = this.#s.role
     // More changes arrived at once than the journal retains.
-    if (live.at < log.start) for (const watch of live.watches) this.#compacted(watch)
+    if (live.at < log.watchStart) for (const watch of live.watches) this.#compacted(watch)
     if (live.watches.size === 0) {
       const head = log.seek(commitIndex)
-      if (head === undefined) return this.#awaitDisk(log.blockStartOf(commitIndex))
+      if (head === undefined) return this.#awaitDisk(log.watchStartOf(commitIndex))
       this.#progressFrom = live.at = head
     }
     this.#meter.left = WATCHES.stepWork
@@ -375,7 +384,7 @@ export class Watches implements Task {
       if (this.#headIndex < watch.from) continue
       if (this.#meter.left <= 0) break
       this.#ahead.delete(watch)
-      if (watch.from < this.#log.floor) this.#compacted(watch)
+      if (watch.from < (watch.isFromNow ? this.#log.undelivered.floor : this.#log.floor)) this.#compacted(watch)
       // A scan that has stopped early may be in the middle of the watch's first entry.
       else if (watch.from === this.#headIndex && !this.#stoppedEarly) this.#goLive(watch)
       else {
@@ -495,5 +504,6 @@ export class Watches implements Task {
     this.#ahead.delete(watch)
     this.#held.delete(watch)
     this.#underWay -= watch.underWay
+    if (this.#open.size === 0) this.#deliveredTo(Infinity)
   }
 }

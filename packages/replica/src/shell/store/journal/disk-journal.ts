@@ -94,9 +94,9 @@ export class DiskJournal implements JournalStorage {
     const { dir } = this.#values
     const execute = (): Promise<void> => this.#values.execute(request)
     // The core repeats a refused append. A refused sync cannot be repeated, because the kernel has dropped its data.
-    const isAppend = request.op === 'appendValues'
-    await (isAppend ? space.attempt(dir, execute, writesSnapshot) : execute()).catch((error: Error) => {
-      const isRepeated = isAppend && noSpaceCodeOf(error) !== undefined
+    const needsSpace = request.op === 'appendValues' || request.op === 'keepValues'
+    await (needsSpace ? space.attempt(dir, execute, writesSnapshot) : execute()).catch((error: Error) => {
+      const isRepeated = needsSpace && noSpaceCodeOf(error) !== undefined
       if (!isRepeated && !this.#isClosed) this.#store.fail(`${dir}: ${explainNoSpace(dir, error).message}`)
       throw error
     })
@@ -125,8 +125,9 @@ export class DiskJournal implements JournalStorage {
       this.#scheduleUpkeep()
       this.#reclaimer!.look()
       const { freeBytes, isRefused } = host.space()
-      this.#upkeep ??= this.#store
-        .upkeep(isRefused ? 0 : freeBytes)
+      this.#upkeep ??= this.#values
+        .endKeeping(this.#store.snapshot()?.values?.end ?? 0)
+        .then(() => this.#store.upkeep(isRefused ? 0 : freeBytes))
         .catch((error: Error) => host.warn(`unused space of the store cannot be freed: ${error.message}`))
         .finally(() => (this.#upkeep = undefined))
     }, UPKEEP_MS)

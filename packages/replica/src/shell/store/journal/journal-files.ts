@@ -3,16 +3,16 @@
 // structure of their own, because the snapshot holds the boundaries and the checksums of the blocks. A packed
 // block (V1) is followed by a hole up to its original length, so the files may be sparse.
 import { closeSync, existsSync, openSync, read, readdirSync, statSync } from 'node:fs'
-import { link, mkdir, open, rename, rm, stat, writeFile, type FileHandle } from 'node:fs/promises'
+import { link, mkdir, open, rename, rm, stat, type FileHandle } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { retryWhileOutOfFiles } from '@coppice/runtime/server'
 import { contiguousStart } from '../../../core/storage/journal-content.js'
 import type { Position } from '../../../core/journal/record.js'
-import type { BlockRequest } from '../../../core/journal/requests.js'
+import type { BlockRequest, FillRequest } from '../../../core/journal/requests.js'
 import { namesIn } from '../../values/file-check.js'
 import { gather, readBlocks } from './journal-reads.js'
-import { writeAll } from '../write-all.js'
+import { writeAll, writePieces, type Piece } from '../write-all.js'
 
 /** @internal The directory of the journal's files within a data directory. */
 export const JOURNAL_DIR = 'journal'
@@ -112,7 +112,7 @@ export class JournalFiles {
     if (request.op !== 'drop' || request.below > (this.#batch?.at ?? 0)) this.#batch = undefined
     return this.#queued(async () => {
       if (request.op === 'sync') await this.#sync()
-      else if (request.op === 'fill') await this.#fill(request.id, request.at, Buffer.concat(request.blocks))
+      else if (request.op === 'fill') await this.#fill(request)
       else if (request.op === 'link') await this.#link(request)
       else if (request.op === 'keep') await this.#remove((file) => file.id !== request.id)
       else await this.#remove((file) => file.id === request.id && file.at + file.length <= request.below)
@@ -250,12 +250,17 @@ export class JournalFiles {
   }
 
   /** Overwrites the files that overlap the bytes, and creates a file for each gap between them. */
-  async #fill(id: number, at: Position, bytes: Uint8Array): Promise<void> {
-    const end = at + bytes.length
+  async #fill({ id, at, blocks, lengths }: FillRequest): Promise<void> {
+    const pieces: Piece[] = []
+    let end = at
+    for (const [i, bytes] of blocks.entries()) {
+      pieces.push({ at: end, bytes })
+      end += lengths?.[i] ?? bytes.length
+    }
     for (let next = at; next < end;) {
       const [file] = this.#filesWith(id, next, end)
       if (file === undefined || file.at > next) {
-        await this.#insert(id, next, bytes.subarray(next - at, (file?.at ?? end) - at))
+        await this.#insert({ id, at: next, length: (file?.at ?? end) - next }, pieces)
         next = file?.at ?? end
         continue
       }
@@ -268,8 +273,8 @@ export class JournalFiles {
       )
       if (!handle) continue
       try {
-        for (const to = Math.min(end, file.at + file.length); next < to;)
-          next += (await handle.write(bytes, next - at, to - next, next - file.at)).bytesWritten
+        await writePieces(handle, file, pieces)
+        next = file.at + file.length
         await handle.datasync()
       } finally {
         await handle.close()
@@ -287,7 +292,9 @@ export class JournalFiles {
       const at = Math.max(from, file.at)
       const length = Math.min(to, file.at + file.length) - at
       if (length < file.length || file === newest)
-        await this.#insert(id, at, await this.#read({ op: 'read', id: source, at, length }))
+        await this.#insert({ id, at, length }, [
+          { at, bytes: await this.#read({ op: 'read', id: source, at, length }) },
+        ])
       else {
         await link(this.#pathOf(file), this.#pathOf({ id, at, length }))
         this.#add({ ...file, id })
@@ -296,11 +303,19 @@ export class JournalFiles {
   }
 
   /** A restart takes the bytes of a file for intact, so the file gets its name only when they are durable. */
-  async #insert(id: number, at: Position, bytes: Uint8Array): Promise<void> {
-    const file = { id, at, length: bytes.length }
+  async #insert(file: JournalFile, pieces: readonly Piece[]): Promise<void> {
+    const { id, at, length } = file
     const unfinished = join(this.#dir, UNFINISHED)
     await this.#makeDirectory()
-    await retryWhileOutOfFiles(() => writeFile(unfinished, bytes, { mode: 0o600, flush: true }))
+    const handle = await retryWhileOutOfFiles(() => open(unfinished, 'w', 0o600))
+    try {
+      await writePieces(handle, file, pieces)
+      await handle.truncate(length)
+      await handle.sync()
+      file.holeBytes = Math.max(0, length - 512 * (await handle.stat()).blocks)
+    } finally {
+      await handle.close()
+    }
     await this.#remove((each) => each.id === id && each.at === at)
     await rename(unfinished, this.#pathOf(file))
     this.#add(file)
