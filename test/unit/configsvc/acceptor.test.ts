@@ -149,6 +149,7 @@ describe('Proposer', () => {
       now: 0,
       electorate: new Electorate(servers),
       groups: 1,
+      storable: (next: ConfigState) => next,
       onProposing: vi.fn<ProposerHost['onProposing']>(),
       out,
       send: vi.spyOn(out, 'send'),

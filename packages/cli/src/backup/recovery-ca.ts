@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { Authority, currentNames, readNames, storeNames, writeAuthority } from '@coppice/authority'
 import { readClientTrust, storeClientTrust } from '@coppice/authority/internal/helpers'
 import { parseHostPort, type BackupManifest } from '@coppice/protocol'
+import { certificatesIn } from '@coppice/runtime'
 import { isDirectory } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine } from '@coppice/server/internal/host'
@@ -38,10 +39,14 @@ export async function chooseCa(
 
 /** Reads the CA that this host trusts from a backup file, or from a location of scheduled backups. */
 async function readBackedUpCa(settings: Settings, given: string, { replicaDir }: Survivor): Promise<BackedUpCa> {
-  const trusted = credentialsIn(replicaDir)?.rootFingerprints ?? []
+  const trusted = credentialsIn(replicaDir)?.roots.trim()
   // A CA that the cluster has dropped must not come back.
-  const isCurrent = ({ manifest }: OpenedBackup): boolean =>
-    manifest?.ca.toSorted().join() === trusted.toSorted().join()
+  const isCurrent = ({ manifest }: OpenedBackup): boolean => {
+    const roots = certificatesIn(manifest?.authority?.certificates ?? '').filter(
+      ({ issuer, subject }) => issuer === subject,
+    )
+    return roots.join('').trim() === trusted
+  }
   const file = isDirectory(given)
     ? await chooseWithCaKey(settings, given, isCurrent)
     : await withBackup(settings, given, (opened) => opened)

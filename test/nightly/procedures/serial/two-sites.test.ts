@@ -1,5 +1,6 @@
 // Runs the commands of docs/operating/standbys.md under writes: a move to the far site and back, and then the loss of the
 // first site, a recovery and the return. The manual's address 10.0.0.N is 127.0.0.N here.
+import type { ChildProcess } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -65,6 +66,19 @@ async function fullCopies(at: Host, since: number): Promise<string[]> {
   return later.filter(({ how }) => how === 'full').map(({ id }) => id)
 }
 
+/** Returns a location with one scheduled backup. */
+async function scheduledBackup(recipient: string): Promise<string> {
+  const location = join(dir, 'scheduled')
+  let schedule: ChildProcess | undefined
+  const ended = host(1).coppice(['backup', location, '--every', '1h', '--encrypt-to', recipient], {
+    onStarted: (child) => void (schedule = child),
+  })
+  await eventually('a backup', () => on(1, `backup verify ${location} --identity backup.key`))
+  schedule!.kill()
+  await ended
+  return location
+}
+
 const expectHealthy = (at: Host): Promise<void> => eventually('a healthy cluster', () => succeeds(at, 'doctor'))
 
 describe.skipIf(process.platform !== 'linux')('two sites', { timeout: 4 * STEP_MS }, () => {
@@ -106,12 +120,22 @@ describe.skipIf(process.platform !== 'linux')('two sites', { timeout: 4 * STEP_M
   test('after the loss of the first site, the standby recovers with the same CA, and the cluster returns', async () => {
     await on(1, `certs names --add ${NAME}`)
     const recipient = (await on(1, 'backup keygen backup.key')).trim()
+    await on(1, `backup sunday.backup --encrypt-to ${recipient}`)
+    await on(1, 'certs rotate-ca')
     await on(1, `backup monday.backup --encrypt-to ${recipient}`)
+    const location = await scheduledBackup(recipient)
     await eventually('the copy', () => on(4, 'kv get steps/2 --stale'))
     await Promise.all([1, 2, 3].map((n) => host(n).remove()))
     const [stop, plan, recover, ...way] = runbook('When the first site is lost', 'standbys.md')
     await run(stop!)
     expect(await on(4, 'recover --dry-run')).toMatch(/any other group: LOST[^]*a new CA is created.*--ca-from/)
+    const planWith = (backup: string) =>
+      host(4).coppice(['recover', '--dry-run', '--ca-from', backup, '--identity', join(dir, 'backup.key')])
+    expect(await planWith(join(dir, 'sunday.backup'))).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('another CA'),
+    })
+    expect((await planWith(location)).out).toContain('taken from the backup')
     expect(await run(plan!)).toContain("The key of the cluster's CA is taken from the backup")
     await run(recover!)
     const shown = (): X509Certificate => new X509Certificate(serversOf(host(4))[0].credentials.chain)

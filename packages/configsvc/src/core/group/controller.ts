@@ -24,7 +24,6 @@ import type {
   ServerStore,
   StoreId,
 } from '@coppice/protocol'
-import { ROLES_PROTOCOL } from '@coppice/protocol/internal/helpers'
 import { ExpectedBack } from './expected-back.js'
 import { PrimaryAffinity } from './affinity.js'
 import type {
@@ -465,7 +464,6 @@ export class GroupController {
   #adaptLayout(): void {
     const host = this.#host
     if (this.#isAdapting || host.main === undefined || adapted(host.chosen, host.main) === undefined) return
-    if (host.votersBefore(ROLES_PROTOCOL).length > 0) return
     this.#isAdapting = true
     this.#update(
       (s) => adapted(s, s.group === DEFAULT_GROUP ? s : host.main!),

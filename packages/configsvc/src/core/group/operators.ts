@@ -3,14 +3,14 @@
 import { holdRefusal, readsTimeoutBounds, MAX_ADMIN_RESULTS, withTimeouts } from '@coppice/protocol'
 import { DEFAULT_GROUP, SIZE_PROTOCOL, THIS_RELEASE, TIMEOUTS_PROTOCOL } from '@coppice/protocol'
 import { ROLES_PROTOCOL } from '@coppice/protocol/internal/helpers'
-import type { AdminResult, ClientToConfig, ConfigState, ConnectionId, NodeId } from '@coppice/protocol'
+import type { AdminResult, ClientToConfig, ClusterSize, ConfigState, ConnectionId, NodeId } from '@coppice/protocol'
 import { MAX_WAITING_ADMINS, OPERATOR_TRIES } from '../tuning.js'
 import type { ControllerHost } from './controller-host.js'
 import { ended } from './ended.js'
 import { withoutServers, withRole } from './layout.js'
 import type { Asker, PendingAdmin } from './pending-admin.js'
 import { placementFor } from './placement.js'
-import { placementOf, withPlacement } from './preference.js'
+import { withPlacement } from './preference.js'
 
 export type AdminRequest = Extract<ClientToConfig, { kind: 'admin' }>
 
@@ -135,7 +135,7 @@ export class Operators {
     if (admin === undefined) return
     this.#concluding.push(admin)
     this.#host.update(
-      (s) => withResult(result.ok ? asAsked(s, admin, this.#host) : s, result),
+      (s) => withResult(result.ok ? asAsked(s, admin, this.#host.main?.size) : s, result),
       () => {
         this.#concluding.splice(this.#concluding.indexOf(admin), 1)
         this.#answer(admin.askers, result)
@@ -201,7 +201,7 @@ export function withResult(s: ConfigState, result: AdminResult): ConfigState {
 }
 
 /** Returns the register after a request that was carried out without a new epoch. */
-function asAsked(s: ConfigState, admin: PendingAdmin, host: ControllerHost): ConfigState {
+function asAsked(s: ConfigState, admin: PendingAdmin, clusterSize: ClusterSize | undefined): ConfigState {
   const { to, handover, standbys, affinity, timeouts, size, remove, unregister, roles } = admin
   if (roles !== undefined) return roles.ids.reduce((state, id) => withRole(state, id, roles.mayVote), s)
   if (size !== undefined) return withPlacement(s.group === DEFAULT_GROUP ? { ...s, size } : s, { followsSize: true })
@@ -210,13 +210,11 @@ function asAsked(s: ConfigState, admin: PendingAdmin, host: ControllerHost): Con
   if (unregister !== undefined) {
     // P7: a member is never unregistered, because the leader needs the member's address to seal the epoch.
     const outside = unregister.filter((id) => !s.members.includes(id))
-    const next = withoutServers(s, outside)
-    const canStoreVacancy = host.votersBefore(ROLES_PROTOCOL).length === 0
-    return canStoreVacancy ? next : withPlacement(next, { ...placementOf(next), vacantStandbys: s.vacantStandbys })
+    return withoutServers(s, outside)
   }
   if (affinity !== undefined)
     return { ...s, params: { ...s.params, affinity: { ...s.params.affinity, mode: affinity } } }
-  return handover ? s : withPlacement({ ...s, wanted: to.length }, placementFor(s, host.main?.size, to, standbys))
+  return handover ? s : withPlacement({ ...s, wanted: to.length }, placementFor(s, clusterSize, to, standbys))
 }
 
 /** Truncates the result to the register's limits, because a value that acceptors cannot parse would never be chosen. */
