@@ -65,6 +65,8 @@ export class Watches implements Task {
   #hasNew = false
   /** The started watchers that have had no message yet. */
   readonly #unanswered = new Set<Watch>()
+  /** The watchers from now that catch up with the changes since their start. They count as up to date. */
+  readonly #joining = new Set<Watch>()
   /** The live watchers that get a progress notification once the scan has passed an index. */
   readonly #wantProgress = new Map<Watch, Index>()
   /** Watchers whose first index lies above `#headIndex`. */
@@ -246,7 +248,7 @@ export class Watches implements Task {
   }
 
   #deliveredTo(position: Position): void {
-    this.#log.undelivered.watchedFrom = position
+    if (this.#joining.size === 0) this.#log.undelivered.watchedFrom = position
     this.#log.releaseUndelivered(Math.min(position, this.#lagging.oldest))
   }
 
@@ -390,6 +392,7 @@ export class Watches implements Task {
       else {
         this.#meter.left -= WATCHES.messageWork
         this.#unanswered.add(watch)
+        if (watch.isFromNow) this.#joining.add(watch)
         this.#lagging.start(watch)
       }
     }
@@ -427,6 +430,7 @@ export class Watches implements Task {
 
   #goLive(watch: Watch): void {
     this.#lagging.delete(watch)
+    this.#joining.delete(watch)
     this.#live.add(watch)
     this.#notify(watch)
     this.#announceEndOf(this.#headIndex, watch)
@@ -443,6 +447,7 @@ export class Watches implements Task {
   #leaveScan(watch: Watch): void {
     this.#live.delete(watch)
     this.#lagging.delete(watch)
+    this.#joining.delete(watch)
     this.#wantProgress.delete(watch)
   }
 
