@@ -14,7 +14,6 @@ export { lockDataDir, type DataDirLock } from './disk/data-dir-lock.js'
 /** @internal */
 export { FileChanges } from './disk/file-changes.js'
 export { openLmdb, type Lmdb, type LmdbKey, type LmdbOptions, type LmdbTable } from './disk/lmdb.js'
-export { muteLmdbWriteErrors } from './disk/lmdb-refusals.js'
 export { openStoredCluster, type ClusterMark, type StoredCluster } from './disk/stored-cluster.js'
 export {
   createLogger,

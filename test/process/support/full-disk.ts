@@ -108,8 +108,12 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   })
   onTestFinished(() => cluster.stop())
   const refused: string[] = []
+  const stackTraces: string[] = []
   for (const server of cluster.processes)
-    server.onLine = (line) => refused.push(/no space for (\S+) \(ENOSPC, \d+ MiB free\)/.exec(line)?.[1] ?? '')
+    server.onLine = (line) => {
+      refused.push(/no space for (\S+) \(ENOSPC, \d+ MiB free\)/.exec(line)?.[1] ?? '')
+      if (/^Error: |Input\/output error/.test(line)) stackTraces.push(line)
+    }
   const db = await cluster.connect({ timeout: '120s' })
   const model = new ValueModel(VALUE_BYTES)
   await model.write(db, upTo((dataMib * MiB) / VALUE_BYTES + 1))
@@ -168,5 +172,6 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   }
   for (const replica of cluster.replicas)
     expect(countOf(replica, 'historyLost') + countOf(replica, 'historyDamaged')).toBe(0)
+  expect(stackTraces, 'what lmdb has printed').toEqual([])
   return { cluster, db, model }
 }

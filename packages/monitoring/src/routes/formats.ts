@@ -1,6 +1,6 @@
 // /formats: the data format of every group that this replica hosts, from which `coppice status` derives how far the
 // cluster can be downgraded.
-import { newestBackupFormat, type GroupName, type Release } from '@coppice/protocol'
+import { EARLIER_RELEASES, type GroupName, type Release } from '@coppice/protocol'
 import type { ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../http/route.js'
 
@@ -17,6 +17,8 @@ export interface Formats {
   readonly groups: readonly { readonly group: GroupName; readonly format: string }[]
 }
 
+const WITHOUT_BACKUP_FORMAT_3 = EARLIER_RELEASES.slice(0, EARLIER_RELEASES.indexOf('0.9.0') + 1)
+
 export function formatsRoute(hosted: () => readonly ObservedServer[]): Route {
   return {
     for: 'readers',
@@ -26,7 +28,8 @@ export function formatsRoute(hosted: () => readonly ObservedServer[]): Route {
         [own, storeFormat].flatMap((format) => (format === undefined ? [] : { group, format })),
       )
       const hold = all[0]?.holdVersion
-      sendJson(response, { hold, backupFormat: newestBackupFormat(hold), groups } satisfies Formats)
+      const backupFormat = hold !== undefined && WITHOUT_BACKUP_FORMAT_3.includes(hold) ? 2 : 3
+      sendJson(response, { hold, backupFormat, groups } satisfies Formats)
     },
   }
 }

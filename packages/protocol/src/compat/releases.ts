@@ -64,17 +64,8 @@ export function readsValueFiles(release: Release): boolean {
   return isAtLeast(release, '0.7.0')
 }
 
-/**
- * The newest format of backup files to write for a release.
- * @internal
- */
-export function newestBackupFormat(release: Release = THIS_RELEASE): 2 | 3 {
-  return isAtLeast(release, '0.10.0') ? 3 : 2
-}
-
 function isAtLeast(release: Release, first: Release): boolean {
-  const all = [...EARLIER_RELEASES, THIS_RELEASE]
-  return all.indexOf(release) >= all.indexOf(first)
+  return release === THIS_RELEASE || EARLIER_RELEASES.indexOf(release) >= EARLIER_RELEASES.indexOf(first)
 }
 
 /**

@@ -190,8 +190,9 @@ async function runServer(
   // Validate the address before the server waits for the config servers.
   const problem = flags.advertise === undefined ? undefined : advertiseProblem(flags.advertise)
   if (problem !== undefined) throw new ExitError(EXIT.usage, `--${problem}`)
-  const { createLogger, fenceOf, muteLmdbWriteErrors, onShutdownSignals, queueStandardStreams, tuneCollector } =
+  const { createLogger, fenceOf, onShutdownSignals, queueStandardStreams, tuneCollector } =
     await import('@coppice/runtime/server')
+  const { muteLmdbWriteErrors } = await import('@coppice/runtime/internal/helpers')
   queueStandardStreams()
   muteLmdbWriteErrors()
   tuneCollector()
