@@ -326,6 +326,7 @@ export class Cluster {
         plan.past ||
         plan.etcd ||
         plan.counts ||
+        plan.quotas === true ||
         plan.programs !== 'newest',
       leaseMs: plan.params.leaseMs,
       poison: plan.poison,

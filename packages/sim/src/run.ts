@@ -75,6 +75,7 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
           txns: false,
           merges: false,
           counts: false,
+          quotas: false,
           past: false,
           etcd: false,
           watchers: false,

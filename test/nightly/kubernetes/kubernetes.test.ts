@@ -16,3 +16,15 @@ test.for(['64MiB', '16KiB'])(
     expect(ran, ran.err).toMatchObject({ code: 0, out: expect.stringMatching(/passed, through [1-9]\d* kills/) })
   },
 )
+
+test(
+  'with a quota on events, a flood of them leaves the control plane working',
+  { timeout: 660_000 },
+  async ({ skip }) => {
+    const ran = await runNode([SCRIPT, '--minutes', '0', '--kill-every', '0', '--event-quota', '512KiB'], {
+      timeoutMs: 600_000,
+    })
+    skip(ran.out.startsWith('skipped'), ran.out)
+    expect(ran, ran.err).toMatchObject({ code: 0, out: expect.stringMatching(/ and [1-9]\d* refused[^]*passed/) })
+  },
+)

@@ -58,6 +58,7 @@ export class Site {
   #command: string
   #port = ''
   #started = 0
+  #hasQuota = false
 
   /** The hosts run `release` until they are upgraded. */
   constructor(random: () => number, release?: string) {
@@ -106,6 +107,16 @@ export class Site {
     const key = `written/${this.written.length}`
     await succeeds(this.running, 'kv', 'put', key, 'yes')
     this.written.push(key)
+    if (this.#command === COMMAND) await this.#checkQuota()
+  }
+
+  /** A quota is set once, as soon as the hosts run this release. It and its usage must outlast every procedure. */
+  async #checkQuota(): Promise<void> {
+    if (!this.#hasQuota) await succeeds(this.running, 'quota', 'set', 'written/', '1MiB')
+    this.#hasQuota = true
+    const used = this.written.reduce((sum, key) => sum + key.length + 'yes'.length + 100, 0)
+    const { quotas } = JSON.parse(await succeeds(this.running, 'quota', 'ls', '-o', 'json'))
+    expect(quotas).toEqual([{ prefix: 'written/', limit: 2 ** 20, used }])
   }
 
   async report(command: string) {

@@ -175,3 +175,22 @@ export async function countUnderWatch(api, goesOn) {
   }
   return Promise.race([watch(), write()]).finally(() => done.abort())
 }
+
+/** Creates events from many clients at once while `goesOn`. `onRefused` is called when the store has no space for one. */
+export async function floodEvents(api, goesOn, onRefused) {
+  const counts = { stored: 0, refused: 0 }
+  const involvedObject = { kind: 'ConfigMap', namespace: 'default', name: 'counter' }
+  const event = { metadata: { generateName: 'flood-' }, involvedObject, message: 'x'.repeat(1_000) }
+  const create = async () => {
+    while (goesOn()) {
+      const { status, body } = await api.once('POST', `${DEFAULT}/events`, event)
+      if (status === 201) counts.stored++
+      else if (/database space exceeded/.test(body.message)) {
+        counts.refused++
+        onRefused()
+      } else assert.ok(status >= 500 || status === 429, JSON.stringify(body))
+    }
+  }
+  await Promise.all(Array.from({ length: 16 }, create))
+  return counts
+}

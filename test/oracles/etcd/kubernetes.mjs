@@ -1,21 +1,23 @@
 #!/usr/bin/env node
 // Runs Kubernetes on Coppice, and repeats the checks of kubernetes-checks.mjs while the primary is killed.
 //
-//   node test/oracles/etcd/kubernetes.mjs [--minutes 10] [--kill-every 10] [--tls]
+//   node test/oracles/etcd/kubernetes.mjs [--minutes 10] [--kill-every 10] [--tls] [--event-quota 1MiB]
 //
 // --kill-every is in seconds, and 0 kills nothing. On a slow host, a kill waits until the replica that was killed before
-// is a member again. The control plane comes from conda-forge, by micromamba.
+// is a member again. --event-quota sets a quota for events, and floods it meanwhile. The control plane comes from conda-forge, by micromamba.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { installKubernetes, startControlPlane } from './control-plane.mjs'
-import { countUnderWatch, KUBERNETES_CHECKS } from './kubernetes-checks.mjs'
-import { startCoppice } from '../../kit/servers.mjs'
+import { countUnderWatch, floodEvents, KUBERNETES_CHECKS } from './kubernetes-checks.mjs'
+import { until } from '../../kit/index.mjs'
+import { PATIENCE_MS, startCoppice } from '../../kit/servers.mjs'
 
 const options = {
   minutes: { type: 'string', default: '10' },
   'kill-every': { type: 'string', default: '10' },
   'value-cache': { type: 'string' },
+  'event-quota': { type: 'string' },
   tls: { type: 'boolean', default: false },
 }
 const { values } = parseArgs({ options })
@@ -44,8 +46,10 @@ else {
 async function check(cluster, { api, isRunning }) {
   const end = performance.now() + minutes * 60_000
   let isChecking = true
+  let isFlooded = values['event-quota'] === undefined
   let kills = 0
   const repeatChecks = async () => {
+    await until('the first refused event', () => isFlooded, PATIENCE_MS)
     for (let round = 1; round === 1 || performance.now() < end; round++) {
       const all = Object.entries(KUBERNETES_CHECKS).map(async ([name, run], i) => {
         await run(api, `round${round}-check${i}`)
@@ -63,11 +67,24 @@ async function check(cluster, { api, isRunning }) {
       await cluster.killPrimary()
     }
   }
+  const flood = async () => {
+    if (values['event-quota'] === undefined) return
+    await cluster.command('quota', 'set', '/registry/events/', values['event-quota'])
+    const { stored, refused } = await floodEvents(
+      api,
+      () => isChecking,
+      () => (isFlooded = true),
+    )
+    const [{ used, limit }] = JSON.parse(await cluster.command('quota', 'ls', '-o', 'json')).quotas
+    assert.ok(used >= limit && used < 2 * limit, `events use ${used} of ${limit} bytes`)
+    console.log(`${stored} events were stored and ${refused} refused; they use ${used} of ${limit} bytes`)
+  }
   const counting = countUnderWatch(api, () => isChecking)
   const [{ writes, longestWriteMs }] = await Promise.all([
     counting,
     repeatChecks().finally(() => (isChecking = false)),
     kill(),
+    flood(),
   ])
   assert.ok(isRunning(), 'a process of the control plane has exited')
   console.log(

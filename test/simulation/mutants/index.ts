@@ -8,6 +8,7 @@ import { ORDER_MUTANTS } from './order.js'
 import { OVERLOAD_MUTANTS } from './overload.js'
 import { PAUSE_MUTANTS } from './pauses.js'
 import { QUIET_MUTANTS } from './quiet.js'
+import { QUOTA_MUTANTS } from './quotas.js'
 import { PAST_MUTANTS } from './past.js'
 import { COUNT_MUTANTS } from './counts.js'
 import { DISK_MUTANTS } from './disks.js'
@@ -55,6 +56,7 @@ export const MUTANTS: readonly MutantDefinition[] = [
   ...ETCD_MUTANTS,
   ...GRACE_MUTANTS,
   ...COUNT_MUTANTS,
+  ...QUOTA_MUTANTS,
   ...CACHE_MUTANTS,
   ...WATCH_MUTANTS,
   ...LOCK_MUTANTS,

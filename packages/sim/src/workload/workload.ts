@@ -20,6 +20,7 @@ import { MergeClients } from './merge-clients.js'
 import { NowClients } from './now-clients.js'
 import { OrderClients } from './order-clients.js'
 import { PastClients } from './past-clients.js'
+import { QuotaClients } from './quota-clients.js'
 import { TimeClients } from './time-clients.js'
 import { TokenClients } from './token-clients.js'
 import { TxnClients } from './txn-clients.js'
@@ -52,6 +53,7 @@ export class Workload {
   readonly past: PastClients
   readonly etcd: EtcdClients
   readonly counts: CountClients
+  readonly quotas: QuotaClients
   readonly watches: WatchClients
   readonly now: NowClients
   readonly endings: EndingClients
@@ -84,6 +86,7 @@ export class Workload {
     this.past = new PastClients(this.tasks)
     this.etcd = new EtcdClients(this.tasks)
     this.counts = new CountClients(this.tasks)
+    this.quotas = new QuotaClients(this.tasks)
     this.watches = new WatchClients(this.tasks)
     this.now = new NowClients(this.tasks)
     this.endings = new EndingClients(this.tasks)
@@ -107,6 +110,7 @@ export class Workload {
     if (plan.past) this.past.start()
     if (plan.etcd) this.etcd.start()
     if (plan.counts) this.counts.start()
+    if (plan.quotas === true) this.quotas.start()
     if (plan.watchers) {
       this.watches.start()
       this.now.start()
