@@ -28,6 +28,8 @@ const ADDED = [
   '',
   // Errors are recognized across copies of the packages, except by a replica that evaluates a merge.
   'recognizeAllCopies isOwnMergeError',
+  // The client of quotas parses sizes, and the store counts its limits for each token.
+  'parseSize TokenCounts',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

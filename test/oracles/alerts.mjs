@@ -47,6 +47,7 @@ function well() {
     add('coppice_space_headroom_ratio', { server, group, resource: 'disk' }, (i) => 180 - (i % 40) / 20)
     add('coppice_space_headroom_ratio', { server, group, resource: 'memory' }, (i) => 5 + (i % 9) / 10)
     add('coppice_no_space', { server, group }, () => 0)
+    add('coppice_quota_used_ratio', { server, group, prefix: 'logs/' }, (i) => (i % HOUR === 5 ? 0.9 : 0.5))
     add('coppice_primary', { server, group }, () => (server === 'r1' ? 1 : 0))
     add('coppice_certificate_left_seconds', { server, group }, (i) => 12 * DAY_S - i * EVERY_S)
     add('coppice_certificate_valid_seconds', { server, group }, () => 30 * DAY_S)
@@ -161,6 +162,11 @@ const FAULTS = [
     what: 'the group refuses what needs room',
     alerts: ['CoppiceNoSpace'],
     change: ({ name }) => (name === 'coppice_no_space' ? 1 : undefined),
+  },
+  {
+    what: 'a prefix is near its quota',
+    alerts: ['CoppiceQuotaNearlyFull'],
+    change: ({ name }) => (name === 'coppice_quota_used_ratio' ? 0.85 : undefined),
   },
   {
     what: 'certificates are not renewed',

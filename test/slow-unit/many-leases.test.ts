@@ -19,6 +19,6 @@ test('from vkv/11 on, leases have no limit and leave room for sessions, also aft
   m.machine.use('vkv/11')
   for (const each of [m, m.reloaded()]) {
     expect([grant(each, MAX_SESSIONS + 1), open(each)]).toEqual([EtcdStatus.OK, WRITE_OK])
-    expect(each.machine.limitsInUse).toContainEqual({ name: 'sessions', used: 1, limit: MAX_SESSIONS })
+    expect(each.machine.limitsInUse[0]).toMatchObject({ name: 'sessions', used: 1, limit: MAX_SESSIONS })
   }
 })

@@ -10,6 +10,7 @@ import type {
   NodeId,
   ReplicaToClient,
   StrandedReport,
+  TokenUsage,
   CopiedStore,
 } from '@coppice/protocol'
 import type { Connect } from '@coppice/runtime'
@@ -60,8 +61,8 @@ export interface ObservedServer {
   readonly dataDir?: string | undefined
   /** The tokens of a replica's group. */
   readonly tokens?: {
-    /** Each token's name and the hashes of its secrets, in the order of creation. */
-    all(): Iterable<{ readonly id: string; readonly hashes: readonly string[] }>
+    /** Each token's name, the hashes of its secrets and its usage, in the order of creation. */
+    all(): Iterable<{ readonly id: string; readonly hashes: readonly string[]; readonly usage?: TokenUsage }>
     /** Returns the reason why this caller may not list the tokens, or undefined if it may. */
     refusalOf(who: CallerCredentials): Promise<HttpRefusal | undefined>
   }

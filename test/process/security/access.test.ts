@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { connect } from '@coppice/vkv'
+import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { COMMAND, type Ran, runCommand } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
@@ -87,6 +87,54 @@ test('a metrics token reads the metrics of all groups, and no data', async () =>
   ])
     await expect(call()).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   await db.close()
+})
+
+test('a team reaches its quota alone, and the operator sees who uses what', async () => {
+  const tokenOf = (name: string, scope: string, ...flags: string[]) =>
+    operator('token', 'create', name, '--scope', scope, ...flags)
+  const [logs, shop, admin] = await Promise.all(
+    [
+      await tokenOf('logs', 'read,write,lock', '--prefix', 'logs/'),
+      await tokenOf('web', 'read,write,lock', '--prefix', 'web/'),
+      await tokenOf('quotas', 'admin'),
+    ].map((token) => connect(printed.url, { token, timeout: '60s' })),
+  ).then((all) => all as [Db, Db, Db])
+  const everything = await connect(printed.url, { token: printed.appToken, timeout: '60s' })
+  onTestFinished(async () => void (await Promise.all([logs, shop, admin, everything].map((db) => db.close()))))
+  await admin.quotas.set('logs/', '1KiB')
+  for (const db of [logs, everything])
+    await expect(db.quotas.delete('logs/')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+
+  const once = { idempotencyKey: 'event-1' }
+  await logs.kv.put('logs/1', 'x'.repeat(1_000), once)
+  await shop.kv.put('web/1', 'x', once)
+  await expect(logs.kv.put('logs/2', '')).rejects.toMatchObject({
+    code: 'NO_SPACE',
+    outcome: 'not-applied',
+    message: expect.stringContaining('the prefix "logs/" uses 1106 bytes, and its quota is 1024'),
+  })
+  await logs.session()
+  await logs.withLock('logs/job', () => undefined)
+  const event = logs.kv.watch('logs/', { from: 1 })
+  await event.next()
+  expect(await shop.quotas.list()).toEqual([])
+
+  const listed: { id: string; usage: object }[] = JSON.parse(await operator('token', 'ls', '-o', 'json'))
+  expect(listed.find(({ id }) => id === 'logs')!.usage).toEqual({
+    requests: expect.toSatisfy((count) => count >= 6),
+    bytes: expect.toSatisfy((count) => count > 1_000),
+    sessions: 1,
+    watches: expect.toSatisfy((count) => count >= 1),
+    idempotencyKeys: 1,
+  })
+  expect(await operator('quota', 'ls')).toMatch(/^logs\/ +1\.1 KiB +1(\.0)? KiB +108 %$/m)
+  expect((await host.coppice(['doctor'])).out).toContain('the prefix "logs/" in group main uses 108 % of its quota')
+  const { body } = await httpsGet(replica, '/metrics', ca, printed.token)
+  expect(body).toMatch(/^coppice_quota_used_ratio\{.*prefix="logs\/".*\} 1\.08/m)
+
+  await logs.kv.delete('logs/1')
+  await logs.kv.put('logs/2', '')
+  expect([await admin.quotas.delete('logs/'), await admin.quotas.delete('logs/')]).toEqual([true, false])
 })
 
 test('a token for several groups is rotated and revoked in all, and another token of that name is kept', async () => {

@@ -61,4 +61,12 @@ export const INTERNAL: readonly Difference[] = [
     error: 'expected 0 to be greater than 200',
     reason: 'The test counts the second write request of each condition, but a condition reads first and writes once.',
   },
+  ...['0.8.0', '0.9.0'].map((release) => ({
+    release,
+    file: 'vkv/delete-range.test.ts',
+    titles: ['each added custom type exists in all versions'],
+    line: 103,
+    error: '+   "vkv/12",',
+    reason: 'The test lists every data format of the store, and a later release adds formats to that list.',
+  })),
 ]

@@ -79,6 +79,7 @@ const REPLICA: ServerStats = {
     slowWatchers: 0,
     clerks: 0,
     holds: { keys: 1 },
+    limits: [{ name: 'quota', prefix: 'logs/', used: 1, limit: 2 }],
   },
 }
 

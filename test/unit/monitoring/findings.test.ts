@@ -195,6 +195,28 @@ test.each([
   expect(found[0]!.next).toContain(next)
 })
 
+test('a warning about a limit names the largest holder', () => {
+  const holder = { token: 9, name: 'token logs', used: 90 }
+  const causeOf = (vitals: Parameters<typeof replica>[0], more = {}) =>
+    findingsOf(cluster({ r1: { vitals: { ...replica(vitals).vitals, ...more } } }), 'server').map(({ cause }) => cause)
+  expect(causeOf({ limits: [{ name: 'sessions', used: 90, limit: 100, holder }] })).toEqual([
+    'token logs has 90 sessions in group main, and its limit is 100',
+  ])
+  const holders = { watches: holder, connections: holder }
+  expect([
+    ...causeOf({ limits: [{ name: 'lockWaiters', used: 190, limit: 200, holder }] }),
+    ...causeOf({ watches: { count: 5_100, mostOfOne: 5_000 }, holders }),
+    ...causeOf({ holders }, { connections: { count: 95, most: 96, files: 128 } }),
+  ]).toEqual(Array(3).fill(expect.stringMatching(/; token logs has the most, 90$/)))
+})
+
+test('a quota is reported from 80 % on', () => {
+  const limits = [79, 80].map((used) => ({ name: 'quota', prefix: `${used}/`, used, limit: 100 }) as const)
+  expect(findingsOf(cluster({ r1: replica({ limits }) }), 'server')).toMatchObject([
+    { name: 'quota', cause: 'the prefix "80/" in group main uses 80 % of its quota: 80 of 100 bytes' },
+  ])
+})
+
 test('a far member is only a hint, and only if distance makes it much slower than the other backup', () => {
   const found = (nearMs: number, farMs: number, diskMs = 2, state: Partial<ConfigState> = {}) => {
     const backupWaits = [

@@ -31,7 +31,7 @@ function replica(stream = 0) {
     scheduler: { activate: () => undefined },
     recovered: { changes },
     rules: {},
-    access: { callers: { anyAsked: false }, asks: () => false, permitOf: () => FREE },
+    access: { callers: { anyAsked: false }, asks: () => false, tokenOf: () => 0, permitOf: () => FREE },
     reply: (connection: number, message: ReplicaToClient) => {
       if (message.kind !== 'changes') return
       const { buffer, start, end } = message.changes

@@ -21,6 +21,7 @@ import {
 } from '@coppice/vkv/internal'
 import { ExpiryIndex, EXPIRY_LOCK, readOrdered } from '../../../packages/vkv/src/core/table/expiry-index.js'
 import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
+import { Owners } from '../../../packages/vkv/src/core/store/lifetimes/owners.js'
 import { Grace } from '../../../packages/vkv/src/core/store/grace.js'
 import { LockTable } from '../../../packages/vkv/src/core/store/locks/lock-table.js'
 import { Table } from '../../../packages/vkv/src/core/table/table.js'
@@ -63,6 +64,7 @@ class Driven {
       waiting,
       new Grace(new Table(), this.expiries),
       (session) => this.sessions.has(session),
+      new Owners(new Table()),
       this.#maxWaiters,
     )
   }

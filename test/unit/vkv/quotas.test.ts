@@ -60,13 +60,16 @@ const etcdStepsOf = (all: Writes, lease: bigint): etcd.RequestOp[] =>
     return { requestPut: { ...common, value: next, lease, ignoreValue: false, ignoreLease: false } }
   })
 
+let keyedWrites = 0
 const anyRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.tuple(key, value).map(([k, v]) => request([k], () => encodePut(bytes(k), v))),
   fc.tuple(key, value).map(([k, v]) => request([k], () => encodePut(bytes(k), v, {}, { ttlMs: 500 }))),
   fc.tuple(key, value).map(([k, v]) => request([k], (session) => encodePut(bytes(k), v, {}, { session }))),
   fc
     .tuple(key, value)
-    .map(([k, v]) => request([k], () => encodeOnce({ key: bytes(k), keepMs: 500 }, encodePut(bytes(k), v)))),
+    .map(([k, v]) =>
+      request([k], () => encodeOnce({ key: bytes(`${++keyedWrites}`), keepMs: 500 }, encodePut(bytes(k), v))),
+    ),
   key.map((k) => request([], () => encodeDelete(bytes(k)))),
   key.map((k) => request([k], () => wire.encodeIncrement(bytes(k), 999, 0, []))),
   fc.tuple(key, value).map(([k, v]) => request([k], () => encodeCondPut(bytes(k), undefined, v))),
@@ -175,6 +178,15 @@ test('a refusal names the innermost full prefix and its figures', () => {
   for (const name of ['', 'logs/']) m.apply(setQuota(name, 110))
   expect(refusalOf(m, encodePut(bytes('logs/2'), bytes('')))).toMatch(/^the prefix "logs\/" uses 110 bytes.* is 110;/)
   expect(refusalOf(m, encodePut(bytes('shop/1'), bytes('')))).toMatch(/^the group uses 110 bytes/)
+})
+
+test('the write that has filled a quota is still recognized by its idempotency key', () => {
+  const m = new DrivenMachine([])
+  const keyed = (id: string) => encodeOnce({ key: bytes(id), keepMs: 500 }, encodePut(bytes('k'), bytes('v')))
+  m.apply(setQuota('', 1))
+  const reply = m.apply(keyed('first'), { serial: 1, scopes: ['write'] })
+  expect([refusalOf(m, keyed('first')), m.apply(keyed('first'))]).toEqual([undefined, reply])
+  expect(refusalOf(m, keyed('second'))).toBeDefined()
 })
 
 test('a group has a limited number of quotas, which can still be changed at that limit', () => {

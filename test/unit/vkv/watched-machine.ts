@@ -64,7 +64,7 @@ export class WatchedMachine extends JournaledMachine implements EventClerk {
         },
         scheduler: { activate: () => undefined },
         recovered: { changes: this.journal, journalIo: this.io },
-        access: { callers: { anyAsked: false }, asks: () => false },
+        access: { callers: { anyAsked: false }, asks: () => false, tokenOf: () => 0 },
         reply: (_connection: number, message: ReplicaToClient) => this.#due.add(() => this.#receive(message)),
       }) as never,
       { valid: () => true } as never,

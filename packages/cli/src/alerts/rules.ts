@@ -191,6 +191,11 @@ function resourceRules({ failS, failoverS }: Timing): AlertRule[] {
       description:
         'The disks or the memory of its members are full; coppice status names them. Writes resume as soon as there is space',
     }),
+    rule('CoppiceQuotaNearlyFull', 'warning', '5m', {
+      expr: 'max by (cluster, group, prefix) (coppice_quota_used_ratio) >= 0.8',
+      summary: `The prefix "{{ $labels.prefix }}" of group {{ $labels.group }} is near its quota`,
+      description: 'Its puts fail at the quota. Delete keys, or raise the quota. Run: coppice quota ls',
+    }),
     rule('CoppiceCertificateExpiring', 'warning', '1h', {
       expr: `min by (cluster, server) (coppice_certificate_left_seconds / coppice_certificate_valid_seconds) < ${CERTIFICATE_PART}`,
       summary: 'The certificate of {{ $labels.server }} expires soon and was not renewed',

@@ -1,6 +1,7 @@
 // Tokens across groups. Each group stores its own tokens, and a token covers several groups when they all
 // store the same name with the same secret.
 import type { KnownClients, TokenFingerprints } from '@coppice/monitoring/diagnostics'
+import type { TokenUsage } from '@coppice/protocol'
 import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, serversOf } from '../base/ask-servers.js'
@@ -66,6 +67,29 @@ export async function lastUsesOf(
       fingerprints.flatMap((each) => value.lastUses[`${settings.group} ${each}`] ?? []),
     )
     return uses.length === 0 ? undefined : Math.max(...uses)
+  })
+}
+
+/**
+ * Returns, for each of the primary's `tokens`, its usage at all members and standbys together, or undefined if the
+ * primary is too old to count it.
+ */
+export async function usageOf(
+  settings: Settings,
+  tokens: readonly TokenFingerprints[],
+): Promise<(TokenUsage | undefined)[]> {
+  const { members, standbys = [], servers } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getConfig())
+  const others = servers.filter(({ id }) => members.indexOf(id) > 0 || standbys.includes(id))
+  const way = { ...(await httpWayTo(settings)), group: settings.group }
+  const { answers, failures } = await askServers<TokenFingerprints[]>(others, '/tokens', way)
+  for (const { error } of failures) note(`the usage may be incomplete: ${error.message}`)
+  // A fingerprint identifies a token even if its name was used before.
+  const elsewhere = answers.map(({ value }) => new Map(value.map((token) => [token.fingerprints.at(-1), token.usage])))
+  return tokens.map(({ fingerprints, usage }) => {
+    if (usage === undefined) return undefined
+    const all = [usage, ...elsewhere.flatMap((byFingerprint) => byFingerprint.get(fingerprints.at(-1)) ?? [])]
+    const sum = (field: keyof TokenUsage): number => all.reduce((total, each) => total + each[field], 0)
+    return { ...usage, requests: sum('requests'), bytes: sum('bytes'), watches: sum('watches') }
   })
 }
 

@@ -93,6 +93,7 @@ export function replicaMetrics(r: ReplicaStats): Metric[] {
       headroom,
     ),
     gauge('coppice_no_space', 'Whether the group rejects writes that need space.', r.refusesForRoom),
+    each('gauge', 'coppice_quota_used_ratio', 'Usage of a prefix, divided by its quota.', 'prefix', quotaRatiosOf(r)),
     gauge('coppice_watchers', 'Number of open watches.', r.watchers),
     gauge('coppice_slow_watchers', 'Number of watchers with undelivered events.', r.slowWatchers),
     gauge('coppice_clerks', 'Number of client sessions that the group keeps for deduplication.', r.clerks),
@@ -100,6 +101,11 @@ export function replicaMetrics(r: ReplicaStats): Metric[] {
     each('gauge', 'coppice_room', 'Deprecated: use coppice_space_headroom_ratio.', 'of', headroom),
     each('gauge', 'coppice_holds', 'Deprecated: use coppice_objects.', 'what', r.holds),
   ]
+}
+
+function quotaRatiosOf({ limits = [] }: ReplicaStats): Record<string, number> {
+  const quotas = limits.filter(({ name }) => name === 'quota')
+  return Object.fromEntries(quotas.map(({ prefix, used, limit }) => [prefix, used / limit]))
 }
 
 /**

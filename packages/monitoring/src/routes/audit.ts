@@ -1,4 +1,5 @@
-// /audit, /clients and /tokens: the audit log, the clients of this process, and the fingerprints of a group's tokens.
+// /audit, /clients and /tokens: the audit log, the clients of this process, and a group's tokens with their usage.
+import type { TokenUsage } from '@coppice/protocol'
 import { identityOf, isServer } from '@coppice/runtime/internal/helpers'
 import { fingerprintOf } from '../audit/audit-entry.js'
 import type { AuditLog } from '../audit/audit-log.js'
@@ -14,6 +15,8 @@ export interface TokenFingerprints {
   readonly id: string
   /** The fingerprints of the token's current and former secrets. */
   readonly fingerprints: readonly string[]
+  /** @internal Since 0.10.0. */
+  readonly usage?: TokenUsage | undefined
 }
 
 /**
@@ -57,9 +60,10 @@ export function tokensRoute(server: ObservedServer): Route {
       if (server.tokens === undefined) return sendText(response, `${server.id} does not store tokens`, 404)
       const refusal = await server.tokens.refusalOf(who)
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
-      const tokens = [...server.tokens.all()].map(({ id, hashes }): TokenFingerprints => ({
+      const tokens = [...server.tokens.all()].map(({ id, hashes, usage }): TokenFingerprints => ({
         id,
         fingerprints: hashes.map(fingerprintOf),
+        usage,
       }))
       sendJson(response, tokens)
     },

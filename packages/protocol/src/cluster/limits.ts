@@ -66,7 +66,7 @@ export const MAX_KEY_BYTES = KiB
 export const MAX_VALUE_BYTES = 16 * MiB
 /** @internal Longest ttl of a key, a session or an idempotency key, ms: ten years. */
 export const MAX_TTL_MS = 10 * 365 * 24 * 3_600_000
-/** @internal The maximum number of concurrent sessions in a key-value store. */
+/** @internal The maximum number of concurrent sessions of one token in a key-value store. */
 export const MAX_SESSIONS = 100_000
 /** @internal The maximum number of keys bound to one session. The keys expire together, in one log entry. */
 export const MAX_SESSION_KEYS = 4_096

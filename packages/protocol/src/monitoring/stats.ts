@@ -10,12 +10,42 @@ export type CallKind = 'write' | 'read' | 'register'
 /** @internal The result of a call: `ok`, or the reason for its rejection. Clients retry most rejections. */
 export type CallOutcome = 'ok' | RefusalReason
 
-/** @internal How much a group has of something that has a fixed limit. */
+/** @internal The token or user that holds the most of something. */
+export interface LargestHolder {
+  /** The serial number of the token or user, or 0 for the callers without one. */
+  readonly token: Index
+  /** Such as "token billing". Absent if the group knows no name for it. */
+  readonly name?: string | undefined
+  readonly used: number
+}
+
+/** @internal What one token uses at a replica. */
+export interface TokenUsage {
+  /** The writes and reads that have arrived since the replica started, and their size. */
+  readonly requests: number
+  readonly bytes: number
+  readonly watches: number
+  /** These two are the same at all members. */
+  readonly sessions: number
+  readonly idempotencyKeys: number
+}
+
+/** @internal How much a group has of something that has a limit. */
 export interface LimitUse {
   readonly name:
-    'sessions' | 'sessionsAndLeases' | 'lockWaiters' | 'idempotencyKeys' | 'idempotencyBytes' | 'tokens' | 'users'
+    | 'sessions'
+    | 'sessionsAndLeases'
+    | 'lockWaiters'
+    | 'idempotencyKeys'
+    | 'idempotencyBytes'
+    | 'tokens'
+    | 'users'
+    | 'quota'
   readonly used: number
   readonly limit: number
+  readonly holder?: LargestHolder | undefined
+  /** The prefix of a quota. */
+  readonly prefix?: string
 }
 
 /** @internal The counters and gauges of a replica. */

@@ -1,7 +1,7 @@
 // A replica's call statistics. To keep them cheap, they are plain numbers that are updated once per frame or record;
 // only one array element is updated per operation. The statistics are kept when the core is replaced.
 import { Durations } from '@coppice/protocol'
-import type { CallKind, CallOutcome, RefusalReason, RefusedMessage, ReplicaToClient } from '@coppice/protocol'
+import type { CallKind, CallOutcome, Index, RefusalReason, RefusedMessage, ReplicaToClient } from '@coppice/protocol'
 
 const KIND_OF = { requests: 'write', skip: 'write', reads: 'read', register: 'register' } as const
 
@@ -15,6 +15,8 @@ export class Counts {
   /** Admitted operations and queries, by their first byte. */
   readonly operations = new Float64Array(256)
   readonly queries = new Float64Array(256)
+  /** The writes and reads that have arrived, and their bytes, by the serial number of their token. */
+  readonly byToken = new Map<Index, { requests: number; bytes: number }>()
   /** Timer commands that have failed while this replica was the primary. */
   failedTimers = 0
   /** Holders that were kept past their own deadlines while this replica was the primary. */
@@ -34,6 +36,13 @@ export class Counts {
   sawPrimary(id = ''): void {
     if (id !== this.primary.id) this.primary.changes++
     this.primary.id = id
+  }
+
+  arrived(token: Index, requests: number, bytes: number): void {
+    const known = this.byToken.get(token)
+    if (known === undefined) return void this.byToken.set(token, { requests, bytes })
+    known.requests += requests
+    known.bytes += bytes
   }
 
   /** Counts calls that were answered or rejected with this outcome. */

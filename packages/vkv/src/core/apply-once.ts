@@ -21,7 +21,8 @@ export function applyOnce(
   merges: Merges,
 ): Job | void {
   const { once } = store
-  const known = once.find(op, b)
+  const { asker } = store.sessions.owners
+  const known = once.find(op, b, asker)
   if (known === 'same') {
     once.writeReply(out)
     // The result of a condPut has the written value, so its caller must learn that this attempt has not written it.
@@ -45,7 +46,7 @@ export function applyOnce(
   return inOrder(values.completeReply(true), () => {
     // Other operations may have been parsed and looked up during the pause.
     op.parse(b, start, end)
-    once.find(op, b)
+    once.find(op, b, asker)
     keepReply()
     return rest
   })

@@ -92,6 +92,7 @@ export class KvMachine extends KvState implements StateMachine {
     // Operations are validated before they get a log index (R5). If a malformed operation reaches this point anyway,
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.registry.has(op.since)) return
+    if (store.sessions.owners.asker !== undefined) this.#wanted.noteOfToken(op, store)
     if (op.onceEnd > op.onceStart) return applyOnce(op, index, buffer, start, end, store, out, changes, this.merges)
     this.#wanted.note(op, buffer, store)
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.merges)
@@ -199,9 +200,8 @@ export class KvMachine extends KvState implements StateMachine {
 
   /** @internal */
   quotaRefusal(buffer: Uint8Array, start: number, end: number): string | undefined {
-    const { quotas } = this.store
-    if (!quotas.isAnyFull || this.op.parse(buffer, start, end) !== undefined) return undefined
-    return quotaRefusal(quotas, this.op, buffer)
+    if (!this.store.quotas.isAnyFull || this.op.parse(buffer, start, end) !== undefined) return undefined
+    return quotaRefusal(this.store, this.op, buffer)
   }
 
   /** Produces an error message for 0.1.0 clients, which do not know mergeable values. */

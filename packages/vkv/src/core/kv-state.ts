@@ -1,5 +1,5 @@
 // The state of vKV as a whole (PROTOCOL 7): its version, its size, its hash, and how it is saved and loaded with its history.
-import type { BytesPort, Index, Millis } from '@coppice/protocol'
+import type { BytesPort, Index, Millis, TokenUsage } from '@coppice/protocol'
 import type { Journal, JournalUser, MachineSize, StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 import { eventViews } from './etcd/events.js'
 import { KvRules } from './kv-rules.js'
@@ -29,6 +29,7 @@ import {
   SINCE_LEASE_GRACE,
   SINCE_OWN_LIFETIMES,
   SINCE_SHORT_GRACE,
+  SINCE_TOKEN_LIMITS,
   SINCE_UNLIMITED_LEASES,
 } from './wire/since.js'
 
@@ -154,7 +155,15 @@ export abstract class KvState extends KvRules {
 
   /** @internal */
   get limitsInUse(): KeyStore['limitsInUse'] {
-    return this.store.limitsInUse
+    const quotas = this.store.quotas.all.map(({ prefix, used, limit }) => {
+      return { name: 'quota', prefix: this.bytes.utf8(prefix, 0, prefix.length), used, limit } as const
+    })
+    return [...this.store.limitsInUse, ...quotas]
+  }
+
+  /** @internal */
+  heldBy(token: Index): Pick<TokenUsage, 'sessions' | 'idempotencyKeys'> {
+    return { sessions: this.store.sessions.counts.of(token), idempotencyKeys: this.store.once.counts.of(token) }
   }
 
   /**
@@ -173,7 +182,7 @@ export abstract class KvState extends KvRules {
 
   getState(): StateCapture {
     const { once, elapsedMs } = this.store
-    const marks = { lastIndex: this.lastIndex, elapsedMs, onceBytes: once.bytes }
+    const marks = { lastIndex: this.lastIndex, elapsedMs, onceBytes: once.sizes.total }
     return new TableCapture(this.#tables, marks, this.#format)
   }
 
@@ -206,7 +215,9 @@ export abstract class KvState extends KvRules {
     const loaded = (marks: MachineMarks, lastChange: Index): void => {
       this.lastIndex = marks.lastIndex
       store.elapsedMs = marks.elapsedMs
-      store.once.bytes = marks.onceBytes
+      store.once.loaded(marks.onceBytes)
+      store.sessions.recount()
+      store.caches.loaded()
       store.expiries.loaded()
       store.locks.loaded()
       store.etcd.lastChange = lastChange
@@ -256,6 +267,7 @@ export abstract class KvState extends KvRules {
   #useRules(): void {
     this.store.ttlUnbinds = this.registry.has(SINCE_OWN_LIFETIMES)
     this.store.locks.knowsPlain = this.registry.has(SINCE_SHORT_GRACE)
+    this.store.sessions.owners.hasOwnLimits = this.registry.has(SINCE_TOKEN_LIMITS)
     this.store.limitsLeases = !this.registry.has(SINCE_UNLIMITED_LEASES)
   }
 }

@@ -24,7 +24,7 @@ export function valuesNeededBy(
   const returned = returnedValues(op, b, store, isNext)
   if (deciding.length + returned.length === 0) return undefined
   // A repeated operation only gets its stored reply.
-  if (op.onceEnd > op.onceStart && store.once.find(op, b) !== 'new') return undefined
+  if (store.once.isRepetition(op, b)) return undefined
   const distinct = new Map([...deciding, ...returned].map((value) => [value.address, value]))
   return batchesOf([...distinct.values()]).map((values) => ({ values, isScan: false }))
 }

@@ -38,7 +38,7 @@ function concerns(prefix: Uint8Array, { prefixes, ranges }: Allowed): boolean {
  * Returns the error message if the operation may put a key under a full quota. Both branches of a transaction count,
  * because the one that runs is not known until it is applied.
  */
-export function quotaRefusal(quotas: Quotas, op: ParsedOperation, b: Uint8Array): string | undefined {
+export function quotaRefusal({ quotas, once }: KeyStore, op: ParsedOperation, b: Uint8Array): string | undefined {
   let full: ListedQuota | undefined
   if (op.kind === OP_ETCD_TXN && op.etcd.kind === OP_ETCD_TXN)
     someStep(op.etcd.txn, ({ requestPut }) => {
@@ -47,6 +47,8 @@ export function quotaRefusal(quotas: Quotas, op: ParsedOperation, b: Uint8Array)
     })
   else eachWrittenKey(op, b, (start, end) => (full ??= quotas.fullOneOf(b, start, end)), 'puts')
   if (full === undefined) return undefined
+  // A repetition writes nothing, and its caller must learn that the write has been applied.
+  if (once.isRepetition(op, b)) return undefined
   const what = full.prefix.length === 0 ? 'the group' : `the prefix ${shown(full.prefix)}`
   return `${what} uses ${full.used} bytes, and its quota is ${full.limit}; delete keys, or raise the quota with "coppice quota set"`
 }

@@ -3,6 +3,7 @@
 import type { MergeRegistry } from './native/merges/registry.js'
 import type { KeyStore } from './store/key-store.js'
 import { OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from './wire/etcd/requests.js'
+import { isCacheOperation } from './wire/operations/cache-operations.js'
 import { OP_MERGE } from './wire/operations/merge-operations.js'
 import { OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW, type ParsedOperation } from './wire/operations/operations.js'
 import { OP_KEEP_ALIVE, OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION } from './wire/operations/session-operations.js'
@@ -12,6 +13,7 @@ import {
   SINCE_LEASE_GRACE,
   SINCE_MERGE_PATCHES,
   SINCE_SHORT_GRACE,
+  SINCE_TOKEN_LIMITS,
 } from './wire/since.js'
 
 export class WantedVersions {
@@ -47,6 +49,14 @@ export class WantedVersions {
           this.#want(SINCE_GRACE, SINCE_SHORT_GRACE)
       }
     }
+  }
+
+  /** Called before an operation of a token is applied. A cache only reads, so it asks only when it could be refused. */
+  noteOfToken({ kind, onceStart, onceEnd }: ParsedOperation, store: KeyStore): void {
+    if (store.sessions.owners.hasOwnLimits) return
+    const opensSession = kind === OP_OPEN_SESSION || kind === OP_OPEN_STICKY_SESSION
+    if (opensSession || onceEnd > onceStart || (store.caches.isCrowded && isCacheOperation(kind)))
+      this.#want(SINCE_TOKEN_LIMITS)
   }
 
   /** Returns and forgets the next wanted version that the group does not have. */

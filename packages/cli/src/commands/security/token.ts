@@ -1,12 +1,12 @@
 // coppice token: manages the access tokens of a secured cluster.
-import { SCOPES, type Scope, type TokenInfo } from '@coppice/protocol'
+import { SCOPES, type Scope, type TokenInfo, type TokenUsage } from '@coppice/protocol'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { durationOption, idOption } from '../../base/options.js'
-import { note, print, printJson, table } from '../../base/output.js'
+import { bytesText, note, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { fingerprintsIn, lastUsesOf } from '../../security/group-tokens.js'
+import { fingerprintsIn, lastUsesOf, usageOf } from '../../security/group-tokens.js'
 import {
   createToken,
   groupsToCover,
@@ -20,6 +20,7 @@ import { credentialsIn } from '../../host/own-credentials.js'
 const TIMEOUT_MS = 10_000
 /** The scopes that users can request. Only `init` and `invite` create tokens with the scope `join`. */
 const OF_PROGRAMS = SCOPES.filter((scope) => scope !== 'join')
+const USAGE_HEADINGS = ['requests', 'bytes', 'sessions', 'watches', 'idempotency keys']
 const UNITS = [
   ['d', 86_400_000],
   ['h', 3_600_000],
@@ -87,7 +88,11 @@ Examples:
 
   token
     .command('ls')
-    .description('list the tokens of the group with their last use; secrets cannot be listed')
+    .description('list the tokens of the group with their last use and what they hold; secrets cannot be listed')
+    .addHelpText(
+      'after',
+      '\nrequests and bytes: the reads and writes that the members and standbys have received since they started, and their size.',
+    )
     .action((_flags, command: Command) => list(settingsFor(command)))
 
   token
@@ -152,26 +157,30 @@ async function list(settings: Settings): Promise<void> {
     note(`the last uses are unknown: ${messageOf(error)}`)
     return undefined
   })
-  const uses = secrets === undefined ? [] : await lastUsesOf(settings, secrets)
+  const [uses, usages] =
+    secrets === undefined ? [[], []] : await Promise.all([lastUsesOf(settings, secrets), usageOf(settings, secrets)])
   const listed = tokens.map((token, i) => {
     // Both lists are in the order of creation. Compare the ids anyway, because a token may have been created between
     // the two requests.
     const isSame = secrets?.[i]?.id === token.id
-    return { token, usedAtMs: isSame ? uses[i] : undefined, fingerprints: isSame ? secrets[i]!.fingerprints : [] }
+    if (!isSame) return { token, fingerprints: [] }
+    return { token, usedAtMs: uses[i], fingerprints: secrets[i]!.fingerprints, usage: usages[i] }
   })
   if (settings.output === 'json')
     return printJson(
-      listed.map(({ token, usedAtMs, fingerprints }) => ({
+      listed.map(({ token, usedAtMs, fingerprints, usage }) => ({
         ...token,
         lastUsed: usedAtMs === undefined ? null : new Date(usedAtMs).toISOString(),
         fingerprints,
+        usage: usage ?? null,
       })),
     )
-  const rows = listed.map(({ token, usedAtMs }) => [
+  const rows = listed.map(({ token, usedAtMs, usage }) => [
     ...rowOf(token),
     usedAtMs === undefined ? '-' : `${rough(Math.max(0, Date.now() - usedAtMs))} ago`,
+    ...cellsOf(usage),
   ])
-  print(table(['name', 'scopes', 'prefixes', 'state', 'secrets', 'last use'], rows))
+  print(table(['name', 'scopes', 'prefixes', 'state', 'secrets', 'last use', ...USAGE_HEADINGS], rows))
 }
 
 function groupsText(groups: readonly string[]): string {
@@ -197,6 +206,11 @@ function scopesOption(text: string): Scope[] {
 function rowOf(token: TokenInfo): (string | number)[] {
   const { id, scopes, prefixes, secrets } = token
   return [id, scopes.join(','), prefixes.length === 0 ? 'all' : prefixes.join(' '), stateOf(token), secrets]
+}
+
+function cellsOf(usage: TokenUsage | undefined): (string | number)[] {
+  if (usage === undefined) return USAGE_HEADINGS.map(() => '-')
+  return [usage.requests, bytesText(usage.bytes), usage.sessions, usage.watches, usage.idempotencyKeys]
 }
 
 function stateOf({ revoked, expiresInMs, usesLeft }: TokenInfo): string {

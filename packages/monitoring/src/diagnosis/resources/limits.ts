@@ -1,21 +1,22 @@
 // Finds groups and replicas that approach one of their limits, before calls are refused.
-import type { LimitUse } from '@coppice/protocol'
+import type { LargestHolder, LimitUse } from '@coppice/protocol'
 import type { Finding } from '../finding.js'
 import type { InspectedCluster, InspectedServer } from '../view/inspection.js'
 
 const MiB = 1024 * 1024
 const NEARLY = 0.8
+const SHORTER_TTL = 'Keep idempotency keys for a shorter time, with the option idempotencyTtl'
 
 /** For each limit: what it counts, and the remedy. */
-const LIMITS: Record<LimitUse['name'], readonly [what: string, next: string]> = {
+const LIMITS: Record<Exclude<LimitUse['name'], 'quota'>, readonly [what: string, next: string]> = {
   sessions: ['sessions', 'Close the sessions that are no longer needed. To list them: coppice session ls'],
   sessionsAndLeases: [
     'sessions and etcd leases',
     'Revoke unused leases, or upgrade all replicas and stop holding their version, which ends the limit for leases',
   ],
   lockWaiters: ['calls that wait for locks', 'Give those calls a timeout, or let fewer of them wait at once'],
-  idempotencyKeys: ['idempotency keys', 'Keep idempotency keys for a shorter time'],
-  idempotencyBytes: ['bytes of idempotency keys and their replies', 'Keep idempotency keys for a shorter time'],
+  idempotencyKeys: ['idempotency keys', SHORTER_TTL],
+  idempotencyBytes: ['bytes of idempotency keys and their replies', SHORTER_TTL],
   tokens: ['access tokens', 'Revoke the tokens that are no longer needed. To list them: coppice token ls'],
   users: ['characters of users and roles', 'Delete unused users and roles, or grant prefixes instead of single keys'],
 }
@@ -26,13 +27,34 @@ export function limitFindings(cluster: InspectedCluster): Finding[] {
 
 function groupLimits({ state, servers }: Pick<InspectedCluster, 'state' | 'servers'>): Finding[] {
   const primary = servers.find(({ id }) => id === state?.members[0])
-  return (primary?.vitals?.replica?.limits ?? []).flatMap(({ name, used, limit }) => {
+  return (primary?.vitals?.replica?.limits ?? []).flatMap((use): Finding | [] => {
+    const { name, used, limit, holder } = use
+    if (used < limit * NEARLY) return []
+    if (name === 'quota') return quotaFinding(state!.group, use)
     // A later release may report further limits.
-    if (used < limit * NEARLY || !Object.hasOwn(LIMITS, name)) return []
+    if (!Object.hasOwn(LIMITS, name)) return []
     const [what, next] = LIMITS[name]
-    const cause = `group ${state!.group} has ${used} ${what}, and its limit is ${limit}`
+    const cause =
+      holder?.name !== undefined && holder.used === used
+        ? `${holder.name} has ${used} ${what} in group ${state!.group}, and its limit is ${limit}`
+        : `group ${state!.group} has ${used} ${what}, and its limit is ${limit}${largestHolder(holder)}`
     return { name: 'limit', cause, effect: 'Calls that add more are refused at the limit', next }
   })
+}
+
+/** The end of a sentence about a limit. */
+export function largestHolder(holder: LargestHolder | undefined): string {
+  return holder?.name === undefined ? '' : `; ${holder.name} has the most, ${holder.used}`
+}
+
+function quotaFinding(group: string, { prefix = '', used, limit }: LimitUse): Finding {
+  const what = prefix === '' ? `group ${group}` : `the prefix ${JSON.stringify(prefix)} in group ${group}`
+  return {
+    name: 'quota',
+    cause: `${what} uses ${Math.floor((100 * used) / limit)} % of its quota: ${used} of ${limit} bytes`,
+    effect: used < limit ? 'Its puts fail with NO_SPACE at the quota' : 'Its puts fail with NO_SPACE',
+    next: 'Delete some of its keys, or raise the quota with coppice quota set. To find the largest folders: coppice kv du',
+  }
 }
 
 function watchMemory({ id, vitals }: InspectedServer): Finding[] {

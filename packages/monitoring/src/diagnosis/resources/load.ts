@@ -2,7 +2,7 @@
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
 import type { Finding } from '../finding.js'
 import { LATELY_MS, type InspectedServer, type InspectedCluster } from '../view/inspection.js'
-import { limitFindings } from './limits.js'
+import { largestHolder, limitFindings } from './limits.js'
 
 const MiB = 1024 * 1024
 const NEARLY = 0.9
@@ -65,7 +65,7 @@ function openFiles({ id, vitals }: InspectedServer): Finding[] {
   return [
     {
       name: 'files',
-      cause: `${id} has ${count} connections, and its limit of ${files} open files allows ${most}`,
+      cause: `${id} has ${count} connections, and its limit of ${files} open files allows ${most}${largestHolder(vitals.replica?.holders?.connections)}`,
       effect: 'New clients are refused at the limit',
       next: 'Restart it with a higher limit: ulimit -n 65536, or LimitNOFILE=65536 in its systemd unit',
     },
@@ -78,7 +78,7 @@ function watches({ id, vitals }: InspectedServer): Finding[] {
   return [
     {
       name: 'watches',
-      cause: `one client has ${mostOfOne} of the ${count} watches at ${id}, so it probably leaks watches`,
+      cause: `one client has ${mostOfOne} of the ${count} watches at ${id}, so it probably leaks watches${largestHolder(vitals?.replica?.holders?.watches)}`,
       effect: `Its new watches are refused at ${MAX_WATCHES_PER_CONNECTION}, and every write is matched against all of them`,
       next: 'In that application, end each watch that is no longer needed (leave its loop, or abort its signal), or watch a prefix instead of many keys',
     },

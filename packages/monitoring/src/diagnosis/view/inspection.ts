@@ -4,6 +4,7 @@ import type {
   GroupStats,
   GroupHere,
   GroupName,
+  LargestHolder,
   LimitUse,
   Liveness,
   NodeId,
@@ -70,6 +71,8 @@ export interface ReplicaVitals {
   readonly watches: { readonly count: number; readonly mostOfOne: number }
   /** @internal */
   readonly limits?: readonly LimitUse[] | undefined
+  /** @internal Since 0.10.0. */
+  readonly holders?: Readonly<Record<'watches' | 'connections', LargestHolder | undefined>>
   /** The last renewal of an etcd lease that was refused because its caller had no identity. */
   readonly refusedRenewal?: { readonly from: string; readonly agoMs: number } | undefined
   /** At a primary with steady writes, the time that nearly every write waits for each backup. Since 0.8.0. */

@@ -2,7 +2,7 @@
 // entries are now committed.
 import { loadForBackup } from '../parts/scrub/backup-loads.js'
 import { MERGES_PROTOCOL, usableConfigServers } from '@coppice/protocol'
-import type { BytesPort, Core, Index, Millis, ReplicaStats, ZoneWrites } from '@coppice/protocol'
+import type { BytesPort, Core, Index, Millis, ReplicaStats, TokenUsage, ZoneWrites } from '@coppice/protocol'
 import { onClientMessage } from './dispatch/clients.js'
 import { onHealth, onProgress } from './dispatch/health.js'
 import { onServerMessage } from './dispatch/servers.js'
@@ -16,7 +16,7 @@ import { createServices, type Recovered, type Services } from '../services/servi
 import type { StateMachine } from '../state/state-machine.js'
 import type { Asker } from '../state/state-machine.js'
 import type { Token } from '../state/tokens/token.js'
-import { statsOf } from './stats.js'
+import { largestHoldersOf, statsOf, usageOf } from './stats.js'
 import { viewOf, type ReplicaView } from './view.js'
 
 /** The end of a replica's log, for taking a backup file from it. */
@@ -122,9 +122,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return users.rightsOf(users.withHash(hash)?.serial ?? 0)
   }
 
-  /** The group's tokens, for the audit log and the dashboard. */
-  get tokens(): Iterable<Pick<Token, 'id' | 'hashes' | 'scopes' | 'prefixes'>> {
-    return this.#s.state.tokens.all()
+  /** The group's tokens, for the audit log, the dashboard and `token ls`. */
+  get tokens(): Iterable<Pick<Token, 'id' | 'hashes' | 'scopes' | 'prefixes'> & { readonly usage: TokenUsage }> {
+    return Array.from(this.#s.state.tokens.all(), ({ id, hashes, scopes, prefixes, serial }) => {
+      return { id, hashes, scopes, prefixes, usage: usageOf(this.#s, this.#parts, serial) }
+    })
   }
 
   /**
@@ -142,10 +144,13 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     watches: { count: number; mostOfOne: number }
     writes: ZoneWrites[]
     backupWaits: { id: string; ms: Millis }[]
+    /** @internal */
+    holders: ReturnType<typeof largestHoldersOf>
   } {
     const { watchers: count, mostOfOne } = this.#parts.watches
     const { backupWaits } = this.#parts.replication.latency
-    return { watches: { count, mostOfOne }, writes: this.#parts.writes.counted, backupWaits }
+    const holders = largestHoldersOf(this.#s, this.#parts)
+    return { watches: { count, mostOfOne }, writes: this.#parts.writes.counted, backupWaits, holders }
   }
 
   get wakeAt(): Millis {

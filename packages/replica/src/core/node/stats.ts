@@ -1,13 +1,14 @@
 // A replica's statistics and current status. Reading them changes nothing.
-import type { ReplicaStats } from '@coppice/protocol'
+import type { Index, LargestHolder, ReplicaStats, TokenUsage } from '@coppice/protocol'
 import type { Parts } from '../parts/parts.js'
 import type { Services } from '../services/services.js'
 import type { OperationNames } from '../state/state-machine.js'
+import { TokenCounts } from '../state/tokens/token-counts.js'
 import { REPLICATION } from '../tuning.js'
 
 type Needs = Pick<
   Services,
-  'counts' | 'disk' | 'lag' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
+  'access' | 'counts' | 'disk' | 'lag' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
 >
 
 export function statsOf(s: Needs, { lease, backup, replication, scrub, standby, watches }: Parts): ReplicaStats {
@@ -59,6 +60,21 @@ export function statsOf(s: Needs, { lease, backup, replication, scrub, standby, 
     holds: s.state.machineHolds,
     limits: [...s.state.machineLimits, ...s.state.tokens.limitsInUse(log.elapsedMs)],
   }
+}
+
+export function usageOf(s: Needs, { watches }: Parts, token: Index): TokenUsage {
+  const { requests = 0, bytes = 0 } = s.counts.byToken.get(token) ?? {}
+  return { requests, bytes, watches: watches.byToken.of(token), ...s.state.heldBy(token) }
+}
+
+/** The tokens or users with the most watches and the most connections at this replica. */
+export function largestHoldersOf(
+  { access, state }: Needs,
+  { watches }: Parts,
+): Record<'watches' | 'connections', LargestHolder | undefined> {
+  const connections = new TokenCounts()
+  for (const connection of access.callers.connections()) connections.add(access.tokenOf(connection), 1)
+  return { watches: state.tokens.named(watches.byToken.largest), connections: state.tokens.named(connections.largest) }
 }
 
 /**

@@ -47,6 +47,14 @@ export class Access {
     return { refusal, allowed: this.#allowedBy(token), token: token.serial, dep }
   }
 
+  /** The serial number of the caller's token or user, whether or not it is still valid, or 0 if there is none. */
+  tokenOf(connection: ConnectionId): Index {
+    const caller = this.callers.of(connection)
+    if (caller?.kind !== 'token') return 0
+    const { tokens } = this.#s.state
+    return (tokens.withHash(caller.hash) ?? tokens.users.withHash(caller.hash))?.serial ?? 0
+  }
+
   /** The log time at which this caller's token expires, or Infinity if no expiry is known here. */
   endOf(connection: ConnectionId): Millis {
     const caller = this.callers.of(connection)

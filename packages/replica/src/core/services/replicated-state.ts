@@ -1,7 +1,7 @@
 // Access to a replica's state: the state machine, the exactly-once table, the tokens and the journal. Entries are
 // applied after they enter the log (due-entries.ts), so each accessor says which entries its result includes.
 import { assert } from '@coppice/protocol'
-import type { ClerkId, Index, Millis } from '@coppice/protocol'
+import type { ClerkId, Index, Millis, TokenUsage } from '@coppice/protocol'
 import type { TokenTable } from '../state/tokens/token-table.js'
 import type { EpochState } from './epoch-state.js'
 import type { Recovered } from './services.js'
@@ -133,9 +133,15 @@ export class ReplicatedState {
     return this.stateless ? {} : (this.#machine.counts ?? {})
   }
 
-  /** The use of the state machine's fixed limits, as of the last applied entry. */
+  /** The use of the state machine's limits, as of the last applied entry. */
   get machineLimits(): NonNullable<StateMachine['limitsInUse']> {
-    return this.stateless ? [] : (this.#machine.limitsInUse ?? [])
+    const limits = this.stateless ? [] : (this.#machine.limitsInUse ?? [])
+    return limits.map((use) => ({ ...use, holder: this.tokens.named(use.holder) }))
+  }
+
+  /** What a token holds in the state, as of the last applied entry. */
+  heldBy(token: Index): Pick<TokenUsage, 'sessions' | 'idempotencyKeys'> {
+    return (this.stateless ? undefined : this.#machine.heldBy?.(token)) ?? { sessions: 0, idempotencyKeys: 0 }
   }
 
   /** The size of the state, as of the last applied entry. */

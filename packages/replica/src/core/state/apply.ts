@@ -18,6 +18,7 @@ import {
 } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index, Millis, RecordHeader, RequestId, ShortTrouble } from '@coppice/protocol'
 import { ContinuedRecord } from './continued-record.js'
+import type { Token } from './tokens/token.js'
 import type { AccessChange, TokenTable } from './tokens/token-table.js'
 import { skippedReplies } from './clerk-session.js'
 import type { ClerkSession, Segment, Split } from './clerk-session.js'
@@ -193,7 +194,7 @@ export class Applier {
       this.fullReplies = skippedReplies(newTo - knownTo)
       return stored(session, knownTo, newTo, index + (knownTo - first), 1, this.fullReplies)
     }
-    const asker = token === undefined ? undefined : this.#askerWith(token)
+    const asker = token === undefined ? undefined : this.#askerWith(token, elapsedMs)
     if (this.supervision !== undefined && knownTo === first)
       this.expect(session, index, elapsedMs, newTo - first, buffer, opsStart)
     this.#machine.prefetch?.('operation', buffer, opsStart, newTo - first)
@@ -270,8 +271,9 @@ export class Applier {
    * Returns the token to pass to the state machine. The token is passed only once the log format guarantees that every
    * member passes it too.
    */
-  #askerWith(token: Asker): Asker | undefined {
-    if (this.versions.logFormat >= ASKERS_LOG_FORMAT) return token
+  #askerWith(token: Token | Asker, elapsedMs: Millis): Asker | undefined {
+    if (this.versions.logFormat >= ASKERS_LOG_FORMAT)
+      return 'prefixes' in token ? this.#tokens.askerOf(token, elapsedMs) : token
     this.versions.need(ASKERS_LOG_FORMAT)
     return undefined
   }

@@ -92,6 +92,11 @@ export interface Asker {
   readonly scopes: readonly Scope[]
   /** @internal Set if the caller is a user. */
   readonly ranges?: UserRanges
+  /**
+   * Whether another token is valid, and can write no key that this one can. Absent if the caller has no prefixes.
+   * @internal
+   */
+  isSeparateFrom?(serial: Index): boolean
 }
 
 /** The reason why a token does not allow something, with a message that names the scope or the key. */

@@ -174,8 +174,7 @@ class ThreadHost {
     const { end, idle, resting, wantsFinalSnapshot } = core
     if (!withStats) return { end, idle, resting, wantsFinalSnapshot, stats: undefined }
     this.#statsAt = monotonicMs()
-    const tokens = Array.from(core.tokens, ({ id, hashes, scopes, prefixes }) => ({ id, hashes, scopes, prefixes }))
-    const coreStats = { stats: core.stats, counted: core.counted, format: core.format, tokens }
+    const coreStats = { stats: core.stats, counted: core.counted, format: core.format, tokens: core.tokens }
     return { end, idle, resting, wantsFinalSnapshot, stats: coreStats }
   }
 

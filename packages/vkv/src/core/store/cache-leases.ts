@@ -10,8 +10,8 @@
 //   marks:     key → u53 until        a writer is waiting
 //
 // A holder ID inside a table key takes eight bytes, big-endian. Holders and marks expire through the expiry index.
-import { readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
-import type { ChangeSink } from '@coppice/replica'
+import { EMPTY_BYTES, readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
+import { TokenCounts, type ChangeSink } from '@coppice/replica'
 import {
   EXPIRY_HOLDER,
   EXPIRY_MARK,
@@ -42,7 +42,7 @@ import { readU16 } from '../wire/operation-parts.js'
 import { WRITE_BLOCKED } from '../wire/replies/replies.js'
 import type { Owners } from './lifetimes/owners.js'
 
-/** Limits for all clients together. */
+/** Limits for the caches of one token. */
 const MAX_HOLDERS = 10_000
 const MAX_LEASES = 1_000_000
 /**
@@ -79,6 +79,9 @@ export class CacheLeases {
   readonly #keys: LeasedKeys
   readonly #expiries: ExpiryIndex
   readonly #owners: Owners
+  /** The caches and their leases, by the cache's owner. */
+  readonly holderCounts = new TokenCounts()
+  readonly leaseCounts = new TokenCounts()
   readonly #name = new Writer(64)
   readonly #value = new Writer(32)
 
@@ -99,6 +102,29 @@ export class CacheLeases {
   /** True if there are no leases and no waiting writers, so that writes can skip the check. */
   get idle(): boolean {
     return this.interests.count === 0 && this.marks.count === 0
+  }
+
+  /** Whether all caches together have reached the limits of one token. */
+  get isCrowded(): boolean {
+    return this.holders.count >= MAX_HOLDERS || this.interests.count >= MAX_LEASES
+  }
+
+  /** Counts the caches and their leases, after a snapshot has been loaded. */
+  loaded(): void {
+    const bounds = new Uint8Array(2 * ID_BYTES)
+    this.holders.scan(EMPTY_BYTES, 0, 0, false, (handle) => {
+      const holder = readOrdered(this.holders.keyOf(handle), 0)
+      const owner = this.#ownerOf(holder)
+      writeOrdered(bounds, 0, holder)
+      writeOrdered(bounds, ID_BYTES, holder + 1)
+      this.holderCounts.add(owner, 1)
+      this.leaseCounts.add(owner, this.held.countKeys(bounds, 0, ID_BYTES, false, ID_BYTES, bounds.length))
+      return true
+    })
+  }
+
+  #ownerOf(holder: Index): Index {
+    return this.#owners.ownerOf(holder) ?? 0
   }
 
   apply(index: Index, now: Millis, b: Uint8Array, start: number, end: number, out: Writer): void {
@@ -206,7 +232,7 @@ export class CacheLeases {
       this.#expiries.add(index, readHolder(this.holders, handle).expiry, EXPIRY_HOLDER, name, 0, ID_BYTES)
     else {
       this.holders.remove(handle, index)
-      this.#owners.ended(index, holder)
+      this.holderCounts.add(this.#owners.ended(index, holder), -1)
     }
     return dropped
   }
@@ -218,13 +244,15 @@ export class CacheLeases {
   }
 
   #open(index: Index, now: Millis, ttlMs: number, out: Writer): void {
-    if (this.holders.count >= MAX_HOLDERS) {
+    const { caller } = this.#owners
+    if (this.#owners.isFull(this.holderCounts, caller, MAX_HOLDERS)) {
       out.u53(0)
       return
     }
     this.#saveHolder(index, index, { ttlMs, expiry: now + ttlMs, revoked: 0, waitedSince: 0 })
     this.#expiries.add(index, now + ttlMs, EXPIRY_HOLDER, this.#holderName(index), 0, ID_BYTES)
     this.#owners.opened(index)
+    this.holderCounts.add(caller, 1)
     out.u53(index)
   }
 
@@ -274,7 +302,9 @@ export class CacheLeases {
     const name = this.#interestName(b, keyStart, keyEnd, holder)
     const known = this.interests.find(name.buffer, 0, name.length)
     if (known === 0) {
-      if (this.interests.count >= MAX_LEASES) return false
+      const owner = this.#ownerOf(holder)
+      if (this.#owners.isFull(this.leaseCounts, owner, MAX_LEASES)) return false
+      this.leaseCounts.add(owner, 1)
       const own = this.#heldName(holder, b, keyStart, keyEnd)
       const handle = this.held.find(own.buffer, 0, own.length)
       this.held.put(handle, index, own.buffer, 0, own.length, own.buffer, 0, 0)
@@ -344,6 +374,7 @@ export class CacheLeases {
     if (readU53(value, 0) > upTo) return
     const wasRevoked = value[8] === 1
     this.interests.remove(handle, index)
+    this.leaseCounts.add(this.#ownerOf(holder), -1)
     const own = this.#heldName(holder, b, keyStart, keyEnd)
     const ownHandle = this.held.find(own.buffer, 0, own.length)
     if (ownHandle !== 0) this.held.remove(ownHandle, index)
@@ -372,7 +403,7 @@ export class CacheLeases {
     if (handle === 0) return
     const { expiry } = readHolder(this.holders, handle)
     this.holders.remove(handle, index)
-    this.#owners.ended(index, holder)
+    this.holderCounts.add(this.#owners.ended(index, holder), -1)
     this.#expiries.remove(index, expiry, EXPIRY_HOLDER, name, 0, ID_BYTES)
   }
 

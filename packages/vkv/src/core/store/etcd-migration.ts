@@ -15,6 +15,7 @@ export function enableEtcd(store: KeyStore, index: Index): void {
   const { etcd, expiries } = store
   for (const [id, session] of legacyLeases(store.sessions.table, store.lifetimes))
     if (id !== 0n && etcd.sessionOf(id) === 0) etcd.addLease(index, id, session)
+  store.sessions.recount()
   const migrating = reservedKeys(store, 1).length > 0
   etcd.update(index, { migrating })
   if (migrating) expiries.add(index, store.elapsedMs, EXPIRY_MIGRATION, EMPTY_BYTES, 0, 0)

@@ -68,10 +68,11 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.quotas = new Quotas(this.settings, this.keys)
     this.grace = new Grace(this.settings, this.expiries)
     this.sessions = new SessionTable(table(), table(), this.grace, (id) => this.etcd.leaseOf(id) !== 0n)
-    this.locks = new LockTable(table(), table(), this.grace, (session) => this.sessions.has(session))
+    const { owners } = this.sessions
+    this.locks = new LockTable(table(), table(), this.grace, (session) => this.sessions.has(session), owners)
     this.lifetimes = new Lifetimes(table(), this.expiries, this.sessions)
-    this.once = new IdempotencyTable(table(), this.expiries, bytes)
-    this.caches = new CacheLeases(this.expiries, this.sessions.owners, this)
+    this.once = new IdempotencyTable(table(), this.expiries, owners, bytes)
+    this.caches = new CacheLeases(this.expiries, owners, this)
     this.merges = new MergeTable(bytes)
     this.etcd = new EtcdState(this.settings, this.keys, this.lifetimes)
     this.vkv9Grace = new LeaseGrace(this.settings, this.etcd, this.sessions)
@@ -97,11 +98,15 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
 
   get limitsInUse(): LimitUse[] {
     const hasLeases = this.limitsLeases && this.etcd.leaseCount > 0
+    const { owners, counts } = this.sessions
     return [
-      { name: hasLeases ? 'sessionsAndLeases' : 'sessions', used: this.limitedSessions, limit: MAX_SESSIONS },
+      {
+        name: hasLeases ? 'sessionsAndLeases' : 'sessions',
+        ...owners.useOf(counts, MAX_SESSIONS, this.limitedSessions),
+      },
       { name: 'lockWaiters', ...this.locks.waiters },
-      { name: 'idempotencyKeys', used: this.once.table.count, limit: MAX_IDEMPOTENCY_KEYS },
-      { name: 'idempotencyBytes', used: this.once.bytes, limit: MAX_IDEMPOTENCY_BYTES },
+      { name: 'idempotencyKeys', ...owners.useOf(this.once.counts, MAX_IDEMPOTENCY_KEYS) },
+      { name: 'idempotencyBytes', ...owners.useOf(this.once.sizes, MAX_IDEMPOTENCY_BYTES) },
     ]
   }
 

@@ -5,7 +5,7 @@
 import { firstWhere, readU53, writeU53, type Index } from '@coppice/protocol'
 import { beginsWith, compareBytes } from '../table/compare-bytes.js'
 import type { Table } from '../table/table.js'
-import { countWork, VISIT_WORK } from '../table/work.js'
+import { COMPARED_BYTES_SHIFT, countWork, VISIT_WORK } from '../table/work.js'
 import { compareKeys } from '../wire/etcd/model.js'
 import { countedBytes, MAX_QUOTAS, type ListedQuota } from '../wire/quotas.js'
 import { QUOTA_CHANGED, QUOTA_NOT_FOUND, QUOTA_TOO_MANY } from '../wire/quotas.js'
@@ -40,6 +40,8 @@ export class Quotas {
   readonly #keys: Table
   /** Sorted by prefix. */
   readonly #all: Quota[] = []
+  /** The same quotas, for lookups by key. Undefined if there are none. */
+  #root: TreeNode | undefined
   /** The quotas whose existing keys have yet to be counted. */
   readonly #counting = new Set<Quota>()
   /** The quotas whose usage has reached their limit. */
@@ -121,7 +123,7 @@ export class Quotas {
     }
   }
 
-  /** Returns the innermost full quota whose prefix the key b[start, end) has. */
+  /** Returns the innermost full quota whose prefix the key b[start, end) has. Some quota must be full. */
   fullOneOf(b: Uint8Array, start: number, end: number): ListedQuota | undefined {
     let quota = this.#innermostOf(b, start, end)
     while (quota !== undefined && quota.used < quota.limit) quota = quota.outer
@@ -136,13 +138,8 @@ export class Quotas {
 
   /** Renews what follows from the list of quotas. Without quotas, writes pay nothing for them. */
   #link(): void {
-    let before: Quota | undefined
-    countWork(this.#all.length * VISIT_WORK)
-    for (const quota of this.#all) {
-      quota.outer = enclosing(before, quota.prefix, 0, quota.prefix.length)
-      before = quota
-    }
-    this.#keys.onResize = before === undefined ? undefined : this.#onResize
+    this.#root = this.#all.length === 0 ? undefined : treeOf(this.#all, undefined)
+    this.#keys.onResize = this.#root && this.#onResize
   }
 
   readonly #onResize = (b: Uint8Array, start: number, end: number, keys: number, valueBytes: number): void => {
@@ -162,22 +159,42 @@ export class Quotas {
     else this.#full.delete(quota)
   }
 
-  /** Every prefix of the key is also a prefix of the last quota that does not sort after the key. */
   #innermostOf(b: Uint8Array, start: number, end: number): Quota | undefined {
-    const all = this.#all
-    let low = 0
-    for (let high = all.length; low < high;) {
-      const middle = (low + high) >> 1
-      const { prefix } = all[middle]!
-      if (compareBytes(prefix, 0, prefix.length, b, start, end) <= 0) low = middle + 1
-      else high = middle
+    let node = this.#root!
+    while (start + node.depth < end) {
+      const next = node.children[b[start + node.depth]!]
+      if (next === undefined) break
+      node = next
     }
-    return low === 0 ? undefined : enclosing(all[low - 1], b, start, end)
+    // The descent has skipped the bytes in which no two prefixes differ.
+    let { quota } = node
+    while (quota !== undefined && !beginsWith(b, start, end, quota.prefix)) quota = quota.outer
+    return quota
   }
 }
 
-/** Returns the first of `quota` and its outer quotas whose prefix b[start, end) has. */
-function enclosing(quota: Quota | undefined, b: Uint8Array, start: number, end: number): Quota | undefined {
-  while (quota !== undefined && !beginsWith(b, start, end, quota.prefix)) quota = quota.outer
-  return quota
+/** A node of a radix tree. The prefixes below it have their first `depth` bytes in common, and branch at the next one. */
+interface TreeNode {
+  readonly depth: number
+  readonly children: (TreeNode | undefined)[]
+  /** The innermost quota at this node or above it. */
+  readonly quota: Quota | undefined
+}
+
+/** Builds the tree of a sorted list that is not empty, and sets each quota's `outer`. */
+function treeOf(quotas: readonly Quota[], outer: Quota | undefined): TreeNode {
+  const [first, last] = [quotas[0]!, quotas.at(-1)!]
+  let depth = 0
+  while (depth < first.prefix.length && first.prefix[depth] === last.prefix[depth]) depth++
+  countWork(VISIT_WORK + (depth >> COMPARED_BYTES_SHIFT))
+  const endsHere = first.prefix.length === depth
+  if (endsHere) first.outer = outer
+  const node: TreeNode = { depth, children: [], quota: endsHere ? first : outer }
+  for (let from = endsHere ? 1 : 0; from < quotas.length;) {
+    const byte = quotas[from]!.prefix[depth]!
+    const to = firstWhere(quotas, ({ prefix }) => (prefix[depth] ?? -1) > byte)
+    node.children[byte] = treeOf(quotas.slice(from, to), node.quota)
+    from = to
+  }
+  return node
 }

@@ -38,7 +38,7 @@ export class Table {
   #deletedFloor: Index = 0
   /** The version of the last delete. */
   lastDelete: Index = 0
-  /** Called before the number of keys and the value of the key b[start, end) grow by these amounts, which may be negative. */
+  /** Called before the key b[start, end) changes, with the change in the number of keys and in the value's size. */
   onResize: ((b: Uint8Array, start: number, end: number, keys: number, valueBytes: number) => void) | undefined
   readonly #listeners: ChangeListener[] = []
   /** All listeners combined into one function. */

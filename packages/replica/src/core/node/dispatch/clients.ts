@@ -8,6 +8,7 @@ type Needs = Pick<
   Services,
   | 'access'
   | 'bytes'
+  | 'counts'
   | 'disk'
   | 'lag'
   | 'log'
@@ -24,6 +25,8 @@ type Needs = Pick<
 
 export function onClientMessage(s: Needs, parts: Parts, connection: ConnectionId, m: ClientToReplica): void {
   parts.upkeep.onContact(connection)
+  if ((m.kind === 'requests' || m.kind === 'reads') && s.access.callers.anyAsked)
+    s.counts.arrived(s.access.tokenOf(connection), m.count, m.ops.end - m.ops.start)
   if (parts.forwarder.take(connection, m) || parts.renewals.take(connection, m)) return
   switch (m.kind) {
     case 'requests':

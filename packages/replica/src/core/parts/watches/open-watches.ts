@@ -1,13 +1,22 @@
 // The open watches of a replica by connection, and their limits. A gateway carries a whole fleet on one connection, so its
 // feeds have a limit of their own, which follows from the replica's memory.
-import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION, type ConnectionId } from '@coppice/protocol'
+import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION, type ConnectionId, type Index } from '@coppice/protocol'
+import { TokenCounts } from '../../state/tokens/token-counts.js'
 import type { Watch } from './watch.js'
+
+interface OfConnection {
+  readonly byId: Map<number, Watch>
+  readonly token: Index
+  /** The number of watches that are not feeds. */
+  own: number
+}
 
 export class OpenWatches {
   size = 0
   feeds = 0
-  /** `own` is the number of watches that are not feeds. */
-  readonly #byConnection = new Map<ConnectionId, { readonly byId: Map<number, Watch>; own: number }>()
+  /** The watches that are not feeds. */
+  readonly byToken = new TokenCounts()
+  readonly #byConnection = new Map<ConnectionId, OfConnection>()
   readonly #maxFeeds: number
 
   constructor(maxFeeds = MAX_WATCHES) {
@@ -34,17 +43,15 @@ export class OpenWatches {
   }
 
   /** Returns false if a limit has been reached. The watch's ID must be free. */
-  add(watch: Watch): boolean {
-    const held = this.#byConnection.get(watch.connection) ?? { byId: new Map(), own: 0 }
+  add(watch: Watch, token: Index): boolean {
+    const held = this.#byConnection.get(watch.connection) ?? { byId: new Map(), token, own: 0 }
     const isFull = watch.isFeed
       ? this.feeds >= this.#maxFeeds
-      : this.size - this.feeds >= MAX_WATCHES || held.own >= MAX_WATCHES_PER_CONNECTION
+      : this.byToken.isFull(held.token, MAX_WATCHES) || held.own >= MAX_WATCHES_PER_CONNECTION
     if (isFull) return false
     this.#byConnection.set(watch.connection, held)
     held.byId.set(watch.watchId, watch)
-    this.size++
-    if (watch.isFeed) this.feeds++
-    else held.own++
+    this.#count(held, watch, 1)
     return true
   }
 
@@ -53,8 +60,13 @@ export class OpenWatches {
     const held = this.#byConnection.get(watch.connection)!
     held.byId.delete(watch.watchId)
     if (held.byId.size === 0) this.#byConnection.delete(watch.connection)
-    this.size--
-    if (watch.isFeed) this.feeds--
-    else held.own--
+    this.#count(held, watch, -1)
+  }
+
+  #count(held: OfConnection, watch: Watch, change: 1 | -1): void {
+    this.size += change
+    if (watch.isFeed) return void (this.feeds += change)
+    held.own += change
+    this.byToken.add(held.token, change)
   }
 }

@@ -115,6 +115,10 @@ export class Watches implements Task {
     return this.#open.size - this.#open.feeds
   }
 
+  get byToken(): OpenWatches['byToken'] {
+    return this.#open.byToken
+  }
+
   get mostOfOne(): number {
     return this.#open.mostOfOne
   }
@@ -127,7 +131,7 @@ export class Watches implements Task {
     if (m.view !== undefined && view === undefined) return this.#refuse(connection, m.watchId, 'unsupported')
     if (this.#open.size === 0) this.#fineAt = this.#progressAt = s.step.now
     const watch = new Watch(connection, m, view, s.bytes)
-    if (!this.#open.add(watch)) return this.#refuse(connection, m.watchId, 'overloaded')
+    if (!this.#open.add(watch, s.access.tokenOf(connection))) return this.#refuse(connection, m.watchId, 'overloaded')
     const futureEntries = s.rules.journalUser === undefined ? 0 : MAX_FUTURE_ENTRIES
     // A member has every committed entry, so this client has seen writes that the rollback has undone.
     if (s.role.meta.isRolledBack === true && !s.role.isStandby && m.from > s.log.nextIndex + futureEntries)

@@ -1,7 +1,8 @@
 // A group's access tokens (PROTOCOL 10). Like the clerk table, they are part of the replicated state: only applied
 // entries change them, and every snapshot contains them.
-import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS, type LimitUse } from '@coppice/protocol'
+import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS, type LargestHolder, type LimitUse } from '@coppice/protocol'
 import type { Index, Millis, TokenChange, UserChange, UsersAnswer } from '@coppice/protocol'
+import type { Asker } from '../machine-types.js'
 import { isOver, isReplaced } from './token.js'
 import type { Token } from './token.js'
 import { UserTable } from './user-table.js'
@@ -71,6 +72,26 @@ export class TokenTable {
   live(serial: Index, elapsedMs: Millis): Token | undefined {
     const token = this.#bySerial.get(serial)
     return token !== undefined && !isOver(token, elapsedMs) ? token : undefined
+  }
+
+  /** Returns a valid token as the state machine sees it in an entry with the log time `elapsedMs`. */
+  askerOf(token: Token, elapsedMs: Millis): Asker {
+    const { prefixes } = token
+    if (prefixes.length === 0) return token
+    const isSeparateFrom = (serial: Index): boolean => {
+      // Nothing is known about the successor of a token that is no longer valid, so it is separate from none.
+      const others = this.live(serial, elapsedMs)?.prefixes ?? []
+      return others.length > 0 && !others.some((a) => prefixes.some((b) => a.startsWith(b) || b.startsWith(a)))
+    }
+    return { ...token, isSeparateFrom }
+  }
+
+  /** Adds the name of the token or user. */
+  named(holder: LargestHolder | undefined): LargestHolder | undefined {
+    if (holder === undefined) return undefined
+    const token = this.#bySerial.get(holder.token)?.id
+    const user = this.users.nameOf(holder.token)
+    return { ...holder, name: token === undefined ? user && `user ${user}` : `token ${token}` }
   }
 
   /** Adds a token, or replaces an earlier version of it. */

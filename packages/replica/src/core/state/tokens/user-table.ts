@@ -55,6 +55,10 @@ export class UserTable {
     return this.#byHash.get(hash)
   }
 
+  nameOf(serial: Index): string | undefined {
+    return this.#bySerial.get(serial)?.name
+  }
+
   /** Returns undefined if there is no user with this serial number. */
   rightsOf(serial: Index): UserRights | undefined {
     const cached = this.#rights.get(serial)

@@ -12,7 +12,12 @@ import {
 } from '@coppice/protocol'
 import { encodeOnce, type Once } from '../../../core/wire/operations/idempotency.js'
 import type { Lifetime } from '../../../core/wire/operations/operations.js'
-import { FULL_SESSION_KEYS, FULL_SESSIONS, type WriteReply } from '../../../core/wire/replies/replies.js'
+import {
+  FULL_IDEMPOTENCY_KEYS,
+  FULL_SESSION_KEYS,
+  FULL_SESSIONS,
+  type WriteReply,
+} from '../../../core/wire/replies/replies.js'
 import type { Tried } from '../../calls/budget.js'
 import { asBytes, invalid } from '../../values/codecs.js'
 import { durationMs } from '../../calls/duration.js'
@@ -21,6 +26,8 @@ import type { LifetimeOptions, OnceOptions, WriteOptions } from '../kv-types.js'
 
 /** The default time for which the reply to a write is kept under its idempotency key. */
 const DEFAULT_KEEP_MS = 24 * 3_600_000
+const IDEMPOTENCY_ADVICE =
+  ', 1,000,000 or 256 MiB for each token. With the default idempotencyTtl of 24 hours, that allows 11 such writes per second; for more, set a shorter idempotencyTtl'
 
 /**
  * A version that no key ever has. A write that requires this version changes nothing. Such a write is used to fetch the
@@ -113,7 +120,8 @@ export function refusal(
 export function full(of: number, what: string, tried: Tried): CoppiceError {
   const names =
     of === FULL_SESSIONS ? 'sessions' : of === FULL_SESSION_KEYS ? 'keys of this session' : 'idempotency keys'
-  return notApplied(`${what}: the store has reached its limit of ${names}`, 'LIMIT_REACHED', tried)
+  const advice = of === FULL_IDEMPOTENCY_KEYS ? IDEMPOTENCY_ADVICE : ''
+  return notApplied(`${what}: the store has reached its limit of ${names}${advice}`, 'LIMIT_REACHED', tried)
 }
 
 function notApplied(

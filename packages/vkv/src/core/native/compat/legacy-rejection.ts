@@ -16,7 +16,7 @@ export function legacyRejectionOf(
   if (store.merges.types.count === 0) return undefined
   if (op.parse(buffer, start, end) !== undefined) return undefined
   // An operation whose idempotency key is already known gets its usual reply.
-  if (op.onceEnd > op.onceStart && store.once.find(op, buffer) !== 'new') return undefined
+  if (op.onceEnd > op.onceStart && store.once.find(op, buffer, undefined) !== 'new') return undefined
   const isTxn = op.kind === OP_TXN || op.kind === OP_TXN_TIMED
   let isRefused = false
   try {

@@ -3,8 +3,8 @@
 // to exist to any other token. A session or cache that was opened without a token is available to everyone.
 //
 //   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       stored in the sessions' `bound` table
-import { readU53, Writer, type Index } from '@coppice/protocol'
-import type { Asker } from '@coppice/replica'
+import { readU53, Writer, type Index, type LimitUse } from '@coppice/protocol'
+import type { Asker, TokenCounts } from '@coppice/replica'
 import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'
 
@@ -17,6 +17,8 @@ const NAME_BYTES = ID_BYTES + 1
 export class Owners {
   /** The caller of the operation being applied. */
   asker: Asker | undefined
+  /** Whether limits count for each token, and not for all callers together (vkv/12). */
+  hasOwnLimits = false
   readonly #table: Table
   readonly #name = new Uint8Array(NAME_BYTES)
   readonly #serial = new Writer(8)
@@ -24,6 +26,26 @@ export class Owners {
   constructor(table: Table) {
     this.#table = table
     this.#name[ID_BYTES] = OWNER
+  }
+
+  /** The serial number of the current caller's token or user, or 0. */
+  get caller(): Index {
+    return this.asker?.serial ?? 0
+  }
+
+  /** The owner to store in a new waiter or idempotency key. Before vkv/12, these have none. */
+  get storedCaller(): Index {
+    return this.hasOwnLimits ? this.caller : 0
+  }
+
+  /** Whether a token can get no more of something. `total` is what counts against the limit before vkv/12. */
+  isFull(counts: TokenCounts, token: Index, limit: number, total = counts.total): boolean {
+    return this.hasOwnLimits ? counts.isFull(token, limit) : total >= limit
+  }
+
+  /** The counterpart of `isFull` for monitoring. */
+  useOf(counts: TokenCounts, limit: number, total = counts.total): Omit<LimitUse, 'name'> {
+    return { ...(this.hasOwnLimits ? counts.useOf(limit) : { used: total, limit }), holder: counts.largest }
   }
 
   /**
@@ -38,9 +60,11 @@ export class Owners {
     this.#table.put(this.#find(id), id, this.#name, 0, NAME_BYTES, w.buffer, 0, w.length)
   }
 
-  ended(index: Index, id: Index): void {
-    const handle = this.#find(id)
-    if (handle !== 0) this.#table.remove(handle, index)
+  /** Forgets the owner of a session or cache, and returns it, or 0. */
+  ended(index: Index, id: Index): Index {
+    const owner = this.ownerOf(id)
+    if (owner !== undefined) this.#table.remove(this.#find(id), index)
+    return owner ?? 0
   }
 
   /** Returns `id` if the caller may use it, and otherwise 0, which is never a valid ID. */

@@ -3,8 +3,18 @@
 //
 //   sessions: id (8 bytes, big-endian) → u53 expiry · u53 ttl · u32 number of bound items · name
 //   bound:    id · u8 kind · name → nothing                 also holds each session's owner (owners.ts)
-import { MAX_KEY_BYTES, MAX_SESSION_KEYS, MAX_SESSIONS, readU32, readU53, Writer, writeU53 } from '@coppice/protocol'
+import {
+  EMPTY_BYTES,
+  MAX_KEY_BYTES,
+  MAX_SESSION_KEYS,
+  MAX_SESSIONS,
+  readU32,
+  readU53,
+  Writer,
+  writeU53,
+} from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
+import { TokenCounts } from '@coppice/replica'
 import { EXPIRY_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
 import { keysFrom } from '../../table/keys-from.js'
 import type { Table } from '../../table/table.js'
@@ -57,6 +67,8 @@ export class SessionTable {
   readonly bound: Table
   /** The owners of both sessions and caches. */
   readonly owners: Owners
+  /** The sessions that are not etcd leases, by owner. */
+  counts = new TokenCounts()
   /** Called when a session is renewed or ends. `after` is Infinity if it ends. */
   onExpiryChange: ((index: Index, id: Index, ttlMs: Millis, before: Millis, after: Millis) => void) | undefined
   readonly #expiries: ExpiryIndex
@@ -75,14 +87,27 @@ export class SessionTable {
     this.#isLease = isLease
   }
 
-  /** `counted` is the number of sessions that count against the limit. */
+  /** Rebuilds `counts`, after a snapshot has been loaded or sessions have become etcd leases. */
+  recount(): void {
+    const { table, owners } = this
+    this.counts = new TokenCounts()
+    table.scan(EMPTY_BYTES, 0, 0, false, (handle) => {
+      const id = readOrdered(table.pageOf(handle), table.keyOffset(handle))
+      if (!this.#isLease(id)) this.counts.add(owners.ownerOf(id) ?? 0, 1)
+      return true
+    })
+  }
+
+  /** `counted` is the number of sessions of all callers that count against the limit. */
   open(index: Index, now: Millis, op: ParsedOperation, b: Uint8Array, out: Writer, counted: number): void {
-    if (counted >= MAX_SESSIONS) {
+    const { caller } = this.owners
+    if (this.owners.isFull(this.counts, caller, MAX_SESSIONS, counted)) {
       out.u8(WRITE_FULL)
       out.u8(FULL_SESSIONS)
       return
     }
     this.add(index, now, op.ttlMs, b, op.ownerStart, op.ownerEnd)
+    this.counts.add(caller, 1)
     if (op.kind === OP_OPEN_STICKY_SESSION)
       this.bound.put(this.#findSticky(index), index, this.#bound, 0, BOUND_HEAD_BYTES, b, 0, 0)
     out.u8(WRITE_OK)
@@ -242,7 +267,8 @@ export class SessionTable {
     const expiry = readU53(buffer, 0)
     this.table.remove(handle, index)
     this.onExpiryChange?.(index, id, readU53(buffer, 8), expiry, Infinity)
-    this.owners.ended(index, id)
+    const owner = this.owners.ended(index, id)
+    if (!this.#isLease(id)) this.counts.add(owner, -1)
     const sticky = this.#findSticky(id)
     if (sticky !== 0) this.bound.remove(sticky, index)
     this.#expiries.remove(index, expiry, EXPIRY_SESSION, this.#id, 0, ID_BYTES)

@@ -2,10 +2,12 @@
 // and snapshots capture the rows like keys.
 //
 //   place:  u8 1 · u16 n · name · u64 place            →  u53 session · owner    the FIFO queue, ordered by place
-//   member: u8 2 · u64 session · u16 n · name · owner  →  u53 place              the places to remove when a session ends
+//   member: u8 2 · u64 session · u16 n · name · owner  →  u53 place · [u53 token]   the places to remove when a session ends
 //
+// The token, against whose limit the waiter counts, is stored from vkv/12 on. It outlasts the waiter's session.
 // Numbers in keys are big-endian, so that byte order equals numeric order.
 import { readU53, Writer, type Index } from '@coppice/protocol'
+import { TokenCounts } from '@coppice/replica'
 import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'
 
@@ -27,6 +29,8 @@ export interface Membership {
 
 export class LockQueue {
   readonly table: Table
+  /** The waiters for all locks, by token. */
+  readonly counts = new TokenCounts()
   readonly #key = new Writer(256)
   readonly #value = new Writer(128)
 
@@ -39,7 +43,16 @@ export class LockQueue {
     return this.table.count / 2
   }
 
-  add(index: Index, name: Uint8Array, waiter: Waiter): void {
+  /** Counts the waiters, after a snapshot has been loaded. */
+  loaded(): void {
+    this.table.scan(Uint8Array.of(ROW_MEMBER), 0, 1, false, (handle) => {
+      this.counts.add(this.#tokenOf(handle), 1)
+      return true
+    })
+  }
+
+  add(index: Index, name: Uint8Array, waiter: Waiter, token: Index): void {
+    this.counts.add(token, 1)
     this.#value.reset()
     this.#value.u53(waiter.session)
     this.#value.raw(waiter.owner)
@@ -47,15 +60,25 @@ export class LockQueue {
     this.#put(index)
     this.#value.reset()
     this.#value.u53(waiter.place)
+    if (token !== 0) this.#value.u53(token)
     this.#memberKey(waiter.session, name, waiter.owner)
     this.#put(index)
   }
 
   remove(index: Index, name: Uint8Array, waiter: Waiter): void {
     this.#placeKey(name, waiter.place)
-    this.#remove(index)
+    const place = this.#find()
+    if (place !== 0) this.table.remove(place, index)
     this.#memberKey(waiter.session, name, waiter.owner)
-    this.#remove(index)
+    const handle = this.#find()
+    if (handle === 0) return
+    this.counts.add(this.#tokenOf(handle), -1)
+    this.table.remove(handle, index)
+  }
+
+  #tokenOf(member: number): Index {
+    const value = this.table.valueOf(member)
+    return value.length > 8 ? readU53(value, 8) : 0
   }
 
   /** Returns the waiter at the head of the lock's queue. */
@@ -75,7 +98,7 @@ export class LockQueue {
    */
   placeOf(session: Index, name: Uint8Array, owner: Uint8Array): Index {
     this.#memberKey(session, name, owner)
-    const handle = this.table.find(this.#key.buffer, 0, this.#key.length)
+    const handle = this.#find()
     return handle === 0 ? 0 : readU53(this.table.pageOf(handle), this.table.valueOffset(handle))
   }
 
@@ -110,9 +133,8 @@ export class LockQueue {
     this.table.put(handle, index, buffer, 0, length, this.#value.buffer, 0, this.#value.length)
   }
 
-  #remove(index: Index): void {
-    const handle = this.table.find(this.#key.buffer, 0, this.#key.length)
-    if (handle !== 0) this.table.remove(handle, index)
+  #find(): number {
+    return this.table.find(this.#key.buffer, 0, this.#key.length)
   }
 
   #placeKey(name: Uint8Array, place: Index): void {

@@ -6,7 +6,7 @@
 //
 // A semaphore's permit is a lock that is granted only while the semaphore has room (permits.ts). Its waiters share the
 // queue of the lock NAME/queue with clients of 0.5.0, which wait for that lock itself, so neither kind starves.
-import { EMPTY_BYTES as EMPTY, Writer, type Index, type Millis } from '@coppice/protocol'
+import { EMPTY_BYTES as EMPTY, Writer, type Index, type LimitUse, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'
@@ -32,12 +32,13 @@ import {
   TAKEN_OWN,
 } from '../../wire/replies/replies.js'
 import type { Grace } from '../grace.js'
+import type { Owners } from '../lifetimes/owners.js'
 import { AbandonedLocks } from './abandoned-locks.js'
 import { LockQueue, type Membership, type Waiter } from './lock-queue.js'
 import { decodeLock, encodeLock, FREE, type LockRecord } from './lock-record.js'
 import { awaitedPermit, mayBePermit, PermitWeights, queueOf, waiterFor } from './permits.js'
 
-/** Maximum number of waiters for all locks together. */
+/** Maximum number of waiters of one token for all locks together. */
 export const MAX_WAITERS = 100_000
 /** A waiter must confirm a grant within this much log time, or the lock passes to the next waiter. */
 export const GRANT_MS = 3_000
@@ -62,6 +63,7 @@ export class LockTable {
   readonly #weights = new PermitWeights()
   /** Returns whether a session is alive. A waiter whose session has ended is never granted the lock. */
   readonly #lives: (session: Index) => boolean
+  readonly #owners: Owners
   readonly #expiries: ExpiryIndex
   readonly #grace: Grace
   readonly #scratch = new Writer(128)
@@ -80,6 +82,7 @@ export class LockTable {
     waiting: Table,
     grace: Grace,
     lives: (session: Index) => boolean,
+    owners: Owners,
     maxWaiters = MAX_WAITERS,
   ) {
     this.#maxWaiters = maxWaiters
@@ -89,11 +92,12 @@ export class LockTable {
     this.#expiries = grace.expiries
     this.#grace = grace
     this.#lives = lives
+    this.#owners = owners
   }
 
   /** The number of waiting calls, and its limit. */
-  get waiters(): { readonly used: number; readonly limit: number } {
-    return { used: this.#queue.count, limit: this.#maxWaiters }
+  get waiters(): Omit<LimitUse, 'name'> {
+    return this.#owners.useOf(this.#queue.counts, this.#maxWaiters)
   }
 
   /** The table of waiters, which snapshots capture together with the locks. */
@@ -104,6 +108,7 @@ export class LockTable {
   /** Rebuilds what is derived from the records, after a snapshot has been loaded. */
   loaded(): void {
     this.abandoned.loaded()
+    this.#queue.loaded()
     this.#weights.loaded(this.table)
   }
 
@@ -170,9 +175,11 @@ export class LockTable {
     if (!this.#lives(session)) return refused(out, ACQUIRE_NO_SESSION, lock.fence)
     let place = this.#queue.placeOf(session, name, me)
     if (place === 0) {
-      if (this.#queue.count >= this.#maxWaiters) return refused(out, ACQUIRE_FULL, lock.fence)
+      const token = this.#owners.storedCaller
+      if (this.#owners.isFull(this.#queue.counts, token, this.#maxWaiters))
+        return refused(out, ACQUIRE_FULL, lock.fence)
       place = this.#index
-      this.#queue.add(this.#index, name, { place, session, owner: me })
+      this.#queue.add(this.#index, name, { place, session, owner: me }, token)
       this.#save(name, lock, { ...lock, waiters: lock.waiters + 1 })
       this.#publishPlace(CHANGE_LOCK_QUEUED, name, me)
     }
