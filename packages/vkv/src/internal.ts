@@ -3,6 +3,7 @@
 export { decodeSession } from './core/store/lifetimes/session-table.js'
 export { RECORD_PREFIX } from './core/access/records-of-keys.js'
 export { decodeLock } from './core/store/locks/lock-record.js'
+export { MAX_PARSED_BYTES } from './core/native/json/json-comparer.js'
 export { GRANT_MS } from './core/store/locks/lock-table.js'
 export {
   OP_ACQUIRE,
@@ -89,6 +90,7 @@ export {
   type Comparison,
   EXISTS,
   FIRST_TXN_PARTS,
+  AS_JSON,
   MAX_TXN_BYTES,
   MAX_TXN_PARTS,
   MAX_UNCHANGED_KEYS,

@@ -80,14 +80,14 @@ const cases = fc.record({
   reads: fc.oneof({ arbitrary: nameIn(READS), weight: 1 }, { arbitrary: fc.constant('theKey' as const), weight: 4 }),
 })
 
-function needsVkv11(operation: Uint8Array): boolean {
+function sinceOf(operation: Uint8Array): number {
   const parsed = new ParsedOperation()
   parsed.parse(operation, 0, operation.length)
-  return parsed.since >= 11
+  return parsed.since
 }
 
-test.each(['vkv/11', 'vkv/10'])(
-  'at %s, a verdict is the same with and without an idempotency key, after any reads, and in a client that has read nothing',
+test.each([12, 11, 10])(
+  'at vkv/%i, a verdict is the same with and without an idempotency key, after any reads, and in a client that has read nothing',
   async (version) => {
     // This copy of the client's modules shares no state with the other one, and is used only for conditions.
     vi.resetModules()
@@ -96,11 +96,11 @@ test.each(['vkv/11', 'vkv/10'])(
 
     const check = fc.asyncProperty(cases, async (drawn) => {
       const world = new World(1)
-      world.driven.machine.use(version)
+      world.driven.machine.use(`vkv/${version}`)
       const connect = (Client: typeof Db, Refusal: typeof CoppiceError): Kv => {
-        const clerk = world.client()
+        const clerk = Object.assign(world.client(), { writeGate: () => undefined })
         const refusal = new Refusal('unknown flags', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-        clerk.onSubmit = (operation) => (version === 'vkv/10' && needsVkv11(operation) ? refusal : undefined)
+        clerk.onSubmit = (operation) => (sinceOf(operation) > version ? refusal : undefined)
         return new Client(clerk, world.ports).kv
       }
       const [kv, freshKv] = [connect(Db, CoppiceError), connect(fresh.Db, FreshError)]
@@ -131,7 +131,7 @@ test.each(['vkv/11', 'vkv/10'])(
             expect(result.ok, `${name} ${i} ${JSON.stringify(options)}`).toBe(isEqual !== name.startsWith('valueNot'))
             const hasWritten = result.ok || name.endsWith('Else')
             // Before vkv/11, a repetition with `exact` must give its generated fields.
-            const isRepeatable = version === 'vkv/11' || reader !== 'exact' || 'id' in compared
+            const isRepeatable = version >= 11 || reader !== 'exact' || 'id' in compared
             if (!('idempotencyKey' in options && hasWritten && isRepeatable)) continue
             await world.run(kv.delete('job'))
             expect(await run(freshKv, options), `the repeated ${name}`).toEqual(result)
@@ -139,6 +139,6 @@ test.each(['vkv/11', 'vkv/10'])(
         }
       }
     })
-    await fc.assert(check, { numRuns: 120 })
+    await fc.assert(check, { numRuns: 80 })
   },
 )

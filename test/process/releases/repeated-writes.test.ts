@@ -12,7 +12,8 @@ import { unpackPackages } from '../../released/archive.mjs'
 
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-repeated-')))
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))
-for (const release of ['0.7.0', '0.8.0']) unpackPackages(join(scratch, release), release)
+const RELEASES = ['0.7.0', '0.8.0', '0.9.0']
+for (const release of RELEASES) unpackPackages(join(scratch, release), release)
 
 async function load<T>(release: string, name: string, todays: T): Promise<T> {
   if (release === 'today') return todays
@@ -41,14 +42,14 @@ const WRITES: Record<string, [boolean, (view: View, key: string) => Promise<{ ok
   condPut: [true, (view, key) => view.condPut(key, same, { name: 'then' }, { idempotencyKey: key })],
 }
 
-test.each(['today', '0.7.0'])(
+test.each(['today', '0.9.0', '0.7.0'])(
   'servers of %s recognize a write that a client of another release repeats',
   async (servers) => {
     const { startEmbedded } = await load(servers, '@coppice/embedded', todaysEmbedded)
     const cluster = await startEmbedded({ listen: true, replicas: 1 })
     onTestFinished(() => cluster.close())
     const clients: Record<string, todaysVkv.Kv> = {}
-    for (const release of ['0.7.0', '0.8.0', 'today']) {
+    for (const release of [...RELEASES, 'today']) {
       const db = await (await load(release, '@coppice/vkv', todaysVkv)).connect(cluster.url, { timeout: '30s' })
       onTestFinished(() => db.close())
       clients[release] = db.kv
@@ -56,18 +57,27 @@ test.each(['today', '0.7.0'])(
     const pairs = [
       ['0.7.0', 'today'],
       ['0.8.0', 'today'],
+      ['0.9.0', 'today'],
       ['today', 'today'],
+      ['today', '0.9.0'],
       ['today', '0.8.0'],
+      ['0.9.0', 'today'],
+      ['0.8.0', 'today'],
     ] as const
-    for (const [first, second] of pairs)
+    // The first three pairs begin before the switch to vkv/12, which today's client causes.
+    const repetitions: (() => Promise<void>)[] = []
+    for (const [i, [first, second]] of pairs.entries())
       for (const [viewName, viewOf] of Object.entries(VIEWS))
         for (const [name, [ok, write]] of Object.entries(WRITES)) {
-          const key = `${name} of a ${viewName} view by ${first} and ${second}`
+          const key = `${name} of a ${viewName} view by ${first} and ${second}, pair ${i}`
           await viewOf(clients[first]!).put(key, same)
           const result = await write(viewOf(clients[first]!), key)
           expect(result.ok, key).toBe(ok)
-          const repeated = await write(viewOf(clients[second]!), key).catch((error: unknown) => error)
-          expect(repeated, key).toMatchObject({ ok, version: result.version })
+          repetitions.push(async () => {
+            const repeated = await write(viewOf(clients[second]!), key).catch((error: unknown) => error)
+            expect(repeated, key).toMatchObject({ ok, version: result.version })
+          })
         }
+    for (const repeat of repetitions) await repeat()
   },
 )

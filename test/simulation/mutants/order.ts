@@ -62,6 +62,35 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
+    name: 'JSON compared as bytes',
+    rule: 'O4',
+    edits: [
+      {
+        file: 'vkv/dist/core/native/json/json-comparer.js',
+        find: 'return sameJson(',
+        replace: 'return false && sameJson(',
+      },
+    ],
+    scenario: 'write-follows-a-condition-on-json',
+    seeds: 1,
+  },
+  {
+    name: 'write passes the closed gate',
+    rule: 'O4',
+    edits: [
+      { file: 'clerk/dist/client/writes/sessions.js', find: 'isOrdered && this.#gate.isClosed', replace: 'false' },
+    ],
+    scenario: 'write-follows-a-condition-on-json',
+    seeds: 1,
+  },
+  {
+    name: 'no barrier at a condition without a verdict',
+    rule: 'O4',
+    edits: [{ file: 'vkv/dist/core/native/repeats.js', find: 'reply[0] === WRITE_UNDECIDED ||', replace: '' }],
+    scenario: 'write-follows-a-condition-without-a-verdict',
+    seeds: 2,
+  },
+  {
     name: 'pattern compared as a value',
     rule: 'O2',
     edits: [{ file: 'vkv/dist/core/native/apply-write.js', find: 'op.isPattern ?', replace: 'false ?' }],

@@ -9,7 +9,7 @@ export const TXN_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'transaction compares nothing',
     rule: 'PROTOCOL 9',
-    edits: [{ file: FILE, find: 'const failed = firstFailed(txn, b, store.keys);', replace: 'const failed = -1;' }],
+    edits: [{ file: FILE, find: 'const failed = firstFailed(txn, b, store);', replace: 'const failed = -1;' }],
     scenario: SCENARIO,
     seeds: 3,
   },

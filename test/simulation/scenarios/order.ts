@@ -1,6 +1,7 @@
 // Directed scenarios about the order of streams and of writes (rules O1 to O4).
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
-import { Db, encodeCondPut } from '@coppice/vkv/core'
+import { Db, encodeCondPut, type Kv } from '@coppice/vkv/core'
+import { MAX_PARSED_BYTES } from '@coppice/vkv/internal'
 import {
   type Begun,
   check,
@@ -117,30 +118,29 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     // A plan with `sliceWork` can switch versions.
     { healMs: 10_000, sliceWork: 100_000 },
   ),
-  // The client evaluates the conditions, because the order of their fields differs. The primary crashes meanwhile.
+  // The fields of the compared values are in another order than the stored ones. The primary crashes meanwhile.
+  chainsOfConditions('write-follows-a-condition-that-the-client-evaluates', (kv) =>
+    kv.typed({ parse: Object }, { exact: true }),
+  ),
+  // The first of these conditions makes the group switch to vkv/12.
+  chainsOfConditions('write-follows-a-condition-on-json', (kv) => kv.json()),
+  // The stored value is too large for the store to compare, so the client must repeat the write.
   scripted(
-    'write-follows-a-condition-that-the-client-evaluates',
+    'write-follows-a-condition-without-a-verdict',
     async (s) => {
       const { kv } = dbOf(s, s.client('writer'))
       const jobs = kv.json<object>()
-      const step = async (key: string, n: number) => {
-        const txn = jobs
-          .txn()
-          .if(key, { value: { n, key } })
-          .put(key, { key, n: n + 1 })
-        const result = await txn.else((t) => t.delete(key)).commit({ idempotencyKey: `${key} ${n}` })
-        check(result.ok, 'I14', () => `the condition ${n} on ${key} has not seen the write before it`)
-        return result
+      await jobs.condPut('o', {}, {})
+      const swapped = async () => {
+        const result = await jobs.condPut('o', { n: 0 }, { n: 1 })
+        check(result.ok, 'I14', () => 'a later put has overtaken the condition')
+        return result as { readonly version: number }
       }
-      const writes = allInOrder(
-        ['o', 'other'].flatMap((key): Begun[] => [
-          ['a put', jobs.put(key, { key, n: 0 })],
-          ['a condition', step(key, 0)],
-          ['a second condition', step(key, 1)],
-          ['a put of another key', kv.put('done', key)],
-        ]),
-      )
-      await Promise.all([writes, s.sleep(30).then(() => s.crash(s.members[0]!))])
+      await allInOrder([
+        ['a large put', kv.put('o', `{"n":0}${' '.repeat(MAX_PARSED_BYTES)}`)],
+        ['a condition', swapped()],
+        ['a put', jobs.put('o', { n: 2 })],
+      ])
     },
     { healMs: 10_000, sliceWork: 100_000 },
   ),
@@ -162,6 +162,35 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     },
   },
 ]
+
+function chainsOfConditions(name: string, viewOf: (kv: Kv) => Kv<string, object>): Scenario {
+  return scripted(
+    name,
+    async (s) => {
+      const { kv } = dbOf(s, s.client('writer'))
+      const jobs = viewOf(kv)
+      const step = async (key: string, n: number) => {
+        const txn = jobs
+          .txn()
+          .if(key, { value: { n, key } })
+          .put(key, { key, n: n + 1 })
+        const result = await txn.else((t) => t.delete(key)).commit({ idempotencyKey: `${key} ${n}` })
+        check(result.ok, 'I14', () => `the condition ${n} on ${key} has not seen the write before it`)
+        return result
+      }
+      const writes = allInOrder(
+        ['o', 'other'].flatMap((key): Begun[] => [
+          ['a put', jobs.put(key, { key, n: 0 })],
+          ['a condition', step(key, 0)],
+          ['a second condition', step(key, 1)],
+          ['a put of another key', kv.put('done', key)],
+        ]),
+      )
+      await Promise.all([writes, s.sleep(30).then(() => s.crash(s.members[0]!))])
+    },
+    { healMs: 10_000, sliceWork: 100_000 },
+  )
+}
 
 function dbOf(s: Script, { clerk }: Scripted): Db {
   return new Db(clerk, { text: s.c.text })

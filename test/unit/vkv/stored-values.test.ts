@@ -8,6 +8,7 @@ import * as wire from '@coppice/vkv/internal'
 import { expect, test, vi } from 'vitest'
 import { placesOf } from '../../../packages/replica/src/core/journal/values/block-values.js'
 import { ValueOrders } from '../../../packages/vkv/src/core/store/value-orders.js'
+import { markJsonConditions } from '../../../packages/vkv/src/core/wire/operations/json-conditions.js'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../seeded-fast-check.js'
 import { JournaledMachine } from './journaled-machine.js'
@@ -48,6 +49,32 @@ const txn = fc
       failure: gets,
     })
   })
+/** Two spellings of a value of each size, of which two of the largest exceed what the store parses. */
+const json = fc.constantFrom(
+  ...[1, 40, 70_000, 140_000].flatMap((n) => [`[1]${' '.repeat(n)}`, `${' '.repeat(n)}[1]`, `[${n}]`]).map(bytes),
+)
+const onJson = fc.oneof(
+  fc.tuple(key, json).map((each) => kv.encodePut(...each)),
+  fc.tuple(key, json, json).map((each) => asJson(kv.encodeCondPut(...each))),
+  fc
+    .tuple(
+      fc.array(fc.record({ key, value: json, relation: fc.constantFrom(wire.VALUE_EQUAL, wire.VALUE_NOT_EQUAL) }), {
+        maxLength: 4,
+      }),
+      key,
+    )
+    .map(([comparisons, key]) =>
+      asJson(wire.encodeTxn({ guards: [], comparisons, success: [{ kind: wire.STEP_GET, key }], failure: [] })),
+    ),
+)
+
+function asJson(operation: Uint8Array): Uint8Array {
+  const parsed = new wire.ParsedOperation()
+  parsed.parse(operation, 0, operation.length)
+  markJsonConditions(parsed, operation, () => true)
+  return operation
+}
+
 const put = fc.record({ key, value, lease: fc.constant(0n), prevKv: fc.boolean(), ignoreLease: fc.constant(false) })
 const operation = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(key, value).map((each) => kv.encodePut(...each)) },
@@ -56,6 +83,7 @@ const operation = fc.oneof(
   key.map((each) => kv.encodeDelete(each)),
   key.map((each) => wire.encodeIncrement(each, 1)),
   txn,
+  { weight: 4, arbitrary: onJson },
   fc.tuple(fc.nat(20), txn).map(([n, each]) => kv.encodeOnce({ key: bytes(`once${n}`), keepMs: 100_000 }, each)),
   fc.nat(9).map((n) => merge(String(n))),
   put.map((each) => etcdWrite({ requestPut: { ...each, value: EMPTY_BYTES, ignoreValue: true } })),

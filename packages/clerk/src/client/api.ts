@@ -21,6 +21,7 @@ import type {
   ServerList,
   RequestId,
 } from '@coppice/protocol'
+import type { WriteGate } from './writes/write-gate.js'
 
 /** Options of one call. */
 export interface CallOptions {
@@ -317,6 +318,11 @@ export interface ClerkLike {
    * @internal
    */
   reserveWrite?(operation: Uint8Array, ordered: boolean | undefined, keysOf: KeysOf): Reservation | undefined
+  /**
+   * Returns the gate that ordered writes pass, or undefined for an unordered write.
+   * @internal
+   */
+  writeGate?(ordered: boolean | undefined): WriteGate | undefined
   /** A linearizable read (unless `stale`): sees everything this clerk wrote. */
   read(query: Uint8Array, options?: ReadOptions): Promise<Uint8Array>
   /** Like `read`, but also returns the age and index of the answer. */

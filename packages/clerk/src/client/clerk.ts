@@ -57,6 +57,7 @@ import { TIMINGS } from './routing/timings.js'
 import { Observable } from './observable.js'
 import { Session } from './writes/session.js'
 import { Sessions } from './writes/sessions.js'
+import type { WriteGate } from './writes/write-gate.js'
 import { settingsOf } from './settings.js'
 import { Watches } from './watches.js'
 
@@ -217,6 +218,11 @@ export class Clerk implements ClerkLike {
   /** @internal */
   pauseWrites(ordered: boolean | undefined): WritePause | undefined {
     return this.#writes.pause(ordered)
+  }
+
+  /** @internal */
+  writeGate(ordered: boolean | undefined): WriteGate | undefined {
+    return this.#writes.gate(ordered)
   }
 
   /** @internal */

@@ -35,6 +35,7 @@ export class KvMachine extends KvState implements StateMachine {
   /** @internal */
   readonly repeats: RepeatRules = new Repeats(this.bytes, {
     caches: () => this.store.caches,
+    keys: () => this.store.keys,
     lastIndex: () => this.lastIndex,
   })
   /** @internal */

@@ -96,7 +96,7 @@ export class Reservations {
       send: async (call) => {
         this.#session.defer(call)
         await turn
-        this.#session.submitDeferred(call)
+        if (this.#session.takeDeferred(call)) this.#session.submit(call)
         onSent()
       },
       end: () => {

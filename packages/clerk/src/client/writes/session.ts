@@ -117,16 +117,16 @@ export class Session implements CallOwner {
     this.#ports.schedule()
   }
 
-  /** Takes a call that must not be sent before `submitDeferred`. */
+  /** Takes a call that must not be sent before `takeDeferred`. */
   defer(call: Call): void {
     this.#deferred.push(call)
   }
 
-  /** Does nothing if the call has been withdrawn meanwhile. */
-  submitDeferred(call: Call): void {
-    if (call.queue !== this.#deferred) return
+  /** Returns false if the call has been withdrawn meanwhile. Otherwise, the caller must submit it. */
+  takeDeferred(call: Call): boolean {
+    if (call.queue !== this.#deferred) return false
     this.#deferred.remove(call)
-    this.submit(call)
+    return true
   }
 
   withdraw(call: Call): Outcome {

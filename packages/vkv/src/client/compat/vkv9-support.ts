@@ -8,7 +8,7 @@ import type { Budget } from '../calls/budget.js'
 const SWITCH_MS = 2_000
 const RETRY_MS = 25
 /** A group that has refused is asked again after this time. */
-const REFUSED_MS = 5_000
+export const REFUSED_MS = 5_000
 
 const byClerk = new WeakMap<ClerkLike, Vkv9Support>()
 

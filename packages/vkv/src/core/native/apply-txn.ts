@@ -1,10 +1,11 @@
 // Applies a transaction in one log entry (PROTOCOL 6, 9): first the guards and comparisons, then the gets of the chosen
 // branch, then its writes. A rejected transaction writes nothing. The causes are a broken guard, a reply too large to
-// store for retries, a session that has ended or is full, cache leases, and a put over a mergeable value.
+// store for retries, a session that has ended or is full, cache leases, a put over a mergeable value, and JSON values
+// that are too large to compare.
 //
 //   reply:   u8 0 · u53 index · u8 1 · u16 n · n × result                    all comparisons held
 //            u8 0 · u53 index · u8 0 · u16 comparison · u16 n · n × result   the first comparison that failed
-//            u8 1 · u8 guard · u53 fence  |  u8 2  |  u8 3 · u32 waitMs  |  u8 4 · u53 session  |  u8 5  |  u8 6 · u8 limit  |  u8 7
+//            u8 1 · u8 guard · u53 fence  |  u8 2  |  u8 3 · u32 waitMs  |  u8 4 · u53 session  |  u8 5  |  u8 6 · u8 limit  |  u8 7  |  u8 8
 //   result:  u8 kind · put, delete: u8 existed · get: u8 found · [u53 version · u32 n · value]
 import { MAX_STORED_REPLY_BYTES, readU32, readU53, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
@@ -16,6 +17,7 @@ import { readU16, writeU16 } from '../wire/operation-parts.js'
 import { FULL_SESSION_KEYS, refuseEnded, refuseFull } from '../wire/replies/replies.js'
 import { STEP_GET, STEP_PUT, StepCursor } from '../wire/operations/step-cursor.js'
 import {
+  AS_JSON,
   EXISTS,
   MISSING,
   operandBytes,
@@ -30,8 +32,16 @@ import {
   VERSION_NOT_EQUAL,
   type ParsedTxn,
 } from '../wire/operations/txn-operations.js'
-import { TXN_BLOCKED, TXN_DONE, TXN_FENCED, TXN_MERGEABLE, TXN_REPLY_TOO_LARGE } from '../wire/replies/txn-reply.js'
+import {
+  TXN_BLOCKED,
+  TXN_DONE,
+  TXN_FENCED,
+  TXN_MERGEABLE,
+  TXN_REPLY_TOO_LARGE,
+  TXN_UNDECIDED,
+} from '../wire/replies/txn-reply.js'
 import { valueMatches } from './compat/value-pattern.js'
+import { JsonComparer } from './json/json-comparer.js'
 
 /**
  * Decides a parsed transaction and writes its reply. If the chosen branch has writes, returns the job that makes them.
@@ -51,7 +61,11 @@ export function applyTxn(
     writeBroken(store.locks.table, b, txn.guardsAt, broken, out)
     return undefined
   }
-  const failed = firstFailed(txn, b, store.keys)
+  const failed = firstFailed(txn, b, store)
+  if (failed === undefined) {
+    out.u8(TXN_UNDECIDED)
+    return undefined
+  }
   const branch = failed < 0 ? 'success' : 'failure'
   const start = out.length
   out.u8(TXN_DONE)
@@ -85,8 +99,10 @@ export function applyTxn(
   return writeKeys(txn.stepsOf(branch, new StepCursor()), index, b, store, changes)
 }
 
-/** Returns the position of the first comparison that fails, or -1 if all hold. */
-export function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
+/** Returns the position of the first comparison that fails, -1 if all hold, or undefined if one cannot be decided. */
+export function firstFailed(txn: ParsedTxn, b: Uint8Array, store: KeyStore): number | undefined {
+  const { keys } = store
+  const json = txn.comparesJson ? new JsonComparer(store) : undefined
   let at = txn.comparisonsAt
   for (let i = 0; i < txn.comparisons; i++) {
     const relation = b[at]!
@@ -94,7 +110,8 @@ export function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number 
     const isMet =
       relation === RANGE_UNCHANGED
         ? isUnchanged(b, at + 3, afterKey, keys)
-        : holds(relation, keys.find(b, at + 3, afterKey), b, afterKey, keys)
+        : holds(relation, keys.find(b, at + 3, afterKey), b, afterKey, keys, json)
+    if (isMet === undefined) return undefined
     if (!isMet) return i
     at = afterKey + operandBytes(relation, b, afterKey)
   }
@@ -118,7 +135,14 @@ function isUnchanged(b: Uint8Array, start: number, startEnd: number, keys: Table
   return isOld
 }
 
-function holds(relation: number, handle: number, b: Uint8Array, operand: number, keys: Table): boolean {
+function holds(
+  relation: number,
+  handle: number,
+  b: Uint8Array,
+  operand: number,
+  keys: Table,
+  json: JsonComparer | undefined,
+): boolean | undefined {
   switch (relation) {
     case EXISTS:
       return handle !== 0
@@ -129,6 +153,12 @@ function holds(relation: number, handle: number, b: Uint8Array, operand: number,
       const start = operand + 4
       const equal = handle !== 0 && keys.valueEquals(handle, b, start, start + readU32(b, operand))
       return equal === (relation === VALUE_EQUAL)
+    }
+    case AS_JSON + VALUE_EQUAL:
+    case AS_JSON + VALUE_NOT_EQUAL: {
+      const start = operand + 4
+      const equal = json!.equals(handle, b, start, start + readU32(b, operand))
+      return equal === undefined ? undefined : equal === (relation === AS_JSON + VALUE_EQUAL)
     }
     case VALUE_LIKE:
     case VALUE_NOT_LIKE: {
@@ -201,9 +231,10 @@ function eachWritten(steps: StepCursor, b: Uint8Array, keys: Table, visit: (star
 }
 
 /** Returns whether the transaction would be rejected for a put over a mergeable value. */
-export function isTxnOverMerged(txn: ParsedTxn, b: Uint8Array, { keys, merges, locks }: KeyStore): boolean {
-  if (brokenGuard(locks.table, b, txn.guardsAt, txn.guards) >= 0) return false
-  return putsOverMerged(txn.stepsOf(firstFailed(txn, b, keys) < 0 ? 'success' : 'failure'), b, merges)
+export function isTxnOverMerged(txn: ParsedTxn, b: Uint8Array, store: KeyStore): boolean {
+  if (brokenGuard(store.locks.table, b, txn.guardsAt, txn.guards) >= 0) return false
+  const failed = firstFailed(txn, b, store)
+  return failed !== undefined && putsOverMerged(txn.stepsOf(failed < 0 ? 'success' : 'failure'), b, store.merges)
 }
 
 /** Returns whether a step puts an ordinary value over a mergeable one. */

@@ -4,7 +4,6 @@ import type { Index, Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
-import type { Table } from '../table/table.js'
 import { OP_COND_PUT, type ParsedOperation } from '../wire/operations/operations.js'
 import {
   FULL_SESSION_KEYS,
@@ -14,8 +13,10 @@ import {
   WRITE_MERGEABLE,
   WRITE_MISMATCH,
   WRITE_OK,
+  WRITE_UNDECIDED,
 } from '../wire/replies/replies.js'
 import { valueMatches } from './compat/value-pattern.js'
+import { JsonComparer } from './json/json-comparer.js'
 
 /** Applies a write that was parsed from `b`. */
 export function applyWrite(
@@ -38,7 +39,11 @@ export function applyWrite(
     }
   }
   const handle = keys.find(b, op.keyStart, op.keyEnd)
-  if (!isAsExpected(op, handle, b, keys)) return refuseMismatch(store, handle, out)
+  const isExpected = isAsExpected(op, handle, b, store)
+  if (isExpected !== true) {
+    out.u8(isExpected === false ? WRITE_MISMATCH : WRITE_UNDECIDED)
+    return store.writeFound(handle, out)
+  }
   const { session, keyStart, keyEnd } = op
   if (op.hasNext && store.merges.has(b, keyStart, keyEnd)) return out.u8(WRITE_MERGEABLE)
   if (session !== 0) {
@@ -60,24 +65,22 @@ export function applyWrite(
   out.u8(handle === 0 ? 0 : 1)
 }
 
-/** Returns whether the key has the version and the value that the write expects. */
-function isAsExpected(op: ParsedOperation, handle: number, b: Uint8Array, keys: Table): boolean {
+/** Returns whether the key has the version and the value that the write expects, or undefined if that cannot be decided. */
+function isAsExpected(op: ParsedOperation, handle: number, b: Uint8Array, store: KeyStore): boolean | undefined {
+  const { keys } = store
   if (op.ifVersion >= 0 && (handle === 0 ? 0 : keys.versionOf(handle)) !== op.ifVersion) return false
   if (op.kind !== OP_COND_PUT) return true
   if (!op.hasExpected) return handle === 0
   if (handle === 0) return false
   const { expectedStart: start, expectedEnd: end } = op
+  if (op.comparesJson) return new JsonComparer(store).equals(handle, b, start, end)
   return op.isPattern ? valueMatches(keys, handle, b, start, end) : keys.valueEquals(handle, b, start, end)
 }
 
 /** Returns whether the write would be rejected only because the key holds a mergeable value. */
-export function isPutOverMerged(op: ParsedOperation, b: Uint8Array, { keys, merges, locks }: KeyStore): boolean {
+export function isPutOverMerged(op: ParsedOperation, b: Uint8Array, store: KeyStore): boolean {
+  const { keys, merges, locks } = store
   const { hasNext, keyStart, keyEnd, guardsAt, guards } = op
   if (!hasNext || !merges.has(b, keyStart, keyEnd) || brokenGuard(locks.table, b, guardsAt, guards) >= 0) return false
-  return isAsExpected(op, keys.find(b, keyStart, keyEnd), b, keys)
-}
-
-function refuseMismatch(store: KeyStore, handle: number, out: Writer): void {
-  out.u8(WRITE_MISMATCH)
-  store.writeFound(handle, out)
+  return isAsExpected(op, keys.find(b, keyStart, keyEnd), b, store) === true
 }

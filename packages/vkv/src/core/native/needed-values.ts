@@ -5,6 +5,7 @@ import { MAX_LEASED_VALUE_BYTES } from '../store/cache-leases.js'
 import type { KeyStore } from '../store/key-store.js'
 import type { Table } from '../table/table.js'
 import { LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.js'
+import { jsonConditionsOf } from '../wire/operations/json-conditions.js'
 import { OP_MERGE } from '../wire/operations/merge-operations.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation } from '../wire/operations/operations.js'
@@ -16,27 +17,28 @@ import {
   VALUE_EQUAL,
   VALUE_LIKE,
   VALUE_NOT_EQUAL,
+  VALUE_NOT_LIKE,
 } from '../wire/operations/txn-operations.js'
 import { firstFailed } from './apply-txn.js'
 import { longestMatch } from './compat/value-pattern.js'
+import { MAX_PARSED_BYTES } from './json/json-comparer.js'
 
 /** A merge reaches its limit of work before it has read more than this. */
 const MAX_MERGED_BYTES = 256 * 1024 * 1024
 
 /** Returns the values on which the operation's result may depend. For `isNext`, see `ValueTable.neededBy`. */
-export function decidingValues(
-  op: ParsedOperation,
-  b: Uint8Array,
-  { keys, merges }: KeyStore,
-  isNext = false,
-): NeededValue[] {
+export function decidingValues(op: ParsedOperation, b: Uint8Array, store: KeyStore, isNext = false): NeededValue[] {
+  const { keys, merges } = store
   switch (op.kind) {
     case OP_COND_PUT:
       if (!op.hasExpected) return []
+      if (op.comparesJson) return jsonValues(op, b, keys)
       return (op.isPattern ? maybeLike : maybeEqual)(keys, b, op.keyStart, op.keyEnd, op.expectedStart, op.expectedEnd)
     case OP_TXN:
     case OP_TXN_TIMED:
-      return isNext && succeeds(op.txn, b, keys) !== undefined ? [] : comparedValues(op, b, keys)
+      return isNext && succeeds(op.txn, b, store) !== undefined
+        ? []
+        : [...comparedValues(op, b, keys), ...jsonValues(op, b, keys)]
     case OP_MERGE: {
       const edits = op.merge.edits.filter(({ keyStart, keyEnd }) => merges.has(b, keyStart, keyEnd))
       return upTo(
@@ -50,7 +52,8 @@ export function decidingValues(
 }
 
 /** Returns the values that the operation's reply is likely to contain. */
-export function returnedValues(op: ParsedOperation, b: Uint8Array, { keys }: KeyStore, isNext: boolean): NamedValue[] {
+export function returnedValues(op: ParsedOperation, b: Uint8Array, store: KeyStore, isNext: boolean): NamedValue[] {
+  const { keys } = store
   switch (op.kind) {
     case OP_COND_PUT:
       return storedAt(keys, b, op.keyStart, op.keyEnd)
@@ -60,7 +63,7 @@ export function returnedValues(op: ParsedOperation, b: Uint8Array, { keys }: Key
       return storedAt(keys, b, op.keyStart, op.keyEnd).filter(({ version }) => version !== op.ifVersion)
     case OP_TXN:
     case OP_TXN_TIMED:
-      return valuesOfGets(op, b, keys, isNext)
+      return valuesOfGets(op, b, store, isNext)
     case OP_CACHE_LEASE:
       return upTo(MAX_LEASED_VALUE_BYTES, storedAt(keys, b, op.keyStart + LEASED_KEY_AT, op.keyEnd))
     default:
@@ -76,18 +79,31 @@ function comparedValues({ txn }: ParsedOperation, b: Uint8Array, keys: Table): N
     const end = keyEnd + operandBytes(relation, b, keyEnd)
     if (relation === VALUE_EQUAL || relation === VALUE_NOT_EQUAL)
       found.push(...maybeEqual(keys, b, at + 3, keyEnd, keyEnd + 4, end))
-    else if (relation >= VALUE_LIKE) found.push(...maybeLike(keys, b, at + 3, keyEnd, keyEnd + 4, end))
+    else if (relation === VALUE_LIKE || relation === VALUE_NOT_LIKE)
+      found.push(...maybeLike(keys, b, at + 3, keyEnd, keyEnd + 4, end))
     at = end
   }
   return found
 }
 
+/** Returns the values that may have the compared bytes, and as many of the others as the store would parse. */
+function jsonValues(op: ParsedOperation, b: Uint8Array, keys: Table): NeededValue[] {
+  const [alike, others]: [NeededValue[], NamedValue[]] = [[], []]
+  for (const { keyStart, keyEnd, start, end } of jsonConditionsOf(op, b)) {
+    const [value] = maybeEqual(keys, b, keyStart, keyEnd, start, end)
+    if (value !== undefined) alike.push(value)
+    else others.push(...storedAt(keys, b, keyStart, keyEnd))
+  }
+  return [...alike, ...upTo(MAX_PARSED_BYTES, others)]
+}
+
 function valuesOfGets(
   { txn, onceStart, onceEnd }: ParsedOperation,
   b: Uint8Array,
-  keys: Table,
+  store: KeyStore,
   isNext: boolean,
 ): NamedValue[] {
+  const { keys } = store
   const valuesOf = (branch: 'success' | 'failure'): NamedValue[] => {
     const found: NamedValue[] = []
     for (const steps = txn.stepsOf(branch); steps.next(b);)
@@ -97,15 +113,15 @@ function valuesOfGets(
   const [success, failure] = [valuesOf('success'), valuesOf('failure')]
   const both = [...success, ...failure]
   // An idempotency key makes the reply a part of the state.
-  const isSuccess = both.length === 0 || (onceEnd > onceStart && !isNext) ? undefined : succeeds(txn, b, keys)
+  const isSuccess = both.length === 0 || (onceEnd > onceStart && !isNext) ? undefined : succeeds(txn, b, store)
   if (isSuccess === undefined) return both
   return isSuccess ? success : failure
 }
 
 /** Returns undefined if the comparisons reach a value that cannot be read at once. */
-function succeeds(txn: ParsedOperation['txn'], b: Uint8Array, keys: Table): boolean | undefined {
+function succeeds(txn: ParsedOperation['txn'], b: Uint8Array, store: KeyStore): boolean | undefined {
   try {
-    return firstFailed(txn, b, keys) < 0
+    return firstFailed(txn, b, store) === -1
   } catch (error) {
     if (error instanceof ValueNotLoaded) return undefined
     throw error

@@ -1,18 +1,27 @@
-// Detects the operations that a client may have to repeat (PROTOCOL 6, rule O3): a write that cache leases block, and a
-// range deletion that takes several log entries. The primary checks for such an operation before it admits the same
-// client's next write.
+// Detects the operations that a client may have to repeat (PROTOCOL 6, rule O3): a write that cache leases block, a
+// range deletion that takes several log entries, and a condition on JSON values that are too large to compare. The primary
+// checks for such an operation before it admits the same client's next write.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { RepeatRules } from '@coppice/replica'
 import type { CacheLeases } from '../store/cache-leases.js'
+import type { Table } from '../table/table.js'
 import { isCacheOperation, LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.js'
 import { isRangeUnfinished, OP_DELETE_RANGE } from '../wire/operations/delete-range.js'
-import { ParsedOperation } from '../wire/operations/operations.js'
-import { WRITE_BLOCKED } from '../wire/replies/replies.js'
+import { OP_ONCE } from '../wire/operations/idempotency.js'
+import { jsonConditionsOf } from '../wire/operations/json-conditions.js'
+import { OP_COND_PUT, ParsedOperation } from '../wire/operations/operations.js'
+import { OP_TXN, OP_TXN_TIMED } from '../wire/operations/txn-operations.js'
+import { WRITE_BLOCKED, WRITE_UNDECIDED } from '../wire/replies/replies.js'
 import { eachWrittenKey } from '../wire/operations/written-keys.js'
+import { MAX_PARSED_BYTES } from './json/json-comparer.js'
+
+/** The first bytes of the operations that may have a condition on a value. */
+const MAY_COMPARE = [OP_COND_PUT, OP_TXN, OP_TXN_TIMED, OP_ONCE]
 
 /** The state machine's state as of the last applied entry. */
 interface Applied {
   caches(): CacheLeases
+  keys(): Table
   lastIndex(): Index
 }
 
@@ -24,6 +33,10 @@ export class Repeats implements RepeatRules {
   readonly #requested = new Set<string>()
   /** The log index of the newest cache lease request in `#requested`. */
   #requestedAt: Index = 0
+  /** The size of the operations that may not be applied yet, which bounds how much any value is about to grow. */
+  #admittedBytes = 0
+  /** The log index of the newest of them. */
+  #admittedAt: Index = 0
 
   constructor(bytes: BytesPort, applied: Applied) {
     this.#bytes = bytes
@@ -32,7 +45,10 @@ export class Repeats implements RepeatRules {
 
   isPossible(index: Index, b: Uint8Array, start: number, end: number): boolean {
     const kind = b[start]!
-    if (kind === OP_DELETE_RANGE) return true
+    if (this.#applied.lastIndex() >= this.#admittedAt) this.#admittedBytes = 0
+    this.#admittedBytes += end - start
+    this.#admittedAt = index
+    if (kind === OP_DELETE_RANGE || this.#mayBeUndecided(b, start, end)) return true
     const requested = this.#requested
     if (requested.size > 0 && this.#applied.lastIndex() >= this.#requestedAt) requested.clear()
     if (kind === OP_CACHE_LEASE) {
@@ -45,7 +61,23 @@ export class Repeats implements RepeatRules {
   }
 
   isNeeded(b: Uint8Array, start: number, reply: Uint8Array): boolean {
-    return reply[0] === WRITE_BLOCKED || (b[start] === OP_DELETE_RANGE && isRangeUnfinished(reply))
+    return (
+      reply[0] === WRITE_BLOCKED ||
+      reply[0] === WRITE_UNDECIDED ||
+      (b[start] === OP_DELETE_RANGE && isRangeUnfinished(reply))
+    )
+  }
+
+  #mayBeUndecided(b: Uint8Array, start: number, end: number): boolean {
+    if (!MAY_COMPARE.includes(b[start]!)) return false
+    this.#op.parse(b, start, end)
+    const keys = this.#applied.keys()
+    let bytes = 0
+    for (const { keyStart, keyEnd } of jsonConditionsOf(this.#op, b)) {
+      const handle = keys.find(b, keyStart, keyEnd)
+      bytes += (handle === 0 ? 0 : keys.valueLengthOf(handle)) + this.#admittedBytes
+    }
+    return bytes > MAX_PARSED_BYTES
   }
 
   #writesLeasedKey(caches: CacheLeases, b: Uint8Array, start: number, end: number): boolean {

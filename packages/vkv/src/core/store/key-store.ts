@@ -27,6 +27,7 @@ import { Quotas } from './quotas.js'
 const SEARCHES_KEPT_MS = 60_000
 
 export class KeyStore implements Endable, LeasedKeys, Keys {
+  readonly bytes: BytesPort
   readonly keys: Table
   readonly locks: LockTable
   readonly expiries: ExpiryIndex
@@ -60,6 +61,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */
   constructor(bytes: BytesPort, elapsedMs: Millis, historyBytes: number | undefined, journal: Journal | undefined) {
     const table = (): Table => new Table()
+    this.bytes = bytes
     this.elapsedMs = elapsedMs
     this.keys = table()
     if (journal?.values !== undefined) this.keys.storeValuesIn(journal.values)

@@ -43,6 +43,8 @@ export const SINCE_PATTERNS = 11
 export const SINCE_QUOTAS = 12
 /** Limits count for each token, and tokens that can write no common key have separate idempotency keys. */
 export const SINCE_TOKEN_LIMITS = 12
+/** A condition can compare two JSON texts by their meaning. */
+export const SINCE_JSON = 12
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 12

@@ -27,6 +27,7 @@ import { checkOptions, KNOWN } from '../../calls/known-options.js'
 import { checkIndex } from '../reads/past.js'
 import { spanOf } from '../reads/range.js'
 import { unchanged, type UnchangedRange } from './unchanged.js'
+import { writeJson } from '../writes/json-write.js'
 import { keyedWrite, type Encoder, type ValueForm } from '../writes/keyed-write.js'
 import { submitOperation } from '../writes/write-call.js'
 import type { KvPorts } from '../../ports.js'
@@ -82,6 +83,7 @@ export interface TxnPart<K, V, W = never> {
 }
 
 type Reply = Exclude<TxnReply, { kind: 'blocked' }>
+type Send = (operation: Uint8Array) => Promise<Reply>
 
 const VERSION_RELATIONS = {
   version: VERSION_EQUAL,
@@ -107,6 +109,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   readonly #ranges: UnchangedRange[] = []
   /** For each comparison, the function that compares decoded values, or undefined if the bytes are compared. */
   readonly #equivalences: (Equivalence | undefined)[] = []
+  /** Whether a comparison needs a schema or a user's codec, which only the client has. */
+  #needsCodec = false
   readonly #success: StepList
   readonly #failure: StepList
   /** Names the call in traces and timeouts. */
@@ -159,7 +163,9 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       if (given === undefined) continue
       const comparison = this.#comparison(bytes, name, given)
       this.#comparisons.push(comparison)
-      this.#equivalences.push(equivalenceOf(this.#view, comparison, given))
+      const equivalence = equivalenceOf(this.#view, comparison, given)
+      this.#equivalences.push(equivalence)
+      this.#needsCodec ||= equivalence !== undefined && !this.#view.isJson
     }
     if (this.#comparisons.length === before)
       throw invalid('txn: a condition must compare a version, a value or existence')
@@ -240,17 +246,32 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     const ranges = Array.isArray(counted) ? counted : await counted
     const all = [...this.#comparisons, ...ranges]
     const given = this.#encoder(all, this.#success.steps, this.#failure.steps, budget)
-    const run = () => this.#judged(given, ranges, options, budget)
-    let reply: Reply
-    if ((isKeyed && this.#mustJudge) || all.some((each) => 'value' in each && lacksDefaults(each.value))) {
-      // Earlier releases sent these as one operation, so programs rely on their order.
-      const write = { what: 'txn', operation: given(comparable), hasNoEffect: hasNoWrites, run }
-      reply = await inReservedPlace(this.#clerk, budget, write)
-    } else if (this.#mustJudge) reply = await run()
-    else {
-      reply = await this.#send(keyedWrite(given, options, this.#ports.text), budget)
-      if (reply.kind === 'failure' && this.#equivalences[reply.failed] !== undefined) reply = await run()
+    const encode = () => keyedWrite(given, options, this.#ports.text)
+    const judged = (send: Send = (operation) => this.#send(operation, budget)) =>
+      this.#judged(given, ranges, options, budget, send)
+    // Earlier releases sent these as one operation, so programs rely on their order.
+    const isReserved = (isKeyed && this.#mustJudge) || all.some((each) => 'value' in each && lacksDefaults(each.value))
+    const withoutStore = async (): Promise<Reply> => {
+      if (isReserved) {
+        const write = { what: 'txn', operation: given(comparable), hasNoEffect: hasNoWrites, run: () => judged() }
+        return inReservedPlace(this.#clerk, budget, write)
+      }
+      if (this.#mustJudge) return judged()
+      const first = await this.#send(encode(), budget)
+      return first.kind === 'failure' && this.#equivalences[first.failed] !== undefined ? judged() : first
     }
+    let reply = await (this.#needsCodec || !this.#equivalences.some(Boolean)
+      ? withoutStore()
+      : writeJson<TxnReply, Reply>(this.#clerk, budget, {
+          what: 'txn',
+          encode,
+          isJson: (position) => this.#equivalences[position] !== undefined,
+          decode: decodeTxnReply,
+          hasNoEffect: isReserved ? hasNoWrites : undefined,
+          finish: async (first, call) =>
+            first.kind === 'undecided' ? judged((operation) => call.submit(operation, decodeTxnReply)) : first,
+          withoutStore,
+        }))
     if (reply.kind === 'reused' && this.#equivalences.some(Boolean))
       reply = await this.#earlierReply(all, options, budget)
     return this.#answer(reply, all, budget)
@@ -260,7 +281,13 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
    * Evaluates the conditions on the client, and has the store run the chosen branch if the keys are still as they were
    * read. The reply names the branch and the failed condition as that of `given` would.
    */
-  async #judged(given: Encoder, ranges: readonly Comparison[], options: OnceOptions, budget: Budget): Promise<Reply> {
+  async #judged(
+    given: Encoder,
+    ranges: readonly Comparison[],
+    options: OnceOptions,
+    budget: Budget,
+    send: Send,
+  ): Promise<Reply> {
     const all = [...this.#comparisons, ...ranges]
     const [steps, other] = [this.#success.steps, this.#failure.steps]
     for (;;) {
@@ -269,7 +296,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         this.#encoder([...asJudged.map((_, i) => asBytes(i)), ...ranges], steps, other, budget)(form)
       const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) => {
         const encode = this.#encoder(comparisons, success, failure, budget)
-        return this.#send(keyedWrite(encode, options, this.#ports.text, { given, older }), budget)
+        return send(keyedWrite(encode, options, this.#ports.text, { given, older }))
       }
       /** Runs the failure branch if one of `failing` fails. They take the positions from `at` on. */
       const submitFailure = (at: number, failing: readonly Comparison[]) =>
@@ -342,6 +369,11 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         const failed = this.#ports.text.decode(all[reply.failed]!.key)
         return { ok: false, ...placeOf(reply), failed, results: this.#resultsOf(this.#failure, reply) as never }
       }
+      case 'undecided':
+        throw new CoppiceError('txn: the store has given no verdict on bytes or versions', {
+          ...INTERNAL,
+          outcome: 'not-applied',
+        })
       default:
         throw refusal(reply, 'txn', budget.tried)
     }

@@ -1,19 +1,21 @@
-// Compare-and-swap by value. The store compares bytes. If the stored bytes differ from the expected ones, the client
-// checks whether its codec considers the two values equal. If it does, the client repeats the write, this time on the
-// condition that the key still has the version that the store reported.
+// Compare-and-swap by value. The store compares bytes, or JSON for a view without a schema. If it finds only that the bytes
+// differ, the client checks whether its codec considers the two values equal. If it does, the client repeats the write,
+// this time on the condition that the key still has the version that the store reported.
 import { CoppiceError, copyOf, type Index } from '@coppice/protocol'
 import { sameBytes } from '../../../core/table/compare-bytes.js'
-import { encodeCondPut, encodeDelete, encodePut } from '../../../core/wire/operations/operations.js'
+import { encodeCondPut, encodeDelete, encodePut, type Lifetime } from '../../../core/wire/operations/operations.js'
 import { encodeGet } from '../../../core/wire/queries/queries.js'
-import { decodeGetReply, WRITE_OK } from '../../../core/wire/replies/replies.js'
+import { decodeGetReply, decodeWriteReply, WRITE_OK, type WriteReply } from '../../../core/wire/replies/replies.js'
 import type { Budget } from '../../calls/budget.js'
 import { defaultsIn, lacksDefaults, ownEncoding } from '../../values/filled-defaults.js'
 import { differsOutside } from '../../values/same-value.js'
 import type { View } from '../../values/view.js'
+import { writeJson, type JsonWrite } from './json-write.js'
 import { keyedWrite, type Encoder } from './keyed-write.js'
 import type { PutOptions } from '../kv-types.js'
 import { inReservedPlace } from './reserved-place.js'
-import { submitWrite, writtenOf, type Written, type Writing } from './submit-write.js'
+import { submitWrite, unlessForgotten, unlessRefused, writtenOf, type Written, type Writing } from './submit-write.js'
+import type { Accepted } from './write-call.js'
 import { lifetimeOf, NO_VERSION, ownOptions, underKey } from './write-options.js'
 
 /**
@@ -39,79 +41,140 @@ export interface Exchange {
 }
 
 /** Errors: those of any write. */
-export function exchange<K, V>(
+export async function exchange<K, V>(
   writing: Writing,
   view: View<K, V>,
   wanted: Exchange,
   options: PutOptions,
   budget: Budget,
 ): Promise<Exchanged> {
-  const { key, from } = wanted
-  if (from === undefined || !lacksDefaults(from)) return compareAndSwap(writing, view, wanted, options, budget)
-  // The stored bytes have a default or marks that `from` lacks, so they are read first. Earlier releases sent such a write
-  // as one operation, so programs rely on its order.
-  const owned = { ...wanted, to: wanted.to && ownEncoding(wanted.to) }
-  const ownedOptions = ownOptions(options)
-  return inReservedPlace(writing.clerk, budget, {
-    what: 'condPut',
-    operation: encodeDelete(key, { guards: [] }),
-    hasNoEffect: ([status]) => status !== WRITE_OK,
-    async run() {
-      const stored = decodeGetReply(await writing.clerk.read(encodeGet(key), budget.next('condPut')))?.value
-      const isEqual = stored !== undefined && view.matches(key, stored, from, wanted.expected)
-      return compareAndSwap(writing, view, owned, ownedOptions, budget, isEqual ? stored : undefined)
-    },
-  })
+  const { from, to, exact } = wanted
+  const isJson = view.isJson && from !== undefined && !exact
+  if (!isJson && (from === undefined || !lacksDefaults(from)))
+    return new Swap(writing, view, wanted, options, budget).run()
+  // This write may be encoded later, when the caller has changed its arguments.
+  const swap = new Swap(writing, view, { ...wanted, to: to && ownEncoding(to) }, ownOptions(options), budget)
+  return isJson ? swap.runAsJson() : swap.run()
 }
 
-/** `stored` is the key's value, if the client has read it and found it equal to the expected one. */
-async function compareAndSwap<K, V>(
-  writing: Writing,
-  view: View<K, V>,
-  wanted: Exchange,
-  options: PutOptions,
-  budget: Budget,
-  stored?: Uint8Array,
-): Promise<Exchanged> {
-  const { key, exact } = wanted
-  const lifetime = lifetimeOf(options)
-  const expecting =
-    (expected: Uint8Array | undefined): Encoder =>
-    (form) =>
-      encodeCondPut(key, expected, wanted.to && form(wanted.to), writing.guards, lifetime)
-  const given = expecting(wanted.from)
-  const first = keyedWrite(stored ? expecting(stored) : given, options, writing.text, { given, older: given })
-  const defaults = wanted.to && defaultsIn(wanted.to)
-  const to = defaults === undefined ? wanted.to && writtenOf(first, wanted.to) : wanted.to
-  const isWanted = (value: Uint8Array | undefined): boolean => {
+type Submit = (operation: Uint8Array) => Promise<Written>
+
+class Swap<K, V> {
+  readonly #writing: Writing
+  readonly #view: View<K, V>
+  readonly #wanted: Exchange
+  readonly #options: PutOptions
+  readonly #budget: Budget
+  readonly #lifetime: Lifetime | undefined
+  /** The compared and the new bytes. After `#encode`, neither is in a buffer that the caller or a codec may reuse. */
+  #from: Uint8Array | undefined
+  #to: Uint8Array | undefined
+  readonly #submit: Submit = (operation) => submitWrite(this.#writing, operation, this.#budget, 'condPut')
+
+  constructor(writing: Writing, view: View<K, V>, wanted: Exchange, options: PutOptions, budget: Budget) {
+    this.#writing = writing
+    this.#view = view
+    this.#wanted = wanted
+    this.#options = options
+    this.#budget = budget
+    this.#lifetime = lifetimeOf(options)
+  }
+
+  /** Has the store compare the values as JSON. */
+  async runAsJson(): Promise<Exchanged> {
+    const [writing, budget] = [this.#writing, this.#budget]
+    const write: JsonWrite<WriteReply, Exchanged> = {
+      what: 'condPut',
+      encode: () => this.#encode(),
+      isJson: () => true,
+      decode: decodeWriteReply,
+      finish: (reply, call) => {
+        const accepted = async (answer: Accepted<WriteReply>) => unlessRefused(writing, answer, budget, 'condPut')
+        const isDecided = reply.kind === 'mismatch' && reply.isUndecided !== true
+        if (isDecided) return Promise.resolve({ reply, written: undefined })
+        return this.#finish(accepted(reply), (operation) => call.submit(operation, decodeWriteReply).then(accepted))
+      },
+      withoutStore: () => this.run(),
+    }
+    for (;;) {
+      const result = await writeJson(writing.clerk, budget, write).catch(unlessForgotten)
+      if (result !== undefined) return result
+    }
+  }
+
+  /** Has the store compare the bytes. */
+  async run(): Promise<Exchanged> {
+    const { key, from, expected } = this.#wanted
+    const compare = (stored?: Uint8Array) => this.#finish(this.#submit(this.#encode(stored)), this.#submit)
+    if (from === undefined || !lacksDefaults(from)) return compare()
+    // The stored bytes have a default or marks that `from` lacks, so they are read first. Earlier releases sent such a
+    // write as one operation, so programs rely on its order.
+    const { clerk } = this.#writing
+    return inReservedPlace(clerk, this.#budget, {
+      what: 'condPut',
+      operation: encodeDelete(key, { guards: [] }),
+      hasNoEffect: ([status]) => status !== WRITE_OK,
+      run: async () => {
+        const stored = decodeGetReply(await clerk.read(encodeGet(key), this.#budget.next('condPut')))?.value
+        return compare(stored !== undefined && this.#view.matches(key, stored, from, expected) ? stored : undefined)
+      },
+    })
+  }
+
+  /** `stored` is the key's value, if the client has read it and found it equal to the expected one. */
+  #encode(stored?: Uint8Array): Uint8Array {
+    const { key, from, to } = this.#wanted
+    const { guards, text } = this.#writing
+    const expecting =
+      (expected: Uint8Array | undefined): Encoder =>
+      (form) =>
+        encodeCondPut(key, expected, to && form(to), guards, this.#lifetime)
+    const given = expecting(from)
+    const operation = keyedWrite(stored ? expecting(stored) : given, this.#options, text, { given, older: given })
+    this.#to = to && defaultsIn(to) === undefined ? writtenOf(operation, to) : to
+    this.#from = this.#view.isWeighed && from !== undefined ? copyOf(from) : from
+    return operation
+  }
+
+  /** Takes the reply to the first request, and makes the further requests that it requires. */
+  async #finish(first: Promise<Written>, submit: Submit): Promise<Exchanged> {
+    const { key, exact, expected } = this.#wanted
+    const [from, written] = [this.#from, this.#to]
+    let reply: Written
+    try {
+      reply = await first
+    } catch (error) {
+      const isReused = error instanceof CoppiceError && error.code === 'IDEMPOTENCY_CONFLICT'
+      if (!isReused || from === undefined || exact) throw error
+      const done = await submit(this.#encodeIfVersion(NO_VERSION))
+      if (done.kind === 'ok' && this.#isWanted(done.before?.value)) return { reply: done, written }
+      throw error
+    }
+    while (reply.kind === 'mismatch' && reply.current !== undefined && from !== undefined && !exact) {
+      if (!this.#view.matches(key, reply.current.value, from, expected)) break
+      reply = await submit(this.#encodeIfVersion(reply.current.version))
+    }
+    return { reply, written }
+  }
+
+  /**
+   * A retry may carry a different `ifVersion`, so the write is marked as an update. The server then deduplicates it by
+   * idempotency key instead of reporting IDEMPOTENCY_CONFLICT.
+   */
+  #encodeIfVersion(ifVersion: Index): Uint8Array {
+    const [{ key }, to] = [this.#wanted, this.#to]
+    const conditions = { ifVersion, guards: this.#writing.guards }
+    const operation = to === undefined ? encodeDelete(key, conditions) : encodePut(key, to, conditions, this.#lifetime)
+    return underKey(operation, this.#options, this.#writing.text, true)
+  }
+
+  /** Whether an earlier attempt, which has written `value`, was the same write. */
+  #isWanted(value: Uint8Array | undefined): boolean {
+    const [{ key }, to] = [this.#wanted, this.#to]
     if (value === undefined || to === undefined) return value === to
+    const defaults = defaultsIn(to)
     return defaults === undefined
       ? sameBytes(value, to)
-      : !differsOutside(view.decode(key, value), view.decode(key, to), defaults.paths)
+      : !differsOutside(this.#view.decode(key, value), this.#view.decode(key, to), defaults.paths)
   }
-  // Copy the expected bytes if they will be needed later, because a codec can reuse its output buffer at its next call.
-  const from = view.isWeighed && wanted.from !== undefined ? copyOf(wanted.from) : wanted.from
-  const submit = (operation: Uint8Array): Promise<Written> => submitWrite(writing, operation, budget, 'condPut')
-  // Writes on the condition that the key has this version. A retry may carry a different `ifVersion`, so the write is
-  // marked as an update. The server then deduplicates it by idempotency key instead of reporting IDEMPOTENCY_CONFLICT.
-  const swap = (ifVersion: Index): Promise<Written> => {
-    const conditions = { ifVersion, guards: writing.guards }
-    const operation = to === undefined ? encodeDelete(key, conditions) : encodePut(key, to, conditions, lifetime)
-    return submit(underKey(operation, options, writing.text, true))
-  }
-  let reply: Written
-  try {
-    reply = await submit(first)
-  } catch (error) {
-    const isReused = error instanceof CoppiceError && error.code === 'IDEMPOTENCY_CONFLICT'
-    if (!isReused || from === undefined || exact) throw error
-    const done = await swap(NO_VERSION)
-    if (done.kind === 'ok' && isWanted(done.before?.value)) return { reply: done, written: to }
-    throw error
-  }
-  while (reply.kind === 'mismatch' && reply.current !== undefined && from !== undefined && !exact) {
-    if (!view.matches(key, reply.current.value, from, wanted.expected)) break
-    reply = await swap(reply.current.version)
-  }
-  return { reply, written: to }
 }

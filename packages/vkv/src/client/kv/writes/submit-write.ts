@@ -6,7 +6,7 @@ import type { Guard } from '../../../core/wire/operation-parts.js'
 import { decodeWriteReply, type WriteReply } from '../../../core/wire/replies/replies.js'
 import type { Budget } from '../../calls/budget.js'
 import { fencedError } from './fenced.js'
-import { WriteCall } from './write-call.js'
+import { WriteCall, type Accepted } from './write-call.js'
 import { refusal } from './write-options.js'
 
 /** The reply to a write that was applied, or whose condition failed. */
@@ -25,25 +25,34 @@ export interface Writing {
  * the current event loop tick that cache leases blocked that attempt.
  */
 export async function submitWrite(
-  { clerk, text, guards }: Writing,
+  writing: Writing,
   operation: Uint8Array,
   budget: Budget,
   what: string,
   wasBlocked = false,
 ): Promise<Written> {
-  const call = new WriteCall(clerk, budget, what)
+  const call = new WriteCall(writing.clerk, budget, what)
   if (wasBlocked) call.wasBlocked()
   try {
     for (;;) {
       const reply = await call.submit(operation, decodeWriteReply).catch(unlessForgotten)
-      if (reply === undefined) continue
-      if (reply.kind === 'ok' || reply.kind === 'mismatch') return reply
-      if (reply.kind !== 'fenced') throw refusal(reply, what, budget.tried)
-      throw fencedError(text, what, guards[reply.guard]!, reply.fence, budget.tried)
+      if (reply !== undefined) return unlessRefused(writing, reply, budget, what)
     }
   } finally {
     call.end()
   }
+}
+
+/** Throws the error for a write that the store has rejected. */
+export function unlessRefused(
+  { text, guards }: Writing,
+  reply: Accepted<WriteReply>,
+  budget: Budget,
+  what: string,
+): Written {
+  if (reply.kind === 'ok' || reply.kind === 'mismatch') return reply
+  if (reply.kind !== 'fenced') throw refusal(reply, what, budget.tried)
+  throw fencedError(text, what, guards[reply.guard]!, reply.fence, budget.tried)
 }
 
 /**
@@ -51,7 +60,7 @@ export async function submitWrite(
  * to a failed comparison can be that large, because it includes the current value. Nothing was written in that case, so
  * the caller repeats the write as a new request (PROTOCOL 6).
  */
-function unlessForgotten(error: unknown): undefined {
+export function unlessForgotten(error: unknown): undefined {
   if (error instanceof CoppiceError && error.code === 'TOO_LARGE' && error.outcome === 'applied') return undefined
   throw error
 }

@@ -21,7 +21,7 @@ const MAX_BLOCKED_MS = 50
  */
 const UNSUPPORTED_MS = 200
 /** The waits before an operation gives way to its fallback. A group that can support it switches within a round trip. */
-const SWITCH_WAITS_MS = [10, 40, 150, 300]
+export const SWITCH_WAITS_MS: readonly Millis[] = [10, 40, 150, 300]
 /** When this many writes are queued after a blocked write, the cache leases on their keys are revoked in advance. */
 const MIN_BACKLOG = 16
 
@@ -30,8 +30,8 @@ interface Blocked {
   /** The longest time, in ms, for which the cache leases that block the write can still last. */
   readonly waitMs: Millis
 }
-type Decode<Reply> = (bytes: Uint8Array) => Reply | Blocked
-type Accepted<Reply> = Exclude<Reply, Blocked>
+export type Decode<Reply> = (bytes: Uint8Array) => Reply | Blocked
+export type Accepted<Reply> = Exclude<Reply, Blocked>
 
 /** Submits a write of one operation. The first attempt is submitted before this returns. */
 export async function submitOperation<Reply extends { readonly kind: string }>(
@@ -55,11 +55,13 @@ export class WriteCall {
   readonly #budget: Budget
   readonly #what: string
   readonly #slot: WriteSlot
+  readonly #hasNoEffect: SubmitOptions['hasNoEffect']
   #blockedMs = FIRST_BLOCKED_MS
   /** The message with which the servers last rejected the operation as unsupported. */
   #unsupported = ''
 
-  constructor(clerk: ClerkLike, budget: Budget, what: string) {
+  constructor(clerk: ClerkLike, budget: Budget, what: string, hasNoEffect?: SubmitOptions['hasNoEffect']) {
+    this.#hasNoEffect = hasNoEffect
     this.#clerk = clerk
     this.#budget = budget
     this.#what = what
@@ -75,11 +77,15 @@ export class WriteCall {
     this.#revokeForBacklog()
   }
 
-  /** Submits one operation of this write. `continues` returns whether a reply requires another operation to follow. */
+  /**
+   * Submits one operation of this write. `continues` returns whether a reply requires another operation to follow. With
+   * `waitsMs`, a group that lacks the operation gets only these waits to switch, and its refusal is then thrown.
+   */
   async submit<Reply extends { readonly kind: string }>(
     operation: Uint8Array,
     decode: Decode<Reply>,
     continues?: (reply: Uint8Array) => boolean,
+    waitsMs?: readonly Millis[],
   ): Promise<Accepted<Reply>> {
     const isUnfinished = (reply: Uint8Array): boolean => reply[0] === WRITE_BLOCKED || continues?.(reply) === true
     const clerk = this.#clerk
@@ -93,16 +99,23 @@ export class WriteCall {
         }
         chooseOperation()
       }
-      const isRefused = (error: CoppiceError): boolean => fallbacks.has(operation) && lacksSupport(error)
+      const isRefused = (error: CoppiceError): boolean =>
+        (waitsMs !== undefined || fallbacks.has(operation)) && lacksSupport(error)
       let bytes: Uint8Array
       try {
-        const options = { ...this.#budget.next(this.#what), ...places.get(this.#budget), chooseOperation }
+        const own = { chooseOperation, hasNoEffect: this.#hasNoEffect }
+        // In Node 20, spreading these objects is much slower.
+        const options = Object.assign(own, this.#budget.next(this.#what), places.get(this.#budget))
         bytes = await this.#slot.submit(operation, options, isUnfinished, isRefused)
         if (fallbacks.has(operation)) needNoFallback.add(clerk)
       } catch (error) {
+        const waitMs = (waitsMs ?? SWITCH_WAITS_MS)[refusals] ?? Infinity
         if (!(error instanceof CoppiceError && isRefused(error))) await this.#awaitSupport(error)
-        else if (error.unsupported === true && refusals < SWITCH_WAITS_MS.length)
-          await this.#budget.pause(SWITCH_WAITS_MS[refusals++]!, this.#what)
+        // Most of the call's time is left for the older form.
+        else if (error.unsupported === true && 3 * waitMs < this.#budget.deadline.leftMs) {
+          refusals++
+          await this.#budget.pause(waitMs, this.#what)
+        } else if (waitsMs !== undefined) throw error
         else fallsBackIn.set(clerk, this.#epoch)
         continue
       }
@@ -158,8 +171,8 @@ const fallsBackIn = new WeakMap<ClerkLike, number>()
 const needNoFallback = new WeakSet<ClerkLike>()
 
 /** Released servers give their refusal no code of its own. */
-const lacksSupport = ({ unsupported, message }: CoppiceError): boolean =>
-  unsupported === true || /unknown flags|needs the data format/.test(message)
+export const lacksSupport = ({ unsupported, message }: CoppiceError): boolean =>
+  unsupported === true || /unknown (flags|relation)|needs the data format/.test(message)
 
 /** The clerks that are currently revoking cache leases in advance for their queued writes. */
 const revoking = new WeakSet<ClerkLike>()

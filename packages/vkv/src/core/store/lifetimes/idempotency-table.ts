@@ -23,6 +23,7 @@ import { TokenCounts, type Asker } from '@coppice/replica'
 import { EXPIRY_ONCE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
 import { hashKey } from '../../table/hash-index.js'
 import type { Table } from '../../table/table.js'
+import { withoutJsonMarks } from '../../wire/operations/json-conditions.js'
 import type { ParsedOperation } from '../../wire/operations/operations.js'
 import type { Owners } from './owners.js'
 import { endOf } from './session-table.js'
@@ -196,12 +197,18 @@ export class IdempotencyTable {
   #describe(op: ParsedOperation, b: Uint8Array): void {
     // For an update, the fingerprint covers only the key and not the value, because a retry may compute a different
     // value. The first attempt that succeeds wins.
-    const start = op.anyValue ? op.keyStart : op.knownStart
-    const end = op.anyValue ? op.keyEnd : op.knownEnd
+    if (op.anyValue) return this.#fingerprint(b, op.keyStart, op.keyEnd, true)
+    if (!op.comparesJson || op.knownStart < op.innerStart)
+      return this.#fingerprint(b, op.knownStart, op.knownEnd, false)
+    const unmarked = withoutJsonMarks(op, b)
+    this.#fingerprint(unmarked, 0, unmarked.length, false)
+  }
+
+  #fingerprint(b: Uint8Array, start: number, end: number, isUpdate: boolean): void {
     const w = this.#record
     w.reset()
     w.u53(0)
-    w.u32(((end - start) << 1) | (op.anyValue ? 1 : 0))
+    w.u32(((end - start) << 1) | (isUpdate ? 1 : 0))
     w.u32(this.#port.crc32(b, start, end))
     w.u32(hashKey(b, start, Math.min(end, start + HASHED_BYTES)))
   }

@@ -27,6 +27,7 @@ import {
   SINCE_ETCD,
   SINCE_FIRST,
   SINCE_INCREMENTS,
+  SINCE_JSON,
   SINCE_KNOWN_AS,
   SINCE_PATTERNS,
   SINCE_PERMITS,
@@ -35,7 +36,7 @@ import {
   SINCE_STICKY_SESSIONS,
 } from '../since.js'
 import { KEPT_TTL } from './step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
+import { AS_JSON, OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
 import { wholeNumber } from '../whole-number.js'
 
 export const OP_PUT = 1
@@ -56,7 +57,8 @@ const FLAG_SESSION = 16
 const FLAG_KEEP = 32
 /** The expected value is a pattern (value-pattern.ts). */
 const FLAG_PATTERN = 64
-const KNOWN_FLAGS = FLAG_IF_VERSION | FLAG_EXPECTED | FLAG_NEXT | FLAG_TTL | FLAG_SESSION | FLAG_KEEP | FLAG_PATTERN
+/** How the expected value is compared, if not by its bytes. At most one of these may be set. */
+const COMPARISON_FLAGS = FLAG_PATTERN | AS_JSON
 
 export const MAX_OWNER_BYTES = 64
 /** Maximum size of the value that a lock's holder publishes. */
@@ -172,6 +174,8 @@ export class ParsedWrite {
   ifVersion: Index = -1
   hasExpected = false
   isPattern = false
+  /** Whether the condPut or the transaction has a condition that compares JSON. */
+  comparesJson = false
   expectedStart = 0
   expectedEnd = 0
   hasNext = false
@@ -224,6 +228,7 @@ export class ParsedWrite {
     }
     this.kind = b[start]!
     this.since = SINCE_FIRST
+    this.comparesJson = false
     switch (this.kind) {
       case OP_PUT:
       case OP_DELETE:
@@ -233,6 +238,7 @@ export class ParsedWrite {
       case OP_TXN_TIMED: {
         const problem = this.txn.parse(b, start, end)
         this.since = this.txn.since
+        this.comparesJson = this.txn.comparesJson
         return problem
       }
       case OP_INCREMENT:
@@ -256,7 +262,8 @@ export class ParsedWrite {
     const name = OP_NAMES[this.kind]!
     if (start + 3 > end) return `${name} is truncated`
     const flags = b[start + 1]!
-    if ((flags & ~KNOWN_FLAGS) !== 0 || (flags & (FLAG_PATTERN | FLAG_EXPECTED)) === FLAG_PATTERN)
+    const comparison = flags & COMPARISON_FLAGS
+    if (comparison === COMPARISON_FLAGS || (comparison !== 0 && (flags & FLAG_EXPECTED) === 0))
       return `${name} has unknown flags ${flags}`
     this.guards = b[start + 2]!
     this.guardsAt = start + 3
@@ -298,8 +305,9 @@ export class ParsedWrite {
       this.expectedStart = at + 4
       at += 4 + length
       this.expectedEnd = at
-      this.isPattern = (flags & FLAG_PATTERN) !== 0
-      if (this.isPattern) this.since = SINCE_PATTERNS
+      this.isPattern = comparison === FLAG_PATTERN
+      this.comparesJson = comparison === AS_JSON
+      if (comparison !== 0) this.since = this.isPattern ? SINCE_PATTERNS : SINCE_JSON
     }
     this.hasNext = (flags & FLAG_NEXT) !== 0
     if (this.hasNext !== (this.kind === OP_PUT) && this.kind !== OP_COND_PUT) {
@@ -349,10 +357,13 @@ export class ParsedOperation extends ParsedWrite {
   /** The other operation must be valid too. */
   protected override parseKnownAs(b: Uint8Array, end: number): string | undefined {
     const { onceStart, onceEnd } = this
-    const problem = this.parse(b, this.knownStart, this.knownEnd) ?? super.parseKnownAs(b, end)
+    const ofKnown = this.parse(b, this.knownStart, this.knownEnd)
+    // A replica of an earlier release cannot parse a newer operation in either place.
+    const sinceOfKnown = this.since
+    const problem = ofKnown ?? super.parseKnownAs(b, end)
     this.onceStart = onceStart
     this.onceEnd = onceEnd
-    this.since = SINCE_KNOWN_AS
+    this.since = Math.max(SINCE_KNOWN_AS, sinceOfKnown, this.since)
     return problem
   }
 

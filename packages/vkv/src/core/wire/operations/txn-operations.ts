@@ -25,7 +25,7 @@ import {
   type Guard,
 } from '../operation-parts.js'
 import { boundEnd } from '../queries/queries.js'
-import { SINCE_FIRST, SINCE_INCREMENTS, SINCE_PATTERNS } from '../since.js'
+import { SINCE_FIRST, SINCE_INCREMENTS, SINCE_JSON, SINCE_PATTERNS } from '../since.js'
 import {
   LIFETIME_BYTES,
   STEP_DELETE,
@@ -65,6 +65,8 @@ export const RANGE_UNCHANGED = 9
 /** Like VALUE_EQUAL and VALUE_NOT_EQUAL, with a pattern as the operand (value-pattern.ts). */
 export const VALUE_LIKE = 10
 export const VALUE_NOT_LIKE = 11
+/** Added to VALUE_EQUAL or VALUE_NOT_EQUAL, compares the values as JSON (json-conditions.ts). */
+export const AS_JSON = 128
 /** Maximum number of keys in all ranges of one transaction. The state machine may have to visit each of them. */
 export const MAX_UNCHANGED_KEYS = 16_384
 
@@ -178,6 +180,7 @@ export class ParsedTxn {
   failureAt = 0
   /** Whether some step binds its key to a session. */
   bindsKeys = false
+  comparesJson = false
   /** The oldest state machine version that can apply the transaction. */
   since = SINCE_FIRST
   readonly #steps = new StepCursor()
@@ -192,6 +195,7 @@ export class ParsedTxn {
     if (start + 2 > end) return 'txn is truncated'
     const timed = b[start] === OP_TXN_TIMED
     this.bindsKeys = false
+    this.comparesJson = false
     this.since = SINCE_FIRST
     this.guards = b[start + 1]!
     this.guardsAt = start + 2
@@ -207,7 +211,8 @@ export class ParsedTxn {
     let hasPatterns = false
     for (let i = 0; i < this.comparisons; i++) {
       const isRange = b[at] === RANGE_UNCHANGED
-      hasPatterns ||= b[at]! >= VALUE_LIKE
+      hasPatterns ||= b[at] === VALUE_LIKE || b[at] === VALUE_NOT_LIKE
+      this.comparesJson ||= b[at]! > AS_JSON
       at = comparisonEnd(b, at, end)
       if (typeof at === 'string') return at
       if (!isRange) continue
@@ -232,6 +237,7 @@ export class ParsedTxn {
     if (typeof at === 'string') return at
     if (parts > FIRST_TXN_PARTS) this.since = SINCE_INCREMENTS
     if (hasPatterns) this.since = SINCE_PATTERNS
+    if (this.comparesJson) this.since = SINCE_JSON
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
   }
 
@@ -324,7 +330,8 @@ function comparisonEnd(b: Uint8Array, at: number, end: number): number | string 
   if (at >= end) return 'txn: comparison is truncated'
   const relation = b[at]!
   if (relation === RANGE_UNCHANGED) return unchangedEnd(b, at + 1, end)
-  if (relation < EXISTS || relation > VALUE_NOT_LIKE) return `txn: unknown relation ${relation}`
+  const isJson = relation === AS_JSON + VALUE_EQUAL || relation === AS_JSON + VALUE_NOT_EQUAL
+  if (relation < EXISTS || (relation > VALUE_NOT_LIKE && !isJson)) return `txn: unknown relation ${relation}`
   const afterKey = keyEnd(b, at + 1, end, 'txn: key of a comparison')
   if (typeof afterKey === 'string' || relation <= MISSING) return afterKey
   if (relation >= VALUE_EQUAL) return valueEnd(b, afterKey, end)

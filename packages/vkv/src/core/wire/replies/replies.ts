@@ -2,6 +2,7 @@
 //
 //   write:     u8 0 · u53 version · u8 existed  |  u8 1 · u8 guard · u53 fence  |  u8 2 · u8 found · [u53 version · value …]  |  u8 3 · u32 waitMs
 //              |  u8 4 (session ended) · u53 session  |  u8 5 (idempotency key reused)  |  u8 6 (full) · u8 limit  |  u8 7 (mergeable)
+//              |  u8 8 (undecided) · u8 1 · u53 version · value …
 //   repeated update with an idempotency key:  the reply of a write, then u8 has value · [value …]
 //   open session:   u8 0 · u53 id  |  u8 6 · u8 limit
 //   keep alive:     u8 0 · n × u53 id of a session that has ended
@@ -30,6 +31,8 @@ export const WRITE_FULL = 6
 
 /** The key has a mergeable value, which only merges and deletes change. */
 export const WRITE_MERGEABLE = 7
+/** The JSON values of the conditions are too large for the store to compare. Nothing was written. */
+export const WRITE_UNDECIDED = 8
 
 /** The limits that WRITE_FULL can report. */
 export const FULL_SESSIONS = 0
@@ -85,7 +88,8 @@ export type WriteReply =
    * token, or 0 if the lock is free.
    */
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
-  | { readonly kind: 'mismatch'; readonly current: Found | undefined }
+  /** With `isUndecided`, only the bytes are known to differ, and the client must compare the values. */
+  | { readonly kind: 'mismatch'; readonly current: Found | undefined; readonly isUndecided?: true }
   /** Caches hold leases on the key. The last of them expires within `waitMs`. */
   | { readonly kind: 'blocked'; readonly waitMs: number }
 /** The result of an attempt to acquire a lock. */
@@ -137,6 +141,7 @@ export function decodeWriteReply(bytes: Uint8Array): WriteReply {
   }
   if (status === WRITE_FENCED) return { kind: 'fenced', guard: r.u8(), fence: r.u53() }
   if (status === WRITE_MISMATCH) return { kind: 'mismatch', current: readFound(r) }
+  if (status === WRITE_UNDECIDED) return { kind: 'mismatch', current: readFound(r), isUndecided: true }
   if (status === WRITE_BLOCKED) return { kind: 'blocked', waitMs: r.u32() }
   if (status === WRITE_SESSION_ENDED) return { kind: 'sessionEnded', session: r.u53() }
   if (status === WRITE_REUSED) return { kind: 'reused' }

@@ -1,6 +1,13 @@
 // Decodes the reply to a transaction for clients. The layout is in apply-txn.ts.
 import { DecodeError, Reader, type Index } from '@coppice/protocol'
-import { WRITE_FULL, WRITE_MERGEABLE, WRITE_REUSED, WRITE_SESSION_ENDED, type Found } from './replies.js'
+import {
+  WRITE_FULL,
+  WRITE_MERGEABLE,
+  WRITE_REUSED,
+  WRITE_SESSION_ENDED,
+  WRITE_UNDECIDED,
+  type Found,
+} from './replies.js'
 import { STEP_DELETE, STEP_GET, STEP_PUT } from '../operations/step-cursor.js'
 
 export const TXN_DONE = 0
@@ -12,6 +19,7 @@ export const TXN_SESSION_ENDED = WRITE_SESSION_ENDED
 export const TXN_REUSED = WRITE_REUSED
 export const TXN_FULL = WRITE_FULL
 export const TXN_MERGEABLE = WRITE_MERGEABLE
+export const TXN_UNDECIDED = WRITE_UNDECIDED
 
 /**
  * The result of one step.
@@ -45,6 +53,8 @@ export type TxnReply =
   | { readonly kind: 'reused' }
   /** A step would put an ordinary value over a mergeable one. Nothing was written. */
   | { readonly kind: 'mergeable' }
+  /** The JSON values are too large for the store to compare, so the client must do that. Nothing was written. */
+  | { readonly kind: 'undecided' }
   /** The limit `of`, FULL_SESSION_KEYS or FULL_IDEMPOTENCY_KEYS, has been reached. Nothing was written. */
   | { readonly kind: 'full'; readonly of: number }
 
@@ -59,6 +69,7 @@ export function decodeTxnReply(bytes: Uint8Array): TxnReply {
   if (status === TXN_REUSED) return { kind: 'reused' }
   if (status === TXN_FULL) return { kind: 'full', of: r.u8() }
   if (status === TXN_MERGEABLE) return { kind: 'mergeable' }
+  if (status === TXN_UNDECIDED) return { kind: 'undecided' }
   if (status !== TXN_DONE) throw new DecodeError(`the reply to a transaction has the unknown status ${status}`)
   const version = r.u53()
   const success = r.u8() === 1
