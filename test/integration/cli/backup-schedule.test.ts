@@ -9,7 +9,8 @@ import {
   Schedule,
   type ScheduleOptions,
 } from '@coppice/server/internal/backup'
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { OwnBackups } from '../../../packages/server/src/backup/own-backups.js'
 import { holdAfterRelocation } from '../../../packages/server/src/backup/relocated-schedule.js'
 import { Placement } from '../../../packages/server/src/start/placement.js'
 import { clusterBytes, groupBytes, releasedName } from '../../unit/cli/backup-files.js'
@@ -167,4 +168,21 @@ test('a cluster that has moved pauses its backups once, however often it restart
 
 test('a clone with a location of its own takes a backup at once', async () => {
   expect(await startRelocated()).toMatchObject({ taken: [1], failures: [] })
+})
+
+test('a schedule reports whether its files go to S3 unencrypted', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs())
+  vi.stubEnv('AWS_ACCESS_KEY_ID', 'id')
+    .stubEnv('AWS_SECRET_ACCESS_KEY', 'secret')
+    .stubEnv('AWS_ENDPOINT_URL', 'http://127.0.0.1:1')
+  const isPlaintext = async (dir: string, encryptTo?: string[]) => {
+    const options = { dir, encryptTo, everyMs: HOUR_MS, keep: 1, commandFile: '' }
+    return (await OwnBackups.open({ id: 'r1', dataDir: '', group: 'main' }, options)).status.isPlaintextInS3
+  }
+  const { generateIdentity, identityToRecipient } = await import('age-encryption')
+  expect(await isPlaintext('s3://bucket/own')).toBe(true)
+  expect(await isPlaintext('s3://bucket/own', [await identityToRecipient(await generateIdentity())])).toBe(false)
+  expect(await isPlaintext(tmpdir())).toBe(false)
+  vi.stubEnv('COPPICE_S3_SSE', 'aws:kms')
+  expect(await isPlaintext('s3://bucket/own')).toBe(false)
 })

@@ -88,6 +88,17 @@ test('a healthy cluster has no finding', () => {
   expect(findingsOf(cluster(), 'server')).toEqual([])
 })
 
+test('scheduled backups that go to S3 unencrypted get a hint', () => {
+  const backups = { everyMs: 3_600_000, sinceMs: 0, nowMs: 1, failing: false, failures: 0 }
+  const looked = cluster({
+    r1: { vitals: { backups } },
+    r2: { vitals: { backups: { ...backups, isPlaintextInS3: true } } },
+  })
+  expect(findingsOf(looked, 'server')).toMatchObject([
+    { name: 'unencrypted-backups', cause: 'the scheduled backups of r2 go to S3 unencrypted', isHint: true },
+  ])
+})
+
 test.each(['dev', 'run', 'server'] as const)('a group of one member gets advice when it was started by %s', (by) => {
   const single = cluster(
     { r2: { status: { role: 'spare' } }, r3: { status: { role: 'spare' } } },

@@ -5,7 +5,7 @@ import { clusterNameOf, DEFAULT_GROUP, type ClusterId, type NodeId } from '@copp
 import { EXIT, exitCodeOf, messageOf } from '../base/exit.js'
 import { serverNote } from '../base/server-note.js'
 import type { Placement } from '../start/placement.js'
-import { checkLocation } from './backup-file.js'
+import { checkLocation, isS3 } from './backup-file.js'
 import { BackupProcess } from './backup-process.js'
 import { folderOf, lastWritten, unrelatedClusters, type ScheduledFile } from './catalog.js'
 import { encrypterFor } from './encryption.js'
@@ -49,12 +49,13 @@ export class OwnBackups {
   readonly #options: BackupOptions
   readonly #process = new BackupProcess()
 
-  private constructor(owner: Owner, options: BackupOptions) {
+  private constructor(owner: Owner, options: BackupOptions, isPlaintextInS3: boolean) {
     this.#owner = owner
     this.#options = options
     this.status = {
       everyMs: options.everyMs,
       hasNoUnit: options.hasNoUnit,
+      isPlaintextInS3,
       sinceMs: Date.now(),
       failing: false,
       failures: 0,
@@ -65,7 +66,7 @@ export class OwnBackups {
   static async open(owner: Owner, options: BackupOptions): Promise<OwnBackups> {
     await checkLocation(options.dir)
     if (options.encryptTo !== undefined) await encrypterFor(options.encryptTo)
-    return new OwnBackups(owner, options)
+    return new OwnBackups(owner, options, await goesToS3AsPlaintext(options))
   }
 
   /**
@@ -143,4 +144,9 @@ export class OwnBackups {
     ]
     return this.#process.run(args, signal)
   }
+}
+
+async function goesToS3AsPlaintext({ dir, encryptTo }: BackupOptions): Promise<boolean> {
+  if (!isS3(dir) || encryptTo !== undefined) return false
+  return Object.keys((await import('./s3.js')).encryptionHeaders()).length === 0
 }

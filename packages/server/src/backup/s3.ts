@@ -15,7 +15,7 @@ const ABORT_TIMEOUT_MS = 5_000
 const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse']
 
 /** The headers that ask for server-side encryption. S3 accepts them only at the start of an upload. */
-function encryptionHeaders(): Record<string, string> {
+export function encryptionHeaders(): Record<string, string> {
   const keyId = variable('COPPICE_S3_SSE_KMS_KEY_ID')
   const kind = variable('COPPICE_S3_SSE') ?? (keyId === undefined ? undefined : 'aws:kms')
   if (kind === undefined) return {}

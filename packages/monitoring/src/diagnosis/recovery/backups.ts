@@ -1,5 +1,5 @@
-// Finds scheduled backups that fail or are overdue, and backups of other clusters in the same location.
-import type { Finding } from '../finding.js'
+// Finds scheduled backups that fail, are overdue or are not encrypted, and backups of other clusters in the same location.
+import { listOf, type Finding } from '../finding.js'
 import type { InspectedCluster } from '../view/inspection.js'
 import { backupIntervalFindings } from './backup-interval.js'
 
@@ -8,7 +8,28 @@ const NAME = 'backup'
 const GRACE_MS = 10 * 60_000
 
 export function backupFindings(cluster: InspectedCluster): Finding[] {
-  return [...foreignBackups(cluster), ...failingBackups(cluster), ...backupIntervalFindings(cluster)]
+  return [
+    ...foreignBackups(cluster),
+    ...failingBackups(cluster),
+    ...backupIntervalFindings(cluster),
+    ...unencryptedBackups(cluster),
+  ]
+}
+
+function unencryptedBackups({ servers }: InspectedCluster): Finding[] {
+  const ids = servers.filter(({ vitals }) => vitals?.backups?.isPlaintextInS3 === true).map(({ id }) => id)
+  if (ids.length === 0) return []
+  return [
+    {
+      name: 'unencrypted-backups',
+      cause: `the scheduled backups of ${listOf(ids)} go to S3 unencrypted`,
+      effect: 'Whoever can read the bucket can read all keys and values',
+      next: `Create a key pair with "coppice backup keygen", set COPPICE_BACKUP_ENCRYPT_TO to its public key, and restart ${listOf(ids)}`,
+      // The bucket may have its own protection, and a health check of a working cluster must not fail after an upgrade.
+      isAdvice: true,
+      isHint: true,
+    },
+  ]
 }
 
 function foreignBackups({ servers }: InspectedCluster): Finding[] {
