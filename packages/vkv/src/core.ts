@@ -42,6 +42,7 @@ export { InvalidValueError, type InvalidValueOptions, type ValuePath } from './c
 export { Kv, textKv } from './client/kv/kv.js'
 export type {
   ChangedOptions,
+  ChildrenOptions,
   Conditional,
   ConditionalDelete,
   Deleted,
@@ -50,6 +51,7 @@ export type {
   IfOptions,
   IncrementOptions,
   KeyLike,
+  KeySize,
   KvEntry,
   LifetimeOptions,
   OnceOptions,

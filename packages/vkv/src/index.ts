@@ -32,6 +32,7 @@ export type { Duration } from '@coppice/protocol'
 export type { ElectOptions, Leader } from './client/locks/election.js'
 export type {
   ChangedOptions,
+  ChildrenOptions,
   Conditional,
   ConditionalDelete,
   Deleted,
@@ -39,6 +40,7 @@ export type {
   GetOptions,
   IfOptions,
   IncrementOptions,
+  KeySize,
   Kv,
   KvEntry,
   LifetimeOptions,

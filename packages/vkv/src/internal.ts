@@ -4,6 +4,7 @@ export { decodeSession } from './core/store/lifetimes/session-table.js'
 export { RECORD_PREFIX } from './core/access/records-of-keys.js'
 export { decodeLock } from './core/store/locks/lock-record.js'
 export { MAX_PARSED_BYTES } from './core/native/json/json-comparer.js'
+export { usageUnder, type Usage } from './client/kv/reads/usage.js'
 export { GRANT_MS } from './core/store/locks/lock-table.js'
 export {
   OP_ACQUIRE,

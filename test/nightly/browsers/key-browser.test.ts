@@ -71,6 +71,18 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
     await expect.poll(() => listed(page)).toContain('uv/')
   })
 
+  test("shows a folder's quota", async () => {
+    await db.kv.put('logs/1', 'x'.repeat(1_942))
+    await host.coppice(['quota', 'set', 'logs/', '1MiB'])
+    const page = await visit()
+    await click(page, 'logs/')
+    await expect
+      .poll(() => page.locator('#key-quota').innerText())
+      .toMatch(/^Quota of logs\/: 2(\.0)? KiB of 1(\.0)? MiB used/)
+    await click(page, 'All keys')
+    await expect.poll(() => page.locator('#key-quota').isVisible()).toBe(false)
+  })
+
   test('follows a value, edits it with compare-and-swap, and brings back a deleted one', async () => {
     const [key, original] = ['settings/api', '{"id":12345678901234567890,"tags":[]}']
     const { version } = await db.kv.put(key, original, { ttl: '3h' })

@@ -68,6 +68,8 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['--after users/0017', { prints: /^users\/0018\n$/ }],
   ['--limit 1 --reverse', { prints: /^users\/0018\n/ }],
   ['kv ls users/', { prints: /^users\/0017\nusers\/0018\n$/ }],
+  ['kv ls --folders', { prints: /^users\/$/m }],
+  ['kv du', { prints: /^ +2 .* users\/$/m }],
   ['kv ls --start', { prints: /"keys":\[\{"key":"a"\}\]/ }],
   ['cond-put leader a b', { given: 'coppice kv put leader a', ...key('leader', /"value":"b"/) }],
   ['cond-put leader --absent', { given: 'coppice kv del leader', ...key('leader', /"value":"a"/) }],

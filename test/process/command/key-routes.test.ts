@@ -61,4 +61,10 @@ test('the routes of the key browser list, read, edit, restore and delete a key',
       body: JSON.stringify(body),
     })
   expect(await ask('head', 'leased')).toMatchObject({ session: { lease: '00000000000000ff', ttlMs: 600_000 } })
+
+  await db.quotas.set('app/b/', 4_096)
+  expect((await ask('list', 'app/b/')) as object).toMatchObject({
+    quotas: [{ prefix: hex('app/b/'), limit: 4_096, used: 107 }],
+  })
+  expect(await ask('list', 'app/')).not.toHaveProperty('quotas')
 })

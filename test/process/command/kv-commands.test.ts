@@ -44,6 +44,30 @@ test('ls pages through the keys in both directions', async () => {
   expect((await coppice(['kv', 'count', 'list/', '--after', 'list/09', '-o', 'json'])).out).toBe('{"count":2}\n')
 })
 
+test('ls --folders lists each folder once, and du sums it as its quota does', async () => {
+  const db = await cluster.connect()
+  await db.kv.putMany(['a', 'a/1', 'a/2/x', 'b/1'].map((key) => ({ key: `tree/${key}`, value: 'x'.repeat(1_000) })))
+  const ls = (...flags: string[]) => coppice(['kv', 'ls', 'tree/', '--folders', ...flags])
+  expect(await ls('--limit', '2')).toMatchObject({
+    out: 'tree/a\ntree/a/\n',
+    err: expect.stringContaining('--after tree/a/'),
+  })
+  expect(await ls('--limit', '1', '--after', 'tree/a/')).toMatchObject({ code: 0, out: 'tree/b/\n', err: '' })
+
+  await db.quotas.set('tree/a/', '1MiB')
+  const [{ used } = { used: 0 }] = await db.quotas.list()
+  expect(JSON.parse((await coppice(['kv', 'du', 'tree/', '-o', 'json'])).out)).toEqual({
+    folders: [
+      { prefix: 'tree/a/', keys: 2, bytes: used, quota: 2 ** 20 },
+      { prefix: 'tree/b/', keys: 1, bytes: 1_108, quota: null },
+    ],
+    total: { prefix: 'tree/', keys: 4, bytes: used + 1_108 + 1_106, quota: null },
+  })
+  expect((await coppice(['kv', 'du', 'tree/'])).out).toMatch(
+    /2 +2\.2 KiB +1\.0 MiB +tree\/a\/\n.*\n +4 +4\.3 KiB +- +total\n$/,
+  )
+})
+
 test('put --if-absent exits with 4 for an existing key, and get reports the ttl in JSON', async () => {
   const put = ['kv', 'put', 'once/1', 'mine', '--if-absent', '--ttl', '1h']
   expect((await coppice(put)).code).toBe(0)

@@ -39,13 +39,14 @@ export const CORRECTED: readonly Difference[] = [
 
 /** The test asserts something that applications cannot rely on. */
 export const INTERNAL: readonly Difference[] = [
-  {
+  ...Object.entries({ '0.8.0': 199, '0.9.0': 219 }).map(([release, line]) => ({
     ...DEFAULTS,
+    release,
     titles: ['an older group refuses only the first of a burst of keyed puts, and all keep their places'],
-    line: 199,
+    line,
     error: 'expected +0 to be 1',
     reason: "The test mocks a private module of its release, which today's servers do not load.",
-  },
+  })),
   {
     ...DEFAULTS,
     titles: CONDITIONS.map((name) => `in an older group, the client evaluates a ${name} that omits a default`),

@@ -92,7 +92,9 @@ export function flushed(): Promise<void> {
 /** Formats a table with aligned columns. Numbers are right-aligned. */
 export function table(headings: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const cells = rows.map((row) => row.map((cell) => onOneLine(String(cell))))
-  const widths = headings.map((heading, i) => Math.max(heading.length, ...cells.map((row) => row[i]!.length)))
+  const widths = headings.map((heading, i) =>
+    cells.reduce((most, row) => Math.max(most, row[i]!.length), heading.length),
+  )
   const isNumeric = headings.map((_, i) => rows.length > 0 && rows.every((row) => typeof row[i] === 'number'))
   const pad = (text: string, i: number): string => (isNumeric[i] ? text.padStart(widths[i]!) : text.padEnd(widths[i]!))
   const head = paint('bold', headings.map(pad).join('  ').trimEnd())

@@ -2,6 +2,7 @@
 import type { KeyAnswers } from '@coppice/monitoring'
 import { setTimeout } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
+import { childPages, type KeyPage } from '../client/kv/reads/children.js'
 import type { KeyVersion } from '../client/kv/reads/past.js'
 import { decodeKeySession } from '../core/native/key-session.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'
@@ -12,11 +13,12 @@ import {
   encodeEntry,
   encodeEntrySession,
   encodeRange,
-  keyBehindPrefix,
   TABLE_KEYS,
   TABLE_SESSIONS,
+  type KeySpan,
 } from '../core/wire/queries/queries.js'
 import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies/replies.js'
+import { decodeQuotas, encodeListQuotas } from '../core/wire/quotas.js'
 import { leaseText } from '../core/etcd/lease-text.js'
 
 const PAGE_ENTRIES = 50
@@ -24,7 +26,7 @@ const MAX_SHOWN_BYTES = 256 * 1024
 const PREVIEW_BYTES = 120
 /** The page goes back this far in the history of a key. `coppice kv history` has no limit. */
 const MAX_VERSIONS = 640
-const SLASH = 0x2f
+const SLASH = Uint8Array.of(0x2f)
 
 /** Runs a query with the caller's token. */
 export type Read = (query: Uint8Array) => Promise<Uint8Array>
@@ -66,23 +68,30 @@ export async function valueOf(read: Read, key: Uint8Array, wanted?: number): Pro
   return { version, value: hexOf(value.subarray(0, MAX_SHOWN_BYTES)), size: value.length }
 }
 
-/** Skips over each folder with a new query, so the cost of a page does not depend on the number of keys. */
 export async function list(read: Read, prefix: Uint8Array, start: Uint8Array): Promise<KeyAnswers['list']> {
-  const entries: KeyAnswers['list']['entries'] = []
-  for (;;) {
-    const limit = PAGE_ENTRIES + 1 - entries.length
-    const page = decodeRangeReply(await read(encodeRange({ table: TABLE_KEYS, prefix, start, limit, keysOnly: true })))
-    let folder: Uint8Array | undefined
-    for (const { key } of page.entries) {
-      const slash = key.indexOf(SLASH, prefix.length)
-      folder = slash < 0 ? undefined : key.subarray(0, slash + 1)
-      if (entries.length === PAGE_ENTRIES) return { entries, next: hexOf(folder ?? key) }
-      entries.push({ key: hexOf(folder ?? key), isFolder: folder !== undefined })
-      if (folder !== undefined) break
-    }
-    if (folder === undefined) return { entries }
-    start = keyBehindPrefix(folder)
+  const readKeys = async (span: KeySpan): Promise<KeyPage> => {
+    const query = encodeRange({ ...span, table: TABLE_KEYS, limit: PAGE_ENTRIES + 1, keysOnly: true })
+    const { entries, more } = decodeRangeReply(await read(query))
+    return { entries, next: more ? entries.at(-1)!.key : undefined }
   }
+  const entries: KeyAnswers['list']['entries'] = []
+  for await (const { children } of childPages(readKeys, { prefix, start }, SLASH)) {
+    entries.push(...children.map(({ key, isFolder }) => ({ key: hexOf(key), isFolder })))
+    if (entries.length > PAGE_ENTRIES) break
+  }
+  return {
+    entries: entries.slice(0, PAGE_ENTRIES),
+    next: entries[PAGE_ENTRIES]?.key,
+    quotas: await quotasOver(read, prefix),
+  }
+}
+
+async function quotasOver(read: Read, prefix: Uint8Array): Promise<KeyAnswers['list']['quotas']> {
+  const reply = await read(encodeListQuotas()).catch(ignoreRefusal)
+  const quotas = (reply === undefined ? [] : decodeQuotas(reply))
+    .map((quota) => ({ prefix: hexOf(quota.prefix), limit: quota.limit, used: quota.used }))
+    .filter((quota) => hexOf(prefix).startsWith(quota.prefix))
+  return quotas.length === 0 ? undefined : quotas
 }
 
 export async function history(read: Read, key: Uint8Array, limit: number): Promise<KeyAnswers['history']> {

@@ -1,5 +1,5 @@
 // coppice kv ls and kv count: list and count keys.
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
 import type { RangeOptions } from '@coppice/vkv'
 import { shellOption } from '../../base/command-line.js'
 import { settingsFor, withDb } from '../../base/context.js'
@@ -20,6 +20,7 @@ interface LsFlags extends SpanFlags {
   readonly limit?: number
   readonly reverse?: boolean
   readonly long?: boolean
+  readonly folders?: boolean
   readonly at?: Moment
 }
 
@@ -34,6 +35,9 @@ export function addLs(kv: Command): void {
     )
     .option('-r, --reverse', 'list in descending order')
     .option('-l, --long', 'also show the version and size')
+    .addOption(
+      new Option('--folders', 'cut each key after its next /, and list each such folder once').conflicts('long'),
+    )
     .option('--at <moment>', `read the past: ${MOMENT_HELP}`, momentOption)
     .addHelpText(
       'after',
@@ -45,6 +49,7 @@ Examples:
   coppice kv ls users/ --limit 10
   coppice kv ls users/ --limit 10 --after users/0017       the next page
   coppice kv ls users/ --limit 1 --reverse                 the last of them
+  coppice kv ls --folders
   coppice kv ls --start a --end b -o json`,
     )
     .action(async (prefix: string, flags: LsFlags, command: Command) => {
@@ -59,23 +64,29 @@ Examples:
         const store = db.kv.bytes
         const at = flags.at === undefined ? undefined : await indexOf(db, flags.at)
         const options: RangeOptions<Uint8Array> = { ...spanOf(prefix, flags), limit, reverse, at }
-        if (flags.long === true) {
-          for await (const page of store.range(options).pages()) {
-            more = page.more
-            for (const { key, value, version } of page.entries) {
-              last = key
-              if (json) keys.push({ ...jsonField('key', key), version, bytes: value.length })
-              else print(`${String(version).padStart(10)} ${String(value.length).padStart(9)} ${shownName(key)}`)
-            }
-          }
-          return
+        const show = (key: Uint8Array, columns = '', fields = {}): void => {
+          last = key
+          if (json) keys.push({ ...jsonField('key', key), ...fields })
+          else print(columns + shownName(key))
         }
-        for await (const page of store.keys(options).pages()) {
-          more = page.more
-          for (const key of page.entries) {
-            last = key
-            if (json) keys.push(jsonField('key', key))
-            else print(shownName(key))
+        if (flags.long === true) {
+          for await (const page of store.sizes(options).pages()) {
+            more = page.more
+            for (const { key, version, bytes } of page.entries)
+              show(key, `${String(version).padStart(10)} ${String(bytes).padStart(9)} `, { version, bytes })
+          }
+        } else if (flags.folders === true) {
+          // Only a further entry shows that the last folder is not the end of the range.
+          let shown = 0
+          for await (const key of store.children({ ...options, limit: undefined })) {
+            more = shown++ === limit
+            if (more) break
+            show(key)
+          }
+        } else {
+          for await (const page of store.keys(options).pages()) {
+            more = page.more
+            for (const key of page.entries) show(key)
           }
         }
       })

@@ -13,6 +13,7 @@ import { warn } from '../../base/warnings.js'
 import { exportTree } from '../../kv/export.js'
 import { importTree } from '../../kv/import.js'
 import { jsonField } from '../../kv/show.js'
+import { addDu } from './kv-du.js'
 import { addGet } from './kv-get.js'
 import { addDiff, addHistory } from './kv-history.js'
 import { addCount, addLs } from './kv-ls.js'
@@ -35,6 +36,7 @@ export function addKv(program: Command): void {
   addWatch(kv)
   addCondPut(kv)
   addCount(kv)
+  addDu(kv)
   addIncr(kv)
   addMerge(kv)
   addHistory(kv)

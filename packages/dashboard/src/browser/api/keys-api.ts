@@ -21,7 +21,12 @@ export interface KeyAnswers {
   /** The viewer's rights, from which the page chooses the actions that it offers. */
   rights: Rights
   /** One page of a prefix. A folder stands for all keys that begin with it. `next` is the start of the next page. */
-  list: { entries: { key: string; isFolder: boolean }[]; next?: string }
+  list: {
+    entries: { key: string; isFolder: boolean }[]
+    next?: string | undefined
+    /** The quotas that count all keys of the prefix, in bytes. They are absent before release 0.10.0. */
+    quotas?: { prefix: string; limit: number; used: number }[] | undefined
+  }
   /** The version of a missing key is 0. `session` is null if the key has none, and absent before release 0.6.0. */
   head: { version: number; ttlMs: number | undefined; session?: KeySession | null }
   /** `value` is cut short if `size` is large. */

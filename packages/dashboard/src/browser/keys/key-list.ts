@@ -4,6 +4,7 @@ import type { KeyAnswers } from '../api/keys-api.js'
 import { foldersOf, linkTo, type Address } from '../base/links.js'
 import { ask, poller } from '../base/requests.js'
 import { coveredWithin, may, whyUnreadable } from '../base/rights.js'
+import { bytes } from '../base/text.js'
 import { hexOf, labelOf, textOf } from '../base/value-text.js'
 
 const input = byId<HTMLInputElement>('key-prefix')
@@ -33,6 +34,12 @@ const refresh = poller(byId('key-list-problem'), 1_000, async (current) => {
   byId('key-pages').hidden = previous.disabled && next.disabled
   say(byId('key-page'), `Page ${starts.length + 1}`)
   say(byId('key-list-note'), refusal ?? (page.entries.length === 0 ? 'No keys here.' : ''))
+  const quotas = (page.quotas ?? []).map(
+    (quota) =>
+      `Quota of ${quota.prefix === '' ? 'all keys' : labelOf(quota.prefix)}: ${bytes(quota.used)} of ${bytes(quota.limit)} used.`,
+  )
+  byId('key-quota').hidden = quotas.length === 0
+  say(byId('key-quota'), quotas.join(' '))
   // A deleted key is not listed, but its history can be opened.
   openTyped.hidden = refusal !== undefined || prefix === folder || page.entries[0]?.key === prefix
   list(

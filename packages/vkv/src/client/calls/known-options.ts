@@ -21,6 +21,7 @@ export const KNOWN = {
   count: new Set([...READ, ...SPAN]),
   deleteRange: new Set([...CALL, ...SPAN, 'ordered']),
   range: new Set([...READ, ...SPAN, 'limit', 'reverse', 'pageSize', 'at', 'onInvalid']),
+  children: new Set([...READ, ...SPAN, 'limit', 'reverse', 'pageSize', 'at', 'separator']),
   changed: new Set([...READ, ...SPAN, 'since', 'onInvalid']),
   step: new Set(LIFETIME),
   entry: new Set(['key', 'value', ...LIFETIME]),

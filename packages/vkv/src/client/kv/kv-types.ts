@@ -135,6 +135,18 @@ export interface RangeOptions<K> extends SpanOptions<K>, ReadOptions, InvalidVal
    */
   readonly at?: Index | 'now' | undefined
 }
+/** Options of `children`. The bounds select keys, and `after` also skips the rest of its folder. */
+export interface ChildrenOptions<K> extends Omit<RangeOptions<K>, 'onInvalid'> {
+  /** Ends the name of a folder. Default: '/'. */
+  readonly separator?: KeyLike | undefined
+}
+/** A key with the size of its value. */
+export interface KeySize<K> {
+  readonly key: K
+  readonly version: Index
+  /** The size of the stored value in bytes. */
+  readonly bytes: number
+}
 /** Options of `changed`. */
 export interface ChangedOptions<K> extends SpanOptions<K>, ReadOptions, InvalidValueOptions {
   /** The state of the store just after this log entry is compared with its present state. */

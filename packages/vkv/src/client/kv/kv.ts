@@ -1,7 +1,7 @@
 // The public interface of the key-value store, over any clerk. Writes are applied exactly once through every retry and
 // failover. Expected outcomes, such as a failed condition, are returned as values. Failures are thrown as
 // CoppiceErrors.
-import { CoppiceError, type Duration, type Index } from '@coppice/protocol'
+import { CoppiceError, readU32, type Duration, type Index } from '@coppice/protocol'
 import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions, StoredValue } from '@coppice/mergeable/core'
 import {
   named,
@@ -24,6 +24,7 @@ import { checkOptions, KNOWN } from '../calls/known-options.js'
 import {
   readOptions,
   type ChangedOptions,
+  type ChildrenOptions,
   type Conditional,
   type ConditionalDelete,
   type Deleted,
@@ -32,6 +33,7 @@ import {
   type IfOptions,
   type IncrementOptions,
   type KeyLike,
+  type KeySize,
   type KvEntry,
   type OnceOptions,
   type OrderOptions,
@@ -52,7 +54,7 @@ import type { KvPorts } from '../ports.js'
 import { askEntry } from './reads/ask-ttls.js'
 import { entryOf, readMany, type Take } from './reads/read-many.js'
 import { getAt, indexAgo, versionsOf, type KeyChange, type KeyVersion } from './reads/past.js'
-import { changedIn, countOf, rangeOf, spanOf, type Range } from './reads/range.js'
+import { changedIn, childrenOf, countOf, rangeOf, spanOf, type Range } from './reads/range.js'
 import { Txn, type TxnPart } from './transactions/txn.js'
 import { normalizingCodec } from '../compat/typed/normalizing-codec.js'
 import { exactCodec } from '../values/exact-codec.js'
@@ -259,12 +261,31 @@ export class Kv<K = string, V = string, W = never, R = unknown, U = never> {
    * page by page with `pages()`.
    */
   range(options: RangeOptions<K> = {}): Range<KvEntry<K, V>> {
-    return rangeOf(this.#clerk, this.#ports, this.#view, options, false, (entry) => this.#view.entry(entry.key, entry))
+    return rangeOf(this.#clerk, this.#ports, this.#view, options, 'range', (entry) =>
+      this.#view.entry(entry.key, entry),
+    )
   }
 
   /** Like `range`, but transfers only the keys. */
   keys(options: RangeOptions<K> = {}): Range<K> {
-    return rangeOf(this.#clerk, this.#ports, this.#view, options, true, (entry) => this.#view.userKey(entry.key))
+    return rangeOf(this.#clerk, this.#ports, this.#view, options, 'keys', (entry) => this.#view.userKey(entry.key))
+  }
+
+  /** Like `range`, but transfers the size of each value instead of the value. Servers before 0.10.0 send the values. */
+  sizes(options: RangeOptions<K> = {}): Range<KeySize<K>> {
+    return rangeOf(this.#clerk, this.#ports, this.#view, options, 'sizes', ({ key, version, value }) => ({
+      key: this.#view.userKey(key),
+      version,
+      bytes: readU32(value, 0),
+    }))
+  }
+
+  /**
+   * Like `keys`, but cuts each key after the first separator that follows the prefix, and yields each result once. The keys
+   * `a`, `a/1` and `a/2` thus give `a` and `a/`. Each folder costs at most one page, however many keys it has.
+   */
+  children(options: ChildrenOptions<K> = {}): Range<K> {
+    return childrenOf(this.#clerk, this.#ports, this.#view, options)
   }
 
   /** Returns the number of keys at one index. The call waits until the replica's whole log is committed. */

@@ -174,7 +174,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   async #storeIndex(budget: Budget): Promise<Index> {
     this.#checkRunning()
     const options = { prefix: this.#prefix, limit: 1, ...budget.rest('waitFor') }
-    const pages = rangeOf(this.#clerk, this.#ports, this.#view, options, true, (each) => each).pages()
+    const pages = rangeOf(this.#clerk, this.#ports, this.#view, options, 'keys', (each) => each).pages()
     let index = 0
     for await (const page of pages) index = page.index
     return index
@@ -244,7 +244,14 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     const { signal } = this.#closing
     const updates: Updates = new Map([...this.#versions.keys()].map((key) => [key, undefined]))
     let [from, newest] = [Infinity, this.#index]
-    const range = rangeOf(this.#clerk, this.#ports, this.#view, { prefix: this.#prefix, signal }, false, (each) => each)
+    const range = rangeOf(
+      this.#clerk,
+      this.#ports,
+      this.#view,
+      { prefix: this.#prefix, signal },
+      'range',
+      (each) => each,
+    )
     for await (const { entries, index } of range.pages()) {
       for (const entry of entries) this.#add(updates, entry.key, entry)
       from = Math.min(from, index)

@@ -3,7 +3,8 @@
 import { MAX_PAGE_BYTES, readU32, writeU32, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { Table } from '../table/table.js'
 import { readU16 } from '../wire/operation-parts.js'
-import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_TTL } from '../wire/queries/queries.js'
+import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_SIZES, RANGE_TTL } from '../wire/queries/queries.js'
+import { writeOmitted } from '../wire/replies/replies.js'
 
 /** Returns the remaining TTL of the key b[start, end) in ms, or 0 if it has none. */
 export type TtlMsOf = (b: Uint8Array, start: number, end: number) => Millis
@@ -15,6 +16,7 @@ export function readRange(table: Table, b: Uint8Array, start: number, out: Write
   const behindStart = (flags & RANGE_BEHIND_START) !== 0
   const reverse = (flags & RANGE_REVERSE) !== 0
   const ttls = (flags & RANGE_TTL) !== 0
+  const sizes = (flags & RANGE_SIZES) !== 0
   const limit = readU32(b, start + 3)
   const fromAt = start + 9
   const fromEnd = fromAt + readU16(b, start + 7)
@@ -50,8 +52,11 @@ export function readRange(table: Table, b: Uint8Array, start: number, out: Write
       const at = table.valueOffset(handle)
       out.u53(ttlMsOf(table.pageOf(handle), at - keyLength, at))
     }
-    out.u32(valueBytes)
-    if (!keysOnly) table.writeValue(handle, out)
+    if (keysOnly) writeOmitted(out, sizes ? table.valueLengthOf(handle) : undefined)
+    else {
+      out.u32(valueBytes)
+      table.writeValue(handle, out)
+    }
     count++
     return true
   }

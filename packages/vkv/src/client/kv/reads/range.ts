@@ -1,15 +1,23 @@
 // Scans keys in byte order, page by page. Each page shows the store at one log index, but different pages of a range
 // may be read at different indexes.
-import { copyOf, type Index } from '@coppice/protocol'
+import { CoppiceError, copyOf, saysUnsupported, writeU32, type Index } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
 import { encodeCount, encodeRange, TABLE_KEYS, type KeySpan } from '../../../core/wire/queries/queries.js'
 import { decodeCountReply, decodeRangeReply, type RangeEntry } from '../../../core/wire/replies/replies.js'
 import { Budget } from '../../calls/budget.js'
-import { invalid } from '../../values/codecs.js'
+import { invalid, nameBytes } from '../../values/codecs.js'
 import { checkOptions, KNOWN } from '../../calls/known-options.js'
 import type { KvPorts } from '../../ports.js'
 import { askTtls } from './ask-ttls.js'
-import { readOptions, type ChangedOptions, type ReadOptions, type SpanOptions, type RangeOptions } from '../kv-types.js'
+import { childPages, type KeyPage } from './children.js'
+import {
+  readOptions,
+  type ChangedOptions,
+  type ChildrenOptions,
+  type ReadOptions,
+  type SpanOptions,
+  type RangeOptions,
+} from '../kv-types.js'
 import { changedPage, checkIndex, pageAt, type KeyChange } from './past.js'
 import type { View } from '../../values/view.js'
 import { unlessInvalid } from '../../values/invalid-value.js'
@@ -50,62 +58,138 @@ export class Range<T> implements AsyncIterable<T> {
   }
 }
 
-/** `make` converts an entry to the form that the user gets. */
+/** What a scan transfers besides the keys, which also names it in traces: values, their sizes, or nothing. */
+type Content = 'range' | 'sizes' | 'keys' | 'children'
+
+/** A page as the store has returned it. */
+interface RawPage extends Omit<Page<RangeEntry>, 'more'>, Pick<KeyPage, 'next'> {}
+
+/** Returns the function that reads the pages of one iteration, in their order. */
+function pageReader<K>(
+  clerk: ClerkLike,
+  ports: KvPorts,
+  view: View<K, unknown>,
+  options: RangeOptions<K>,
+  content: Content,
+): (span: KeySpan, limit: number) => Promise<RawPage> {
+  let at = options.at === 'now' ? undefined : options.at
+  let sizes = content === 'sizes'
+  let keysOnly = content !== 'range'
+  const reverse = options.reverse === true
+
+  const read = async (span: KeySpan, limit: number, budget: Budget): Promise<RawPage> => {
+    const query = { ...span, limit, keysOnly, sizes, reverse }
+    if (at !== undefined) return { ...(await pageAt(clerk, { ...query, at }, budget, options)), index: at + 1 }
+    const encode = (ttls: boolean) => encodeRange({ ...query, table: TABLE_KEYS, ttls })
+    const next = () => readOptions(budget, options)
+    const { answer, ttls } = keysOnly
+      ? { answer: await clerk.readAnswer(encode(false), next()), ttls: false }
+      : await askTtls(clerk, encode, next)
+    const { entries, more } = decodeRangeReply(answer.bytes, ttls)
+    // Read the following pages at the same index as this one.
+    if (options.at === 'now') at = answer.minIndex - 1
+    const page = {
+      entries,
+      index: answer.minIndex,
+      next: more && entries.length > 0 ? copyOf(entries.at(-1)!.key) : undefined,
+    }
+    return options.consistency === 'stale' ? { ...page, ageMs: answer.ageMs } : page
+  }
+
+  const readOrMeasure = async (span: KeySpan, limit: number): Promise<RawPage> => {
+    // Each page has its own timeout, so that the time spent in the loop's body does not count.
+    const budget = new Budget(clerk, ports, options)
+    try {
+      if (sizes || content !== 'sizes') return await read(span, limit, budget)
+    } catch (error) {
+      if (!(sizes && lacksSizes(error))) throw error
+      ;[sizes, keysOnly] = [false, false]
+    }
+    // An older replica can only send the values.
+    const page = await read(span, limit, budget)
+    return { ...page, entries: page.entries.map(withSizeAsValue) }
+  }
+  return (span, limit) =>
+    observed(
+      clerk,
+      content,
+      () => view.nameOf(options.prefix),
+      () => readOrMeasure(span, limit),
+    )
+}
+
+/** Whether a query for sizes has reached a replica of a release before 0.10.0. */
+export const lacksSizes = (error: unknown): boolean => error instanceof CoppiceError && saysUnsupported(error.message)
+
+function withSizeAsValue(entry: RangeEntry): RangeEntry {
+  const value = new Uint8Array(4)
+  writeU32(value, 0, entry.value.length)
+  return { ...entry, value }
+}
+
+/** Validates the options of a scan. */
+function planOf<K>(view: View<K, unknown>, options: RangeOptions<K>) {
+  const span = spanOf(view, options)
+  const total = countOption(options.limit, 'limit', 0) ?? Infinity
+  const pageSize = countOption(options.pageSize, 'pageSize', 1) ?? DEFAULT_PAGE
+  if (options.at !== undefined && options.at !== 'now') checkIndex(options.at, 'at')
+  return { span, total, pageSize, reverse: options.reverse === true }
+}
+
+function pageOf<T>({ index, ageMs }: RawPage, entries: readonly T[], more: boolean): Page<T> {
+  return ageMs === undefined ? { entries, index, more } : { entries, index, more, ageMs }
+}
+
+/** `make` converts an entry to the form that the user gets. For 'sizes', the entry's value is its size as a u32. */
 export function rangeOf<K, T>(
   clerk: ClerkLike,
   ports: KvPorts,
   view: View<K, unknown>,
   options: RangeOptions<K>,
-  keysOnly: boolean,
+  content: Content,
   make: (entry: RangeEntry) => T,
 ): Range<T> {
   checkOptions(options, KNOWN.range, 'range')
-  const span = spanOf(view, options)
-  const total = countOption(options.limit, 'limit', 0) ?? Infinity
-  const pageSize = countOption(options.pageSize, 'pageSize', 1) ?? DEFAULT_PAGE
-  const reverse = options.reverse === true
-  if (options.at !== undefined && options.at !== 'now') checkIndex(options.at, 'at')
-  const decode = (entries: readonly RangeEntry[]): T[] =>
-    entries.map((entry) => unlessInvalid(() => make(entry), options)).filter((entry) => entry !== undefined)
-  const request = <R>(run: () => Promise<R>): Promise<R> =>
-    observed(clerk, keysOnly ? 'keys' : 'range', () => view.nameOf(options.prefix), run)
+  const { span, total, pageSize, reverse } = planOf(view, options)
   return new Range(async function* () {
-    let rest: KeySpan = span
+    const read = pageReader(clerk, ports, view, options, content)
+    for (let rest = span, left = total; left > 0;) {
+      const page = await read(rest, Math.min(left, pageSize))
+      const entries = page.entries
+        .map((entry) => unlessInvalid(() => make(entry), options))
+        .filter((entry) => entry !== undefined)
+      left -= entries.length
+      yield pageOf(page, entries, page.next !== undefined)
+      if (page.next === undefined) return
+      rest = reverse ? { ...rest, end: page.next } : { ...rest, after: page.next }
+    }
+  })
+}
+
+/** The keys and folders directly under a prefix. */
+export function childrenOf<K>(
+  clerk: ClerkLike,
+  ports: KvPorts,
+  view: View<K, unknown>,
+  options: ChildrenOptions<K>,
+): Range<K> {
+  checkOptions(options, KNOWN.children, 'children')
+  const { span, total, pageSize, reverse } = planOf(view, options)
+  const separator = copyOf(nameBytes(options.separator ?? '/', 'separator', ports.text))
+  return new Range(async function* () {
+    const read = pageReader(clerk, ports, view, options, 'children')
     let left = total
-    let at = options.at === 'now' ? undefined : options.at
-    while (left > 0) {
-      if (at !== undefined) {
-        const limit = Math.min(left, pageSize)
-        const budget = new Budget(clerk, ports, options)
-        const query = { ...rest, at, limit, keysOnly, reverse }
-        const page = await request(() => pageAt(clerk, query, budget, options))
-        const entries = decode(page.entries)
-        left -= entries.length
-        const more = page.next !== undefined
-        yield { entries, index: at + 1, more }
-        if (page.next === undefined) return
-        rest = reverse ? { ...rest, end: page.next } : { ...rest, after: page.next }
-        continue
-      }
-      const query = { ...rest, table: TABLE_KEYS, limit: Math.min(left, pageSize), keysOnly, reverse } as const
-      // Each page has its own timeout, so that the time spent in the loop's body does not count.
-      const budget = new Budget(clerk, ports, options)
-      const { answer, ttls } = await request(() =>
-        askTtls(
-          clerk,
-          (newer) => encodeRange({ ...query, ttls: newer && !keysOnly }),
-          () => readOptions(budget, options),
-        ),
-      )
-      const { entries, more } = decodeRangeReply(answer.bytes, ttls && !keysOnly)
-      const last = entries.length === 0 ? undefined : copyOf(entries.at(-1)!.key)
-      const page = { entries: decode(entries), index: answer.minIndex, more }
-      left -= page.entries.length
-      yield options.consistency === 'stale' ? { ...page, ageMs: answer.ageMs } : page
-      if (!more || last === undefined) return
-      rest = reverse ? { ...rest, end: last } : { ...rest, after: last }
-      // Read the following pages at the same index as this one.
-      if (options.at === 'now') at = answer.minIndex - 1
+    if (left === 0) return
+    for await (const { children, more, source } of childPages(
+      (rest) => read(rest, pageSize),
+      span,
+      separator,
+      reverse,
+    )) {
+      const entries = children.slice(0, left).map(({ key }) => view.userKey(key))
+      left -= entries.length
+      yield pageOf(source, entries, more || entries.length < children.length)
+      if (left === 0) return
     }
   })
 }

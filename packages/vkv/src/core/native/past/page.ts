@@ -4,6 +4,7 @@ import type { KeyState } from '../../store/history/key-state.js'
 import type { Table } from '../../table/table.js'
 import { writeKey } from '../../wire/operation-parts.js'
 import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING } from '../../wire/replies/past-replies.js'
+import { writeOmitted } from '../../wire/replies/replies.js'
 
 export class PageWriter {
   readonly out: Writer
@@ -64,12 +65,20 @@ export class PageWriter {
 }
 
 /** Encodes a state as wire/past-replies.ts describes it. */
-export function writeState(state: KeyState, sessionLives: boolean, withValue: boolean, out: Writer): void {
+export function writeState(
+  state: KeyState,
+  sessionLives: boolean,
+  withValue: boolean,
+  out: Writer,
+  withSize = false,
+): void {
   out.u8(state.kind)
   if (state.kind === KEY_MISSING) return
   out.u53(state.version)
-  out.u32(withValue ? state.valueLength : 0)
-  if (withValue) state.writeValue(out)
+  if (withValue) {
+    out.u32(state.valueLength)
+    state.writeValue(out)
+  } else writeOmitted(out, withSize ? state.valueLength : undefined)
   if (state.kind === KEY_LASTING) {
     out.u53(state.expiry)
     out.u53(state.session)

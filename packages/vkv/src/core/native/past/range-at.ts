@@ -42,7 +42,7 @@ export function writeRangeAt(store: KeyStore, range: PastRange, now: Millis, out
     }
     if (!page.hasSpace(query.keysOnly ? 0 : state.valueLength)) return false
     page.begin(table, handle)
-    writeState(state, store.sessions.has(state.session), !query.keysOnly, out)
+    writeState(state, store.sessions.has(state.session), !query.keysOnly, out, query.sizes)
     return true
   })
 }

@@ -15,6 +15,7 @@ import {
   RANGE_BEHIND_START,
   RANGE_KEYS_ONLY,
   RANGE_REVERSE,
+  RANGE_SIZES,
   type KeySpan,
 } from './queries.js'
 import { wholeNumber } from '../whole-number.js'
@@ -36,6 +37,8 @@ export interface PastRangeQuery extends KeySpan {
   readonly limit: number
   /** Omits the values. A query for changed keys omits only the current values. */
   readonly keysOnly?: boolean | undefined
+  /** With `keysOnly`, returns the size of each value of a range. */
+  readonly sizes?: boolean | undefined
   readonly reverse?: boolean | undefined
 }
 
@@ -46,6 +49,7 @@ export function encodePastRange(kind: typeof QUERY_RANGE_AT | typeof QUERY_CHANG
   w.u53(query.at)
   w.u8(
     (query.keysOnly === true ? RANGE_KEYS_ONLY : 0) |
+      (query.sizes === true ? RANGE_SIZES : 0) |
       (query.reverse === true ? RANGE_REVERSE : 0) |
       (behindStart ? RANGE_BEHIND_START : 0),
   )
@@ -101,6 +105,7 @@ export function pastProblem(b: Uint8Array, start: number, end: number): string |
 /** A parsed, valid historical range query, with copies of its bounds. */
 export class ParsedPastRange {
   readonly keysOnly: boolean
+  readonly sizes: boolean
   readonly reverse: boolean
   readonly behindStart: boolean
   readonly limit: number
@@ -111,6 +116,7 @@ export class ParsedPastRange {
   constructor(b: Uint8Array, start: number) {
     const flags = b[start + 9]!
     this.keysOnly = (flags & RANGE_KEYS_ONLY) !== 0
+    this.sizes = (flags & RANGE_SIZES) !== 0
     this.reverse = (flags & RANGE_REVERSE) !== 0
     this.behindStart = (flags & RANGE_BEHIND_START) !== 0
     this.limit = readU32(b, start + 10)

@@ -43,8 +43,10 @@ export const RANGE_REVERSE = 2
 export const RANGE_BEHIND_START = 4
 /** Include each key's remaining TTL. Valid only for the table of keys, and not for historical ranges. */
 export const RANGE_TTL = 8
+/** With RANGE_KEYS_ONLY, each value's size takes its place, as a u32. Servers before wire version 15 refuse this flag. */
+export const RANGE_SIZES = 16
 /** The flags that are valid for every range, including historical ones. */
-export const KNOWN_RANGE_FLAGS = RANGE_KEYS_ONLY | RANGE_REVERSE | RANGE_BEHIND_START
+export const KNOWN_RANGE_FLAGS = RANGE_KEYS_ONLY | RANGE_REVERSE | RANGE_BEHIND_START | RANGE_SIZES
 
 /** Maximum number of keys, and of guards, in one getMany. */
 export const MAX_MANY = 16_384
@@ -131,6 +133,8 @@ export interface RangeQuery extends KeySpan {
   readonly table: typeof TABLE_KEYS | typeof TABLE_LOCKS | typeof TABLE_SESSIONS
   readonly limit: number
   readonly keysOnly?: boolean | undefined
+  /** With `keysOnly`, returns the size of each value. */
+  readonly sizes?: boolean | undefined
   /** Return the keys in descending order. */
   readonly reverse?: boolean | undefined
   /** Include each key's remaining TTL. */
@@ -146,6 +150,7 @@ export function encodeRange(query: RangeQuery): Uint8Array {
   w.u8(
     (query.keysOnly === true ? RANGE_KEYS_ONLY : 0) |
       (query.reverse === true ? RANGE_REVERSE : 0) |
+      (query.sizes === true ? RANGE_SIZES : 0) |
       (query.ttls === true ? RANGE_TTL : 0) |
       (bounds.behindStart ? RANGE_BEHIND_START : 0),
   )

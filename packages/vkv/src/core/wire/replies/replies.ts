@@ -249,6 +249,12 @@ export function decodeRangeReply(bytes: Uint8Array, ttls = false): RangeReply {
   return { more, entries }
 }
 
+/** Encodes the length and the bytes that stand for an omitted value: none, or the value's `size` if it is wanted. */
+export function writeOmitted(out: Writer, size: number | undefined): void {
+  out.u32(size === undefined ? 0 : 4)
+  if (size !== undefined) out.u32(size)
+}
+
 /** @internal Decodes the number of keys that a count found. */
 export function decodeCountReply(bytes: Uint8Array): number {
   return new Reader(bytes).u53()
