@@ -3,12 +3,11 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { problemsOf } from '../../released/api/compare.js'
-import { CORRECTED, INTERNAL } from '../../released/api/differences.js'
-import { expectReleasedTests, TIMEOUT_MS } from '../../released/api/run.js'
+import { KNOWN_PROBLEMS } from '../../released/api/known-problems.js'
+import { expectReleasedTests, LISTED, TIMEOUT_MS } from '../../released/api/run.js'
 import { RELEASES } from '../../released/archive.mjs'
 
 const TESTED = RELEASES.slice(-2)
-const LISTED = [...CORRECTED, ...INTERNAL]
 
 function todaysSource(path: string): string | undefined {
   const file = new URL(`../../../${path}`, import.meta.url)
@@ -23,6 +22,10 @@ test.each(TESTED.slice(-1))(
 
 test('every listed difference belongs to a release whose tests run', () => {
   expect(LISTED.filter(({ release }) => !TESTED.includes(release))).toEqual([])
+})
+
+test('the manual names each known problem', () => {
+  for (const { reason } of KNOWN_PROBLEMS) expect(todaysSource('docs/status.md')).toContain(reason)
 })
 
 test('a listed difference excuses only its own failure, and must occur', () => {

@@ -1,4 +1,4 @@
-// The released tests that fail against today's packages without showing a fault. Every other failure must be fixed in
+// The released tests that fail against today's packages without showing a fault. Every other failure is a fault of
 // the product. An entry matches one failure of each test that it names, and an entry that matches nothing is an error.
 
 export interface Difference {
@@ -12,30 +12,11 @@ export interface Difference {
   readonly reason: string
 }
 
-const DEFAULTS = { release: '0.8.0', file: 'embedded/generated-defaults.test.ts' }
-const CONDITIONS = ['condPut', 'keyed condPut', 'transaction', 'keyed transaction']
+export const DEFAULTS = { release: '0.8.0', file: 'embedded/generated-defaults.test.ts' }
+export const CONDITIONS = ['condPut', 'keyed condPut', 'transaction', 'keyed transaction']
 
-/** The test expects a wrong result of its release, or something that correcting one has cost, as the changelog states. */
-export const CORRECTED: readonly Difference[] = [
-  {
-    ...DEFAULTS,
-    titles: CONDITIONS.map((name) => `in a burst, each ${name} that omits a default keeps its place with one request`),
-    line: 45,
-    error: 'to deeply equal [ 2, 3, 4,',
-    reason:
-      'The client evaluates these conditions. Beyond 100 that depend on earlier writes, only the order for each key holds.',
-  },
-  {
-    ...DEFAULTS,
-    titles: [false, true].map(
-      (isOlder) => `a JSON view compares what it has read despite the marks (older group: ${isOlder})`,
-    ),
-    line: 138,
-    error: 'expected false to be true',
-    reason:
-      'The client remembers no stored texts, so the copy of a value with marks is like any other whose bytes differ: its condPut takes a second request, which an unawaited put overtakes.',
-  },
-]
+/** The test expects a wrong result of its release, as the changelog states. */
+export const CORRECTED: readonly Difference[] = []
 
 /** The test asserts something that applications cannot rely on. */
 export const INTERNAL: readonly Difference[] = [

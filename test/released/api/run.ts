@@ -7,9 +7,11 @@ import { runNode } from '../../kit/command.mjs'
 import { testsOf } from '../archive.mjs'
 import { problemsOf, type Result } from './compare.js'
 import { CORRECTED, INTERNAL } from './differences.js'
+import { KNOWN_PROBLEMS } from './known-problems.js'
 
 const RELEASED = join(import.meta.dirname, '..')
 export const TIMEOUT_MS = 1_200_000
+export const LISTED = [...CORRECTED, ...INTERNAL, ...KNOWN_PROBLEMS]
 
 /**
  * Expects the tests of the release to pass, except for the listed differences. A file is left out if `runsElsewhere` returns
@@ -23,7 +25,7 @@ export async function expectReleasedTests(
   // Results and differences name a file without the folder of its stage.
   const files = new Set(paths.map((path) => path.split('/').slice(2).join('/')))
   const results = paths.length === 0 ? [] : await runReleasedTests(release, paths)
-  const listed = [...CORRECTED, ...INTERNAL].filter((each) => each.release === release && files.has(each.file))
+  const listed = LISTED.filter((each) => each.release === release && files.has(each.file))
   expect(problemsOf(results, listed)).toEqual([])
   expect(new Set(results.map(({ file }) => file))).toEqual(files)
 }
