@@ -1,17 +1,19 @@
-// A service with live settings, discovery, a semaphore and traces. Start several with COPPICE_URL set, and try:
+// A service with live settings, discovery, a semaphore, a leader and traces. With COPPICE_URL set, start several:
 //   curl http://127.0.0.1:PORT; coppice kv put settings/reports '{"greeting":"hi"}'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ConsoleSpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node'
-import { connect } from 'coppice'
+import { connect, type Kv } from 'coppice'
 import { traceCalls } from 'coppice/vkv/otel'
 import * as z from 'zod'
 
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(new ConsoleSpanExporter())] }).register()
 traceCalls()
 
-await using db = await connect(undefined, { timeout: '1m' })
+// During an outage, requests get an error at once.
+await using db = await connect(undefined, { timeout: '1m', failFast: true })
 using settings = await db.kv.typed(z.object({ greeting: z.string() }), { prefix: 'settings/', exact: true }).mirror()
 const instance = z.object({ url: z.url(), since: z.date() })
 const instances = db.kv.typed(instance, { prefix: 'services/reports/', exact: true })
@@ -19,10 +21,21 @@ using peers = await instances.mirror()
 // All instances together make at most two reports at a time.
 const reports = db.semaphore('reports', { limit: 2 })
 
-async function report(): Promise<object> {
-  await using permit = await reports.acquire({ wait: '30s' })
-  const { value: number } = await permit.kv.increment('reports/made')
-  return { number, greeting: settings.get('reports')?.greeting ?? 'hello', peers: [...peers.keys()].sort() }
+function report(): Promise<object> {
+  return reports.withPermit(
+    async (permit) => {
+      const { value: number } = await permit.kv.increment('reports/made')
+      return { number, greeting: settings.get('reports')?.greeting ?? 'hello', peers: [...peers.keys()].sort() }
+    },
+    { wait: '30s' },
+  )
+}
+
+/** Runs at most once for each second, however often the leader changes. */
+async function digest(kv: Kv): Promise<void> {
+  const second = Math.floor(Date.now() / 1000)
+  const claim = await kv.put(`digests/${second}`, 'begun', { ifAbsent: true, ttl: '1h' })
+  if (claim.ok) console.log(`digest ${second}`)
 }
 
 await using server = createServer((_request, response) => {
@@ -34,6 +47,14 @@ await using server = createServer((_request, response) => {
 await once(server, 'listening')
 
 const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
-await using _registration = await instances.register(address, { url: `http://${address}`, since: new Date() })
+await instances.register(address, { url: `http://${address}`, since: new Date() })
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => db.drain())
 console.log(`listening on ${address}`)
-await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')])
+
+// One instance leads at a time. The loop outlasts an outage, and ends with the drain.
+for await (const lead of db.campaign('digests')) {
+  while (!lead.signal.aborted) {
+    await digest(lead.kv).catch((error: unknown) => console.error(`no digest: ${String(error)}`))
+    await sleep(250)
+  }
+}

@@ -3,6 +3,7 @@
 export type * from './client/api.js'
 export { Clerk } from './client/clerk.js'
 export { ToldChanges, type Told, type ToldOptions } from './client/change-iterator.js'
+export type { ClientSummary } from './client/summary.js'
 export { Observable } from './client/observable.js'
 export { WriteSlot } from './client/writes/write-slot.js'
 export { directOf } from './client/calls/direct.js'

@@ -6,7 +6,8 @@ import { holdProcess, nodeText, processName, type Dial } from '@coppice/runtime'
 import type { Kv } from './client/kv/kv.js'
 import type { HeldLock, LockOptions } from './client/locks/lock.js'
 import { Db as PortableDb, type ClosableClerk } from './client/db.js'
-import type { ElectOptions, Leadership } from './client/locks/election.js'
+import type { CampaignOptions, ElectOptions, Leadership } from './client/locks/election.js'
+import type { HeldLocks, LocksOptions } from './client/locks/several-locks.js'
 import type { KvPorts } from './client/ports.js'
 import type { Session as PortableSession } from './client/sessions/session.js'
 import type { SessionOptions } from './client/sessions/sessions.js'
@@ -21,7 +22,7 @@ export {
   type ErrorCode,
   type Outcome,
 } from '@coppice/protocol'
-export type { ClusterUrl, ConnectionState, ConnectOptions, Resolution, TimeRange } from '@coppice/clerk'
+export type { ClientSummary, ClusterUrl, ConnectionState, ConnectOptions, Resolution, TimeRange } from '@coppice/clerk'
 export type { Audit, CrashPoint, TransferResult } from './client/bank/bank-records.js'
 export type { Bank, BankOptions } from './client/bank/bank.js'
 export type { HoldState, SuspendOptions } from './client/calls/hold.js'
@@ -29,7 +30,9 @@ export type { Options } from './client/calls/budget.js'
 export type { Cache, CacheOptions } from './client/cache/cache.js'
 export type { Codec } from './client/values/codecs.js'
 export type { Duration } from '@coppice/protocol'
-export type { ElectOptions, Leader } from './client/locks/election.js'
+export type { CampaignOptions, ElectOptions } from './client/locks/election.js'
+export type { Leader } from './client/locks/observe-leader.js'
+export type { HeldLocks, LocksOptions } from './client/locks/several-locks.js'
 export type {
   ChangedOptions,
   ChildrenOptions,
@@ -91,6 +94,13 @@ export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
   [Symbol.asyncDispose](): Promise<void>
 }
 
+/** The locks of `withLocks`, with the platform's signals. */
+export interface Locks extends HeldLocks {
+  /** Aborted when any of the locks is lost, before another client can hold it, and when the work has ended. */
+  readonly signal: AbortSignal
+  readonly locks: readonly (HeldLock & Lock)[]
+}
+
 /** A leadership, with Node's AbortSignal. `await using` resigns at the end of the block. */
 export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
   /**
@@ -149,6 +159,27 @@ export class Db extends PortableDb {
     third?: (lock: Lock & HeldLock) => Promise<T> | T,
   ): Promise<T> {
     return super.withLock(name, second as LockOptions, third as (lock: HeldLock) => Promise<T> | T)
+  }
+
+  override withLocks<T>(names: readonly (string | Uint8Array)[], work: (held: Locks) => Promise<T> | T): Promise<T>
+  override withLocks<T>(
+    names: readonly (string | Uint8Array)[],
+    options: LocksOptions,
+    work: (held: Locks) => Promise<T> | T,
+  ): Promise<T>
+  override withLocks<T>(
+    names: readonly (string | Uint8Array)[],
+    second: LocksOptions | ((held: Locks) => Promise<T> | T),
+    third?: (held: Locks) => Promise<T> | T,
+  ): Promise<T> {
+    return super.withLocks(names, second as LocksOptions, third as (held: HeldLocks) => Promise<T> | T)
+  }
+
+  override campaign(
+    name: string | Uint8Array,
+    options?: CampaignOptions,
+  ): AsyncGenerator<Leadership & Elected, void, undefined> {
+    return super.campaign(name, options) as AsyncGenerator<Leadership & Elected, void, undefined>
   }
 
   override elect(name: string | Uint8Array, options?: ElectOptions): Promise<Leadership & Elected> {

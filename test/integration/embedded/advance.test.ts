@@ -1,19 +1,15 @@
 // `cluster.advance` moves the store's time forward, as if the clients had been frozen.
-import { startEmbedded, type EmbeddedOptions } from '@coppice/embedded'
 import { command, defineMachine, query } from '@coppice/machine'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
+import { start, untilWaiters } from './start.js'
 
 const HOUR_MS = 3_600_000
 
-async function start(options?: EmbeddedOptions) {
-  // With this timing, a busy host causes no failover.
-  const cluster = await startEmbedded({ params: { failMs: 30_000 }, ...options })
-  onTestFinished(() => cluster.close())
-  return { cluster, db: await cluster.connect() }
-}
+/** With this timing, a busy host causes no failover. */
+const STEADY = { replicas: 3, params: { failMs: 30_000 } }
 
 test('keys and idempotency keys expire when their time has come, and no failover follows', async () => {
-  const { cluster, db } = await start()
+  const { cluster, db } = await start(STEADY)
   const { epoch } = await cluster.status()
   await db.kv.put('code', '4711', { ttl: '1h' })
   await db.kv.putMany(Array.from({ length: 2_500 }, (_, i) => ({ key: `many/${i}`, value: '', ttl: '1h' })))
@@ -33,9 +29,20 @@ test('keys and idempotency keys expire when their time has come, and no failover
   expect((await cluster.status()).epoch).toBe(epoch)
 })
 
-test('holders and caches know what they have lost, and waiters and registrations carry on', async () => {
+test('an update with the same value extends a ttl, but brings no expired key back', async () => {
   const { cluster, db } = await start()
-  const other = await cluster.connect({ name: 'other' })
+  const extend = () => db.kv.update('code', (value) => value, { ttl: '1h' })
+  await db.kv.put('code', '4711', { ttl: '1m' })
+  await extend()
+  await cluster.advance('59m')
+  expect(await db.kv.get('code')).toBe('4711')
+  await cluster.advance('1m')
+  await extend()
+  expect(await db.kv.has('code')).toBe(false)
+})
+
+test('holders and caches know what they have lost, and waiters and registrations carry on', async () => {
+  const { cluster, db, other } = await start(STEADY)
   const [lock, long, session] = [await db.lock('short'), await db.lock('long', { ttl: '2h' }), await db.session()]
   await db.kv.put('bound', 'x', { session })
   await db.kv.put('cached', 'x', { ttl: '30m' })
@@ -45,7 +52,7 @@ test('holders and caches know what they have lost, and waiters and registrations
   let wasTold = false
   lock.signal.addEventListener('abort', () => (wasTold = true))
   const waiter = other.lock('short', { wait: Infinity })
-  await expect.poll(async () => (await db.locks({ prefix: 'short' }).next()).value?.waiters).toBe(1)
+  await untilWaiters(db, 'short', 1)
 
   await cluster.advance('1h')
   expect([wasTold, session.valid, long.valid]).toEqual([true, false, true])
@@ -57,7 +64,7 @@ test('holders and caches know what they have lost, and waiters and registrations
 })
 
 test('the time survives a failover, and can be advanced during one', async () => {
-  const { cluster, db } = await start({ params: {} })
+  const { cluster, db } = await start({ replicas: 3 })
   await db.kv.put('code', '4711', { ttl: '3h' })
   await cluster.advance('1h')
   await cluster.crash((await cluster.status()).primary)
@@ -103,7 +110,7 @@ test('a worker retries an effect whose backoff has been skipped', async () => {
 })
 
 test('advance rejects an invalid duration, and ends when the cluster is closed', async () => {
-  const { cluster } = await start({ replicas: 1 })
+  const { cluster } = await start()
   for (const duration of [-1, 'soon', Infinity, NaN])
     await expect(cluster.advance(duration)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   await cluster.crash('r1')

@@ -1,5 +1,7 @@
 // A connection that is made without waiting, and one that a library is lent.
+import { inspect } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { start } from './start.js'
 import { type EmbeddedCluster, startEmbedded } from '@coppice/embedded'
 import { open, openOrUse } from '@coppice/vkv'
 
@@ -33,4 +35,12 @@ test('openOrUse closes only what it has opened', async () => {
   await own.db.kv.put('own', 'open')
   await own.close()
   await expect(own.db.kv.get('own')).rejects.toMatchObject({ code: 'CLOSED' })
+})
+
+test('a client is logged in a short form, without keys or values', async () => {
+  const { db } = await start()
+  await db.kv.put('secret key', 'secret value')
+  const summary = JSON.stringify({ state: 'connected', group: 'main', epoch: db.clerk.configuration!.epoch })
+  expect([JSON.stringify(db), JSON.stringify(db.clerk)]).toEqual([summary, summary])
+  expect([inspect(db, { depth: null }), inspect(db.clerk)]).toEqual([`Db ${summary}`, `Clerk ${summary}`])
 })

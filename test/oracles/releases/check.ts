@@ -10,7 +10,10 @@ export interface Plan {
 }
 
 /** The programs of CI. test/nightly/generated shows that they find the regressions of 0.6.0. */
-export const CI_PLAN: Plan = { firstSeed: 1, counts: { typed: 5, inputs: 2, keys: 10, locks: 4, effects: 2 } }
+export const CI_PLAN: Plan = {
+  firstSeed: 1,
+  counts: { typed: 5, inputs: 2, keys: 10, locks: 4, effects: 2, services: 2 },
+}
 
 /** Runs the programs on both releases. `unexplained` has a report of each difference that is neither listed nor a race. */
 export async function check(olderName: string, newerName: string, plan: Plan) {

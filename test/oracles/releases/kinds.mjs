@@ -5,9 +5,10 @@ import * as effects from './programs/effects.mjs'
 import * as inputs from './programs/inputs.mjs'
 import * as keys from './programs/keys.mjs'
 import * as locks from './programs/locks.mjs'
+import * as services from './programs/services.mjs'
 import * as typed from './programs/typed.mjs'
 
-export const KINDS = { typed, inputs, keys, locks, effects }
+export const KINDS = { typed, inputs, keys, locks, effects, services }
 
 /** Returns the program of this kind and seed, or undefined if `release` has no such feature. */
 export function drawProgram(kind, seed, release) {

@@ -1,15 +1,13 @@
 // The package `coppice`, installed into an empty project as the README describes. It is used there in TypeScript, as
 // ECMAScript modules, as CommonJS and in bundles, and runs every program of the manual.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { build } from 'esbuild'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
-import { until } from '../../kit/index.mjs'
+import { compileService, startService } from '../support/example-service.js'
 import { ForeignProject, REPOSITORY } from '../support/foreign-project.js'
 import { todaysExamples, wrongExamples } from '../support/readme.js'
 import { commandsOf, follow, INSTALL_MS } from '../support/tarball.js'
@@ -174,29 +172,8 @@ test('the programs of the manual compile and print what their comments say', { t
 })
 
 test('the example service compiles strictly and runs through a failover', { timeout: INSTALL_MS }, async () => {
-  const read = (file: string) => readFileSync(join(REPOSITORY, file), 'utf8')
-  for (const library of ['@opentelemetry', '@types/node']) {
-    const link = join(project.dir, 'node_modules', library)
-    rmSync(link, { recursive: true, force: true })
-    mkdirSync(dirname(link), { recursive: true })
-    symlinkSync(join(REPOSITORY, 'node_modules', library), link, 'junction')
-  }
-  project.write('service.mts', read('examples/service/service.ts'))
-  await project.compile('service.json', { module: 'nodenext', types: ['node'], skipLibCheck: true }, ['service.mts'])
-  const start = async () => {
-    const child = spawn(process.execPath, ['service.mjs'], {
-      cwd: project.dir,
-      env: { COPPICE_URL: dev.url },
-      stdio: ['ignore', 'pipe', 'inherit'],
-    })
-    onTestFinished(() => void child.kill('SIGKILL'))
-    let out = ''
-    child.stdout.on('data', (data) => (out += data))
-    const address = await until('a listening service', () => /listening on (\S+)/.exec(out)?.[1])
-    const report = async () => (await (await fetch(`http://${address}`)).json()) as { number: number }
-    return { child, address, report, output: () => out }
-  }
-  const [a, b] = await Promise.all([start(), start()])
+  await compileService(project)
+  const [a, b] = await Promise.all([startService(project, dev.url), startService(project, dev.url)])
   const peers = [a.address, b.address].sort()
   await expect.poll(a.report).toMatchObject({ greeting: 'hello', peers })
 
@@ -209,8 +186,7 @@ test('the example service compiles strictly and runs through a failover', { time
   await dev.succeed('kv', 'put', 'settings/reports', '{"greeting":"hi"}', '--timeout', '1m')
   await expect.poll(b.report).toMatchObject({ greeting: 'hi', peers })
 
-  b.child.kill('SIGTERM')
-  expect(await once(b.child, 'close')).toEqual([0, null])
+  expect(await b.terminate()).toBe(0)
   await expect.poll(a.report).toMatchObject({ peers: [a.address] })
   for (const span of ['mirror', 'register', 'semaphore', 'increment']) expect(b.output()).toContain(`name: '${span}'`)
 })

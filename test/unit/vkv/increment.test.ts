@@ -68,7 +68,10 @@ test('an increment honours guards, idempotency keys and caches', async () => {
   const once = { idempotencyKey: 'payment 7' }
   const first = await world.run(kv.increment('a', 5, once))
   expect(await world.run(kv.increment('a', 5, once))).toEqual(first)
-  await expect(world.run(kv.increment('a', 6, once))).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+  await expect(world.run(kv.increment('a', 6, once))).rejects.toMatchObject({
+    code: 'IDEMPOTENCY_CONFLICT',
+    message: expect.stringContaining('that earlier call was applied'),
+  })
   const guarded = kv.guarded([{ lock: bytes('l'), fence: 3 }])
   await expect(world.run(guarded.increment('a'))).rejects.toMatchObject({ code: 'FENCED' })
   const cache = new Db(world.client(), world.ports).cached({ lease: '3s' })

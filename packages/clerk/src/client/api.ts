@@ -22,6 +22,7 @@ import type {
   RequestId,
 } from '@coppice/protocol'
 import type { WriteGate } from './writes/write-gate.js'
+import type { Drain } from './drain.js'
 
 /** Options of one call. */
 export interface CallOptions {
@@ -32,6 +33,8 @@ export interface CallOptions {
   readonly signal?: AbortSignalLike | undefined
   /** The timeout of the whole call in ms, including queueing, connecting and retries. Default: the clerk's timeout. */
   readonly timeoutMs?: number | undefined
+  /** If true, the call fails at once while no member of the group can be reached. Default: the clerk's setting. */
+  readonly failFast?: boolean | undefined
 }
 
 /** Options of one write. */
@@ -294,6 +297,21 @@ export interface ClerkLike {
   readonly direct?: DirectCalls
   /** @internal */
   readonly diagnostics?: Diagnostics | undefined
+  /** The default of the option `failFast`. */
+  readonly failFast?: boolean
+  /** @internal See `drainOf`. */
+  readonly drain?: Drain
+  /**
+   * Calls `listener` once, soon after no member of the group can be reached. With `isStale`, a standby counts as well.
+   * Returns a function that removes the listener.
+   * @internal
+   */
+  onUnreachable?(listener: (error: CoppiceError) => void, isStale?: boolean): () => void
+  /**
+   * Waits for the calls that are open at the end of this event loop turn. Returns whether there were any.
+   * @internal
+   */
+  awaitOpenCalls?(): Promise<boolean>
   /** Same as clock.now(). */
   now(): Millis
   /**
@@ -400,6 +418,8 @@ export interface ClerkOptions {
   readonly timeoutMs?: number | undefined
   /** False: writes are unordered unless a call says otherwise. Default true. */
   readonly ordered?: boolean | undefined
+  /** The default of the option `failFast` of each call. Default false. */
+  readonly failFast?: boolean | undefined
   /** The maximum number of requests in flight per session. Default 1,024, at most CLERK_WINDOW. */
   readonly maxInFlight?: number | undefined
   /** The maximum number of bytes in flight per session. A larger operation is sent alone. Default 16 MiB. */

@@ -11,6 +11,7 @@ import {
 } from '@coppice/protocol'
 import type { ClerkLike, WatchFilter, WatchHandle } from './api.js'
 import { callName } from './calls/observed.js'
+import { drainOf, Loop, type Drain } from './drain.js'
 
 /**
  * The next item of a watch: a change, or a notification that all changes below `next` have been delivered.
@@ -32,6 +33,10 @@ export interface ToldOptions {
   readonly signal?: AbortSignalLike | undefined
   /** The time for a replica to accept the watch, in ms. After that the watch has no timeout. */
   readonly timeoutMs: number
+  /** Whether the watch fails if it cannot start, because no member can be reached. Default: the clerk's setting. */
+  readonly failFast?: boolean | undefined
+  /** True for a watch that is not the application's own, and so lasts until the connection is closed. */
+  readonly outlastsDrain?: boolean | undefined
   /** Keeps the process alive while a reader waits for the next item. */
   readonly hold?: (() => () => void) | undefined
 }
@@ -58,6 +63,7 @@ const ENDED = { code: 'ABORTED', outcome: 'not-applied', retryable: false } as c
  * @internal
  */
 export class ToldChanges<Event> {
+  readonly loop: Loop
   readonly #eventOf: (batch: Told) => Event
   readonly #hold: ToldOptions['hold']
   readonly #clock: Clock
@@ -85,8 +91,9 @@ export class ToldChanges<Event> {
     clerk: ClerkLike,
     filter: WatchFilter,
     eventOf: (batch: Told) => Event,
-    { signal, timeoutMs, hold, key }: ToldOptions,
+    { signal, timeoutMs, failFast = clerk.failFast, outlastsDrain, hold, key }: ToldOptions,
   ) {
+    this.loop = new Loop(clerk)
     this.#eventOf = eventOf
     this.#hold = hold
     this.#clock = clerk.clock
@@ -95,7 +102,7 @@ export class ToldChanges<Event> {
       const details = { code: 'ABORTED', outcome: 'not-applied', attempts: 0, epoch, cause: signal?.reason } as const
       this.#finish(new CoppiceError('watch: aborted', details))
     }
-    const cancel = clerk.clock.after(timeoutMs, () =>
+    const cancelTimeout = clerk.clock.after(timeoutMs, () =>
       this.#finish(
         new CoppiceError(
           `${callName('watch', key)}: no replica accepted the watch within ${Math.round(timeoutMs)} ms`,
@@ -108,14 +115,23 @@ export class ToldChanges<Event> {
         ),
       ),
     )
+    const cancelFailFast = failFast ? clerk.onUnreachable?.((error) => this.#finish(error), filter.stale) : undefined
+    const cancel = (): void => {
+      cancelTimeout()
+      cancelFailFast?.()
+    }
+    const drain = outlastsDrain ? undefined : drainOf(clerk)
+    // A new watch fails instead, because a loop that opens watch after watch would never yield.
+    const cancelDrain = drain?.hasBegun === false ? drain.onBegin(() => this.#finish(undefined)) : undefined
     const stopListening = whenAborted(signal, onAbort)
     this.#end = () => {
       cancel()
+      cancelDrain?.()
       stopListening()
       this.#handle?.close()
     }
     if (signal?.aborted === true) onAbort()
-    else this.#begin(clerk, filter, cancel)
+    else this.#begin(clerk, filter, drain, cancel)
   }
 
   /**
@@ -136,7 +152,7 @@ export class ToldChanges<Event> {
     return this.#ready
   }
 
-  #begin(clerk: ClerkLike, filter: WatchFilter, cancel: () => void): void {
+  #begin(clerk: ClerkLike, filter: WatchFilter, drain: Drain | undefined, cancel: () => void): void {
     const onBegun = (): void => {
       if (this.#begun) return
       cancel()
@@ -157,6 +173,7 @@ export class ToldChanges<Event> {
       end: (error: CoppiceError): void => this.#finish(error),
     }
     try {
+      drain?.admit('watch')
       this.#handle = clerk.watch(filter, handler)
     } catch (error) {
       // The clerk is closed or has too many watches. The first `next` rejects with that error.
@@ -165,13 +182,16 @@ export class ToldChanges<Event> {
   }
 
   async next(): Promise<IteratorResult<Event, undefined>> {
+    this.loop.leaveBody()
     const batch = await new Promise<Told | undefined>((resolve, reject) => {
       this.#waiters.push({ resolve, reject })
       this.#give()
     })
     if (batch === undefined || this.#unfit) return { done: true, value: undefined }
     try {
-      return { done: false, value: this.#eventOf(batch) }
+      const value = this.#eventOf(batch)
+      this.loop.enterBody()
+      return { done: false, value }
     } catch (error) {
       this.#unfit = true
       this.#finish(undefined)
@@ -180,6 +200,7 @@ export class ToldChanges<Event> {
   }
 
   return(): Promise<IteratorResult<Event, undefined>> {
+    this.loop.leaveBody()
     this.#finish(undefined)
     return Promise.resolve({ done: true, value: undefined })
   }

@@ -37,6 +37,8 @@ import type {
 } from './api.js'
 import { type Call, newCall, observeEnd } from './calls/call.js'
 import { DirectPath } from './calls/direct.js'
+import { FailFast } from './calls/fail-fast.js'
+import { Drain } from './drain.js'
 import {
   failure,
   failureWithoutStackTrace,
@@ -59,6 +61,7 @@ import { Session } from './writes/session.js'
 import { Sessions } from './writes/sessions.js'
 import type { WriteGate } from './writes/write-gate.js'
 import { settingsOf } from './settings.js'
+import { INSPECT, summaryOf, type ClientSummary } from './summary.js'
 import { Watches } from './watches.js'
 
 /**
@@ -69,10 +72,14 @@ export class Clerk implements ClerkLike {
   readonly clock: Clock
   readonly random: Random
   readonly timeoutMs: number
+  readonly failFast: boolean
   readonly direct: DirectCalls
+  /** @internal */
+  readonly drain = new Drain()
   /** @internal */
   readonly diagnostics: ClerkPorts['diagnostics']
   readonly #calls: OpenCalls
+  readonly #failFast: FailFast
   readonly #pace: Pace
   readonly #routing: Routing
   readonly #outcomes: RequestOutcomes
@@ -97,6 +104,7 @@ export class Clerk implements ClerkLike {
     this.diagnostics = ports.diagnostics
     const { group, timeoutMs, maxInFlight, maxInFlightBytes, silenceMs, zone } = settingsOf(options)
     this.timeoutMs = timeoutMs
+    this.failFast = options.failFast ?? false
     this.#silenceMs = silenceMs
     const schedule = this.#schedule
     const giveUp = (call: Call, why: 'timeout' | 'aborted'): void => this.#giveUp(call, why)
@@ -130,6 +138,8 @@ export class Clerk implements ClerkLike {
     const calls = this.#calls
     const routing = this.#routing
     const shed = (call: Call): void => this.#fail(call, 'OVERLOADED', SHED, undefined, failureWithoutStackTrace)
+    const fail = (call: Call, message: string): void => this.#failUnserved(call, routing.unreachableCode(), message)
+    this.#failFast = new FailFast({ calls, routing, schedule, fail })
     this.#reads = new Reads({ clock, random, routing, calls, schedule, shed, maxInFlight, silenceMs, zone })
     this.#times = new Times({ clock, routing, calls, schedule, silenceMs })
     const onTokenDenied = (message: string): void => this.#endLongLived(() => refusedCall('UNAUTHORIZED', message))
@@ -199,7 +209,7 @@ export class Clerk implements ClerkLike {
   /** Resolves once a configuration is known. Use it to detect early that no server is reachable. */
   ready(options?: CallOptions): Promise<void> {
     const { promise, call } = newCall<void>(this.#readiness, EMPTY_BYTES)
-    if (this.#begin(call, options)) this.#readiness.add(call, this.configuration !== undefined)
+    if (this.#begin(call, { ...options, failFast: false })) this.#readiness.add(call, this.configuration !== undefined)
     return promise
   }
 
@@ -258,7 +268,20 @@ export class Clerk implements ClerkLike {
   }
 
   onState(listener: (state: ConnectionState) => void): () => void {
-    return this.#state.listen(listener)
+    return this.#state.listen(listener, this)
+  }
+
+  /** @internal */
+  onUnreachable(listener: (error: CoppiceError) => void, isStale = false): () => void {
+    return this.#failFast.listen(listener, isStale)
+  }
+
+  /** @internal */
+  async awaitOpenCalls(): Promise<boolean> {
+    await new Promise<void>((resolve) => this.clock.endOfTurn(resolve))
+    const open = this.#calls.all()
+    await Promise.all(open.map((call) => new Promise((resolve) => observeEnd(call, resolve))))
+    return open.length > 0
   }
 
   onPermanentError(listener: (error: CoppiceError) => void): () => void {
@@ -308,8 +331,18 @@ export class Clerk implements ClerkLike {
     await this.close()
   }
 
+  /** The short form for logs, without keys, values or tokens. */
+  toJSON(): ClientSummary {
+    return summaryOf(this)
+  }
+
+  /** @internal */
+  [INSPECT](): string {
+    return `Clerk ${JSON.stringify(this)}`
+  }
+
   /** Returns false, and rejects the call's promise, if the call cannot start. */
-  #begin(call: Call, options: CallOptions | undefined, isPeriodic = false, suspends = false): boolean {
+  #begin(call: Call, options: ReadOptions | undefined, isPeriodic = false, suspends = false): boolean {
     const timeoutMs = options?.timeoutMs ?? this.timeoutMs
     const signal = options?.signal
     const refusal = refusalAtOnce(call, this.#closed, timeoutMs, signal, this.configuration?.epoch)
@@ -317,6 +350,8 @@ export class Clerk implements ClerkLike {
       this.#calls.begin(call, timeoutMs, signal)
       if (isPeriodic && timeoutMs >= TIMINGS.renewalMs.quiet) this.#routing.connection.onRenewal(timeoutMs, suspends)
       else this.#onCall(call.owner instanceof Session || call.owner === this.#times)
+      if ((options?.failFast ?? this.failFast) && !isPeriodic)
+        this.#failFast.add(call, call.owner instanceof Session ? 'write' : options?.stale ? 'staleRead' : 'read')
       if (this.#cancelTick === undefined) this.#maybeTick()
       return true
     }
@@ -343,10 +378,13 @@ export class Clerk implements ClerkLike {
     const reachable = call.attempts > 0 || this.#routing.primary() !== undefined
     const lastFailure = call.owner.lastFailure(call)
     const code = call.owner.overloaded === true ? 'OVERLOADED' : reachable ? 'TIMEOUT' : this.#routing.unreachableCode()
-    const servers = this.#routing.describe()
-    this.#fail(call, code, timeoutMessage(call, lastFailure, servers), this.#routing.cause())
+    this.#failUnserved(call, code, timeoutMessage(call, lastFailure, this.#routing.describe()))
+  }
+
+  #failUnserved(call: Call, code: ErrorCode, message: string): void {
+    this.#fail(call, code, message, this.#routing.cause())
     // Once a call has failed with a permanent error, all long-lived objects, such as watches and locks, must end too.
-    const error = refusedCall(code, servers)
+    const error = refusedCall(code, this.#routing.describe())
     if (isPermanent(error)) this.#endLongLived(() => error)
   }
 
@@ -455,6 +493,7 @@ export class Clerk implements ClerkLike {
     this.#reads.onChange()
     this.#times.onChange()
     this.#watches.onChange()
+    this.#failFast.onChange()
     if (!this.#watches.idle) this.#maybeTick()
   }
 
@@ -472,6 +511,7 @@ export class Clerk implements ClerkLike {
     this.#reads.flush()
     this.#times.flush()
     this.#watches.flush()
+    this.#failFast.check()
     if (!this.#watches.idle) this.#maybeTick()
     this.#calls.endTurn()
   }
@@ -497,6 +537,7 @@ export class Clerk implements ClerkLike {
       this.#reads.tick(now)
       this.#watches.tick(now)
       this.#times.tick(now)
+      this.#failFast.check()
       this.#maybeTick()
     })
   }

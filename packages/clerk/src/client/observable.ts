@@ -1,9 +1,11 @@
 // A state whose changes are reported to listeners.
+import type { ClerkLike } from './api.js'
+import { inContext } from './calls/observed.js'
 
 /** @internal */
 export class Observable<State> {
   #value: State
-  #listeners: Set<(state: State) => void> | undefined
+  #listeners: Map<unknown, (state: State) => void> | undefined
 
   constructor(value: State) {
     this.#value = value
@@ -21,13 +23,13 @@ export class Observable<State> {
   set(value: State): void {
     if (value === this.#value) return
     this.#value = value
-    for (const listener of this.#listeners ?? [])
-      void Promise.resolve().then(() => this.#listeners!.has(listener) && listener(value))
+    for (const [listener, run] of this.#listeners ?? [])
+      void Promise.resolve().then(() => this.#listeners!.has(listener) && run(value))
   }
 
   /** Returns a function that ends the calls. An error of a listener becomes an unhandled rejection. */
-  listen(listener: (state: State) => void): () => void {
-    ;(this.#listeners ??= new Set()).add(listener)
+  listen(listener: (state: State) => void, owner: Pick<ClerkLike, 'diagnostics'> = {}): () => void {
+    ;(this.#listeners ??= new Map()).set(listener, inContext(owner, listener))
     return () => void this.#listeners!.delete(listener)
   }
 }

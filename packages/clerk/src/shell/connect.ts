@@ -64,6 +64,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       awaitGroup: options.awaitGroup,
       timeoutMs: optionalMs(options.timeout),
       ordered: options.ordered,
+      failFast: options.failFast,
       maxInFlight: options.maxInFlight,
       maxInFlightBytes: options.maxInFlightBytes,
       silenceMs: optionalMs(options.silence),

@@ -29,6 +29,7 @@ const optionsSchema = z.strictObject({
   awaitGroup: z.boolean().optional(),
   timeout: duration.optional(),
   ordered: z.boolean().optional(),
+  failFast: z.boolean().optional(),
   maxInFlight: z.number().int().min(1).max(CLERK_WINDOW).optional(),
   maxInFlightBytes: z.number().int().min(1).optional(),
   suspend: z.boolean().optional(),
@@ -66,6 +67,11 @@ export interface ConnectOptions {
    * suits a connection that many independent callers share. Default true.
    */
   readonly ordered?: boolean | undefined
+  /**
+   * If true, calls fail at once with UNAVAILABLE and the outcome `not-applied` while no member of the group can be
+   * reached. Connecting, renewals and calls with `wait: Infinity` still wait. Default false.
+   */
+  readonly failFast?: boolean | undefined
   /** The maximum number of requests in flight; further calls wait. Default 1,024, at most 4,096. */
   readonly maxInFlight?: number | undefined
   /** The maximum total size of the requests in flight, in bytes. Default 16 MiB. */

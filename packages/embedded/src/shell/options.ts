@@ -1,4 +1,5 @@
 // The options of an embedded cluster. They are validated once, and an error names the field.
+import { AsyncResource } from 'node:async_hooks'
 import {
   CoppiceError,
   DEFAULT_ELECTION,
@@ -147,7 +148,7 @@ export function settingsOf(options: EmbeddedOptions): Settings {
     params,
     election: { ...(configServers === 1 ? EMBEDDED_ELECTION : EMBEDDED_ELECTION_OF_SEVERAL), ...options.election },
     listen,
-    onLog,
+    onLog: onLog && AsyncResource.bind(onLog),
     speaks: options.speaks,
   }
 }

@@ -7,6 +7,8 @@ export interface CallOptions {
   readonly signal?: AbortSignalLike | undefined
   /** The deadline for the whole call, including connecting and retries. Default: the connection's timeout. */
   readonly timeout?: Duration | undefined
+  /** If true, the call fails at once while no member can be reached. Default: the connection's option. */
+  readonly failFast?: boolean | undefined
   /** If false, the command may overtake earlier commands of this connection, and later commands may overtake it. */
   readonly ordered?: boolean | undefined
   /**
@@ -21,6 +23,7 @@ export interface CallOptions {
 export const CALL_OPTIONS: ReadonlySet<string> = new Set([
   'signal',
   'timeout',
+  'failFast',
   'ordered',
   'idempotencyKey',
   'idempotencyTtl',
@@ -42,10 +45,10 @@ export interface CallPorts extends Caller {
   readonly bytes: BytesPort
 }
 
-export function clerkOptions({ signal, timeout }: CallOptions = {}): ClerkCallOptions {
-  if (timeout === undefined) return { signal }
+export function clerkOptions({ signal, timeout, failFast }: CallOptions = {}): ClerkCallOptions {
+  if (timeout === undefined) return { signal, failFast }
   const timeoutMs = parseDuration(timeout)
-  if (timeoutMs !== undefined) return { signal, timeoutMs }
+  if (timeoutMs !== undefined) return { signal, timeoutMs, failFast }
   throw new CoppiceError(
     `timeout: ${JSON.stringify(timeout)} is not a valid duration: use milliseconds or a string such as '10s'`,
     {

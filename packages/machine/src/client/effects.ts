@@ -10,6 +10,7 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import { warnOfOptions, type ClerkLike, type WatchHandle } from '@coppice/clerk/core'
+import { drainOf, inContext } from '@coppice/clerk/internal/helpers'
 import { STREAM_EFFECTS } from '../core/context.js'
 import type { Data } from '../core/data/data.js'
 import { TAKE, type Taken } from '../core/work/leases.js'
@@ -115,6 +116,8 @@ export class EffectWorker {
   readonly #backoffMs: Millis
   readonly #maxBackoffMs: Millis
   readonly #onError: (error: unknown) => void
+  /** Runs a handler in the async context of the call that has started the worker. */
+  readonly #inContext: (run: () => unknown) => unknown
   readonly #running = new Set<Promise<void>>()
   /** The attempts whose leases are being renewed, by effect. */
   readonly #leased = new Map<string, Controller>()
@@ -129,6 +132,7 @@ export class EffectWorker {
   #cancelWatch = nothing
   #cancelRenewal = nothing
   #unsubscribe = nothing
+  #cancelDrain = nothing
 
   /** @internal */
   constructor(ports: CallPorts, machine: string, handlers: EffectHandlers, options: WorkerOptions = {}) {
@@ -152,10 +156,14 @@ export class EffectWorker {
     this.#backoffMs = parseDuration(backoff) ?? 1_000
     this.#maxBackoffMs = parseDuration(maxBackoff) ?? 600_000
     this.#takesOver = takesOver
-    this.#onError = onError
+    this.#onError = inContext(ports.clerk, onError)
+    this.#inContext = inContext(ports.clerk, (run) => run())
+    const drain = drainOf(ports.clerk)
+    drain.admit('handleEffects')
     this.#startWatch()
     this.#scheduleRenewal()
     this.#unsubscribe = this.#clerk.onPermanentError?.(this.#fail) ?? nothing
+    this.#cancelDrain = drain.onBegin(() => void this.close().finally(drain.work.enter()))
   }
 
   /** The permanent error that has stopped the worker, or undefined. */
@@ -183,6 +191,7 @@ export class EffectWorker {
   #stop(): void {
     this.#isStopped = true
     this.#unsubscribe()
+    this.#cancelDrain()
     this.#cancelWatch()
     this.#watch?.close()
     this.#cancelPoll()
@@ -322,7 +331,7 @@ export class EffectWorker {
 
   /** Rejects at a timeout that the application has set, even if the handler ignores its signal. */
   async #callHandler(name: string, payload: Data, context: EffectContext, attempt: Controller): Promise<void> {
-    const handling = (async () => this.#handlers[name]!(payload as never, context))()
+    const handling = (async () => this.#inContext(() => this.#handlers[name]!(payload as never, context)))()
     await within(this.#clerk.clock, this.#timeoutMs, handling, () => {
       const error = new CoppiceError(`the handler of ${name} exceeded its timeout of ${this.#timeoutMs} ms`, {
         code: 'TIMEOUT',
@@ -344,7 +353,7 @@ export class EffectWorker {
   }
 
   #submit(name: string, input: unknown): Promise<unknown> {
-    return submit(this.#ports, name, input, { ordered: false })
+    return submit(this.#ports, name, input, { ordered: false, failFast: false })
   }
 }
 

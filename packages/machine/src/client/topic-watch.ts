@@ -46,7 +46,7 @@ export class TopicWatch<Value> implements AsyncIterableIterator<TopicEvent<Value
   /** @internal */
   constructor({ clerk, bytes, hold }: CallPorts, topic: string, options: TopicWatchOptions = {}) {
     warnOfOptions(clerk, options, OPTIONS, 'watch')
-    const { from = 0, prefix = false, signal } = options
+    const { from = 0, prefix = false, signal, failFast } = options
     const { timeoutMs = clerk.timeoutMs } = clerkOptions(options)
     const encode = (text: string): Uint8Array => {
       const encoded = new Uint8Array(bytes.utf8Length(text))
@@ -59,6 +59,7 @@ export class TopicWatch<Value> implements AsyncIterableIterator<TopicEvent<Value
     this.#changes = new ToldChanges(clerk, filter, (batch) => this.#eventOf(batch), {
       signal,
       timeoutMs,
+      failFast,
       hold,
       key: topic,
     })
@@ -95,6 +96,7 @@ export class TopicWatch<Value> implements AsyncIterableIterator<TopicEvent<Value
   }
 
   [Symbol.asyncIterator](): this {
+    this.#changes.loop.begin()
     return this
   }
 

@@ -92,6 +92,7 @@ export class Workspace {
     this.#state = state
     this.#host = {
       state,
+      ports,
       pull,
       sync: (all, options) =>
         this.#enqueue(options, async (call) => {

@@ -7,6 +7,9 @@ export const platform: Omit<CopyPorts, 'storage'> = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   randomId: () => [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => (byte % 36).toString(36)).join(''),
+  // An import would not load in a browser.
+  bind: (listener) =>
+    globalThis.process?.getBuiltinModule?.('node:async_hooks').AsyncResource.bind(listener) ?? listener,
   warn(message) {
     if (warned.has(message)) return
     warned.add(message)

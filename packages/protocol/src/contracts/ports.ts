@@ -151,6 +151,8 @@ export interface Diagnostics {
   readonly isTracing: boolean
   trace<T>(event: CallEvent, run: () => Promise<T>): Promise<T>
   warn(message: string): void
+  /** @internal Returns a function that calls `run` in the present async context, where the platform has one. */
+  bind?<Args extends unknown[], Result>(run: (...args: Args) => Result): (...args: Args) => Result
   /** The diagnostics of one client, whose events have this `server`. */
   of(server: string | undefined): Diagnostics
 }

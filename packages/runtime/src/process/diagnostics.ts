@@ -1,4 +1,5 @@
 // Publishes a client's calls on a tracing channel of node:diagnostics_channel, and its warnings as process warnings.
+import { AsyncResource } from 'node:async_hooks'
 import { channel } from 'node:diagnostics_channel'
 import type { CallEvent, Diagnostics } from '@coppice/protocol'
 
@@ -37,12 +38,17 @@ export const diagnostics: Diagnostics = {
     }
   },
   warn: (message) => process.emitWarning(message, 'CoppiceWarning'),
+  bind(run) {
+    const resource = new AsyncResource('coppice')
+    return (...args) => resource.runInAsyncScope(run, undefined, ...args)
+  },
   of: (server) => new ClientDiagnostics(server),
 }
 
 /** A class, so that the hot path's check of `isTracing` sees one object shape for all clients. */
 class ClientDiagnostics implements Diagnostics {
   readonly warn = diagnostics.warn
+  readonly bind = diagnostics.bind!
   readonly of = diagnostics.of
   readonly #server: string | undefined
 

@@ -5,16 +5,21 @@ import {
   warnOfOptions,
   type CallOptions,
   type ClerkLike,
+  type ClientSummary,
   type ConnectionState,
   type RequestName,
   type Resolution,
   type TimeRange,
 } from '@coppice/clerk/core'
+import { INSPECT, Loop, summaryOf } from '@coppice/clerk/internal/helpers'
 import { Bank, type BankOptions } from './bank/bank.js'
 import { heldResourcesOf, FAREWELL_MS } from './calls/held-resources.js'
 import { Budget, type Options } from './calls/budget.js'
+import { windDown } from './calls/wind-down.js'
 import { Cache, type CacheOptions } from './cache/cache.js'
-import { elect, leaderOf, observeLeader, type ElectOptions, type Leader, type Leadership } from './locks/election.js'
+import { campaign, elect, type CampaignOptions, type ElectOptions, type Leadership } from './locks/election.js'
+import { leaderOf, observeLeader, type Leader } from './locks/observe-leader.js'
+import { withLocks, type HeldLocks, type LocksOptions } from './locks/several-locks.js'
 import { checkOptions, KNOWN } from './calls/known-options.js'
 import { textKv, type Kv } from './kv/kv.js'
 import { acquireLock, withLock, type HeldLock, type LockOptions } from './locks/lock.js'
@@ -46,6 +51,7 @@ export class Db {
   /** @internal */
   readonly ports: KvPorts
   readonly #sessions: Sessions
+  #draining: Promise<void> | undefined
 
   /** @internal */
   constructor(clerk: ClosableClerk, ports: KvPorts) {
@@ -84,6 +90,25 @@ export class Db {
   }
 
   /**
+   * Runs `work` while holding up to 16 locks, and releases them whatever happens. They are taken in sorted order within
+   * one `wait`, so callers cannot deadlock. After an error, none of them is held.
+   */
+  withLocks<T>(names: readonly (string | Uint8Array)[], work: (held: HeldLocks) => Promise<T> | T): Promise<T>
+  withLocks<T>(
+    names: readonly (string | Uint8Array)[],
+    options: LocksOptions,
+    work: (held: HeldLocks) => Promise<T> | T,
+  ): Promise<T>
+  withLocks<T>(
+    names: readonly (string | Uint8Array)[],
+    second: LocksOptions | ((held: HeldLocks) => Promise<T> | T),
+    third?: (held: HeldLocks) => Promise<T> | T,
+  ): Promise<T> {
+    if (typeof second === 'function') return withLocks(this.clerk, this.ports, names, {}, second)
+    return withLocks(this.clerk, this.ports, names, second ?? {}, third!)
+  }
+
+  /**
    * Takes a lock away from its holder. This method is meant for operators. The store rejects the former holder's writes
    * at once (FENCED). The former holder's process finds out at its next renewal, within a quarter of the ttl. The next
    * holder sees `taken: 'expired'`. Returns whether the lock was held.
@@ -102,6 +127,14 @@ export class Db {
     return this.#call('elect', name, () => elect(this.clerk, this.ports, name, options))
   }
 
+  /**
+   * Stands for election again and again, through outages of any length. The body of the loop runs once for each
+   * leadership, which ends with the body. `db.drain()` aborts the leadership's signal, and ends the loop normally.
+   */
+  campaign(name: string | Uint8Array, options?: CampaignOptions): AsyncGenerator<Leadership, void, undefined> {
+    return disposable(campaign(this.clerk, (all) => this.elect(name, all), options))
+  }
+
   /** Returns the present leader and its value, or undefined if there is no leader. */
   leader(name: string | Uint8Array, options?: Options): Promise<Leader | undefined> {
     return this.#call('leader', name, () => leaderOf(this.clerk, this.ports, name, options))
@@ -109,9 +142,9 @@ export class Db {
 
   /** Yields the present leader, and then each change of leader. `timeout` applies only to the first result. */
   observe(name: string | Uint8Array, options?: Options): AsyncGenerator<Leader | undefined, void, undefined> {
-    const leaders = observeLeader(this.clerk, this.ports, name, options)
-    // Generators are disposable by themselves only from Node 24 on.
-    return Object.assign(leaders, { [Symbol.asyncDispose]: async () => void (await leaders.return()) })
+    const loop = new Loop(this.clerk)
+    const leaders = disposable(observeLeader(this.clerk, this.ports, name, loop, options))
+    return Object.assign(leaders, { [Symbol.asyncIterator]: () => (loop.begin(), leaders) })
   }
 
   /**
@@ -195,11 +228,46 @@ export class Db {
     await this.clerk.close()
   }
 
+  /**
+   * Closes the connection gracefully, for example on SIGTERM.
+   *
+   * 1. Watches, observers and campaigns end normally, registrations are deleted, and the signals of leaderships are
+   *    aborted. Calls that wait for a lock, and new locks, sessions and watches, fail with CLOSED.
+   * 2. The running work of `withLock`, `withLocks` and `withPermit`, loop bodies and effect handlers finish. Reads and
+   *    writes still work. Awaiting the drain inside such work would therefore never end.
+   * 3. Pending calls end, other locks and permits get a second to be released, and the connection is closed.
+   *
+   * There is no timeout by default. `timeout` and `signal` cut the wait short, but `drain` still resolves.
+   */
+  async drain(options: Options = {}): Promise<void> {
+    checkOptions(options, KNOWN.call, 'drain')
+    const { signal, timeout = Infinity } = options
+    const budget = new Budget(this.clerk, this.ports, { signal, timeout, failFast: false })
+    const close = (): Promise<void> => this.close()
+    await (this.#draining = budget.within(windDown(this.clerk), 'drain').then(close, close))
+  }
+
+  /** Closes the connection, or waits for a drain that has begun. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close()
+    await (this.#draining ?? this.close())
+  }
+
+  /** The short form for logs, without keys, values or tokens. */
+  toJSON(): ClientSummary {
+    return summaryOf(this.clerk)
+  }
+
+  /** @internal */
+  [INSPECT](): string {
+    return `Db ${JSON.stringify(this)}`
   }
 
   #call<T>(operation: string, name: unknown, run: () => Promise<T>): Promise<T> {
     return observed(this.clerk, operation, () => nameText(name, this.ports.text), run)
   }
+}
+
+/** Generators are disposable by themselves only from Node 24 on. */
+function disposable<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
+  return Object.assign(generator, { [Symbol.asyncDispose]: async () => void (await generator.return()) })
 }

@@ -67,6 +67,8 @@ export class Call {
   sentAt: Millis = 0
   link: unknown = undefined
   timeoutMs = 0
+  /** The kind of the call, if it has the option `failFast`. */
+  failsFast: 'write' | 'read' | 'staleRead' | undefined = undefined
   signal: AbortSignalLike | undefined = undefined
   /** The `resolve` calls that wait for this request's outcome. */
   waiters: Call[] | undefined = undefined

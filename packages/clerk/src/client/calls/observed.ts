@@ -50,6 +50,18 @@ export function callName(operation: string, key = ''): string {
   return `${operation} ${JSON.stringify(key.slice(0, MAX_KEY_CHARS))}${key.length > MAX_KEY_CHARS ? '…' : ''}`
 }
 
+/**
+ * Binds a callback to the async context of the call that registers it. It would otherwise run in the context of whichever
+ * call has opened the socket or set the timer.
+ * @internal
+ */
+export function inContext<Args extends unknown[], Result>(
+  { diagnostics }: Pick<ClerkLike, 'diagnostics'>,
+  callback: (...args: Args) => Result,
+): (...args: Args) => Result {
+  return diagnostics?.bind?.(callback) ?? callback
+}
+
 const warned = new Set<string>()
 
 /**

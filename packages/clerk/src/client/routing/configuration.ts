@@ -133,8 +133,17 @@ export class ConfigurationFinder {
    * latest connection attempt to every config server has failed. Otherwise the result is undefined.
    */
   get shutOutBy(): ErrorCode | undefined {
-    if (!this.#servers.every(({ dialFailed }) => dialFailed)) return undefined
+    if (!this.allFailed) return undefined
     return this.#servers.find(({ refused }) => refused !== undefined)?.refused
+  }
+
+  /** Whether the latest attempt to connect has failed for every config server. */
+  get allFailed(): boolean {
+    return this.#servers.every(({ dialFailed }) => dialFailed)
+  }
+
+  get isAskingStandby(): boolean {
+    return this.#standbyLink !== undefined
   }
 
   /** No configuration is known, and at least one config server has reached its limit of clients. */

@@ -142,6 +142,21 @@ export class Routing {
     return [...this.members.all()].some(({ link }) => link?.open === true)
   }
 
+  /**
+   * Whether the latest attempt to connect has failed for every member. A lost connection alone does not count, because
+   * a quiet clerk loses its only one in an ordinary failover.
+   */
+  get isUnreachable(): boolean {
+    const members = this.configuration?.members
+    return members?.every((id) => this.members.get(id)?.dialFailed === true) ?? this.#finder.allFailed
+  }
+
+  /** Whether a standby may serve stale calls. */
+  get hasStandby(): boolean {
+    const id = this.#standbyId
+    return id === undefined ? this.#finder.isAskingStandby : this.members.get(id)?.dialFailed !== true
+  }
+
   /** Handles a replica's reply to `askMembers`. */
   onConfiguration(configuration: Configuration | null): void {
     if (configuration !== null) this.#finder.offer(configuration)

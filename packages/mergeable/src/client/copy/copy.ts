@@ -11,10 +11,12 @@ import { resolved } from '../sync/resolution.js'
 import { baseOf } from './retype.js'
 import type { TextHandle } from '../text/text-handle.js'
 import type { WorkspaceState } from '../storage/workspace-state.js'
+import type { CopyPorts } from '../ports.js'
 
 /** The services that a copy needs from its workspace. */
 export interface CopyHost {
   readonly state: WorkspaceState
+  readonly ports: CopyPorts
   sync(all: readonly CopyEntry[], call: CallOptions): Promise<readonly SyncOutcome[]>
   pull(entry: CopyEntry, call: CallOptions): Promise<SyncOutcome>
   settle(entry: CopyEntry, belief: 'merged' | 'lost', call: CallOptions): Promise<void>
@@ -48,7 +50,7 @@ export class Copy<View = unknown, Draft = unknown> {
     this.key = entry.kind.key
     this.#host = host
     this.#entry = entry
-    this.#texts = new CopyTexts(host.state, entry)
+    this.#texts = new CopyTexts(host.state, entry, host.ports)
     internals.set(this, { entry, state: host.state })
   }
 

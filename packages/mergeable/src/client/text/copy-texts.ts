@@ -9,6 +9,7 @@ import { CopiesError } from '../copies-error.js'
 import type { CopyEntry } from '../copy/copy-entry.js'
 import { appended, type CopyState, derived, latestOf } from '../copy/copy-state.js'
 import { checkNotEditing } from '../copy/guarded-edit.js'
+import type { CopyPorts } from '../ports.js'
 import { TextHandle } from './text-handle.js'
 import { type OwnChange, TextTracker } from './text-tracker.js'
 import type { WorkspaceState } from '../storage/workspace-state.js'
@@ -16,11 +17,13 @@ import type { WorkspaceState } from '../storage/workspace-state.js'
 export class CopyTexts {
   readonly #state: WorkspaceState
   readonly #entry: CopyEntry
+  readonly #ports: CopyPorts
   readonly #open = new Map<string, { readonly handle: TextHandle; readonly tracker: TextTracker }>()
   /** Set while the application's own change is being made. */
   #own: OwnChange | undefined = undefined
 
-  constructor(state: WorkspaceState, entry: CopyEntry) {
+  constructor(state: WorkspaceState, entry: CopyEntry, ports: CopyPorts) {
+    this.#ports = ports
     this.#state = state
     this.#entry = entry
   }
@@ -35,6 +38,7 @@ export class CopyTexts {
     const stopObserving = this.#state.observe(this.#entry, () => tracker.follow(this.#read(path), this.#own))
     const handle = new TextHandle(tracker, {
       stamps: this.#state.stamps,
+      ports: this.#ports,
       write: (list, change) => this.#write(path, list, change),
       close: () => {
         stopObserving()

@@ -1,4 +1,5 @@
 // One shared text of a working copy, as an editor uses it.
+import type { CopyPorts } from '../ports.js'
 import { indexOfAnchor, parsePosition, positionAt } from '../../editing/positions.js'
 import type { Direction, Reversal } from '../../editing/text-history.js'
 import type { Stamps } from '../../merge-type.js'
@@ -16,6 +17,7 @@ export interface TextEditOptions {
 /** The services that a handle needs from its copy. */
 interface TextHost {
   readonly stamps: Stamps
+  readonly ports: CopyPorts
   write(list: RunList, change: OwnChange): void
   close(): void
 }
@@ -80,7 +82,7 @@ export class TextHandle {
   onChange(listener: (change: TextChange) => void): () => void {
     if (typeof listener !== 'function') throw invalid('onChange: the listener must be a function')
     const { subscriptions } = this.#opened
-    const subscription = { listener }
+    const subscription = { listener: this.#host!.ports.bind?.(listener) ?? listener }
     subscriptions.add(subscription)
     return () => void subscriptions.delete(subscription)
   }

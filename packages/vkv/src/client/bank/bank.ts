@@ -3,8 +3,8 @@
 // created or lost.
 import { CoppiceError, utf8Of, type Index, type Duration } from '@coppice/protocol'
 import { warnOfOptions, type ClerkLike } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
 import { BANK_LOCK_PREFIX } from '../../core/store/locks/lock-record.js'
-import { compareBytes } from '../../core/table/compare-bytes.js'
 import { encodeGetMany } from '../../core/wire/queries/queries.js'
 import { decodeManyReply } from '../../core/wire/replies/replies.js'
 import {
@@ -19,7 +19,8 @@ import {
 } from './bank-records.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { textKv, type Kv, type KvEntry } from '../kv/kv.js'
-import { acquireLock, type HeldLock } from '../locks/lock.js'
+import type { HeldLock } from '../locks/lock.js'
+import { acquireLocks, giveBackUnused } from '../locks/several-locks.js'
 import type { KvPorts } from '../ports.js'
 import { KNOWN } from '../calls/known-options.js'
 import { isIntegerFrom } from '../values/integers.js'
@@ -32,7 +33,7 @@ export interface BankOptions {
   readonly crashPoint?: ((point: CrashPoint) => void | Promise<void>) | undefined
 }
 
-/** Locks held together, in byte order of their accounts. */
+/** Locks held together, in the order of their accounts. */
 interface Locked {
   readonly locks: readonly HeldLock[]
   readonly recovered: number
@@ -95,12 +96,13 @@ export class Bank {
       throw bankError(`the amount must be a positive integer, not ${amount}`, 'INVALID_ARGUMENT')
     }
     const budget = new Budget(this.#clerk, this.#ports, options)
-    const { locks } = await this.#lockAll([source, target], budget, (n) =>
-      this.#reach(n === 0 ? 'after first lock' : 'after second lock'),
+    const { locks } = await this.#lockAll([source, target], budget, (count) =>
+      this.#reach(count === 1 ? 'after first lock' : 'after second lock'),
     )
     // Set once the transfer starts writing. From then on a failure abandons the locks instead of releasing them. An
     // abandoned lock tells its next holder to look for the record of an interrupted transfer.
     let begun = false
+    const leave = drainOf(this.#clerk).work.enter()
     try {
       const kv = this.#kv.guarded(locks.map((lock) => lock.guard))
       const [from, to] = await this.#entries([source, target], budget)
@@ -146,6 +148,8 @@ export class Bank {
       // lock expires.
       for (const lock of locks) void (begun ? lock.abandon() : lock.release()).catch(() => undefined)
       throw begun ? interrupted(error) : error
+    } finally {
+      leave()
     }
   }
 
@@ -194,41 +198,28 @@ export class Bank {
   }
 
   /**
-   * Acquires the locks of the accounts, in byte order of the account names. If a lock had expired, a transfer may have
-   * been interrupted. If so, this method releases all locks acquired so far, recovers that transfer, and starts again.
-   * The release is needed because the locks of the interrupted transfer must also be acquired in byte order.
+   * Acquires the locks of the accounts, as `withLocks` does. If a lock had expired, a transfer may have been
+   * interrupted. This method then gives up all locks, because those of that transfer must be acquired in sorted order
+   * too. It recovers the transfer, and starts again.
    */
   async #lockAll(
     accounts: readonly string[],
     budget: Budget,
-    onLocked: (n: number) => Promise<void> | void = () => undefined,
+    onLocked?: (count: number) => Promise<void>,
   ): Promise<Locked> {
-    const ordered = this.#inOrder(accounts)
     for (let recovered = 0; ;) {
-      const locks: HeldLock[] = []
+      const locks = await this.#lock(accounts, budget, onLocked)
+      const suspects = accounts.filter((_, i) => locks[i]!.taken !== 'free')
       let stranded: Intent | undefined
-      // A lock whose previous holder did not release it. The lock's account may be part of an interrupted transfer. The
-      // variable is cleared once a check has found no intent record for that account.
-      let suspect: HeldLock | undefined
       try {
-        for (const account of ordered) {
-          const lock = await this.#lock(account, budget)
-          locks.push(lock)
-          if (lock.taken !== 'free') suspect = lock
-          await onLocked(locks.length - 1)
-          if (suspect === undefined) continue
-          stranded = (await this.#intents(budget)).find(({ intent }) => names(intent, account))?.intent
-          if (stranded !== undefined) break
-          suspect = undefined
-        }
-        if (stranded === undefined) return { locks, recovered }
-      } finally {
-        if (stranded !== undefined || suspect !== undefined || locks.length < ordered.length) {
-          for (const lock of locks.reverse()) {
-            void (lock === suspect ? lock.abandon() : lock.release()).catch(() => undefined)
-          }
-        }
+        const intents = suspects.length === 0 ? [] : await this.#intents(budget)
+        stranded = intents.find(({ intent }) => suspects.some((account) => names(intent, account)))?.intent
+      } catch (error) {
+        giveBackUnused(locks)
+        throw error
       }
+      if (stranded === undefined) return { locks, recovered }
+      giveBackUnused(locks)
       if (await this.#recoverPair([stranded.source, stranded.target], budget)) recovered++
     }
   }
@@ -238,10 +229,9 @@ export class Bank {
    * recovered it.
    */
   async #recoverPair(pair: readonly [string, string], budget: Budget): Promise<boolean> {
-    const locks: HeldLock[] = []
+    const locks = await this.#lock(pair, budget)
     let clean = false
     try {
-      for (const account of this.#inOrder(pair)) locks.push(await this.#lock(account, budget))
       const found = (await this.#intents(budget)).filter(({ intent }) => pair.some((name) => names(intent, name)))
       const ours = found.find(({ intent }) => pair.every((name) => names(intent, name)))
       if (ours !== undefined) await this.#finish(ours.intent, ours.version, locks, budget)
@@ -297,9 +287,10 @@ export class Bank {
     if (!written.ok) throw bankError(`${JSON.stringify(key)} was changed without its lock`, 'CONFLICT')
   }
 
-  #lock(account: string, budget: Budget): Promise<HeldLock> {
-    const ttl = this.#options.lockTtl ?? '5s'
-    return acquireLock(this.#clerk, this.#ports, BANK_LOCK_PREFIX + account, { ...budget.rest('bank'), ttl })
+  #lock(accounts: readonly string[], budget: Budget, onLocked?: (count: number) => Promise<void>): Promise<HeldLock[]> {
+    const options = { ...budget.rest('bank'), ttl: this.#options.lockTtl ?? '5s' }
+    const lockNames = accounts.map((account) => BANK_LOCK_PREFIX + account)
+    return acquireLocks(this.#clerk, this.#ports, lockNames, options, onLocked)
   }
 
   /**
@@ -308,12 +299,6 @@ export class Bank {
    */
   async #release(locks: readonly HeldLock[], budget: Budget): Promise<void> {
     await budget.within(Promise.all([...locks].reverse().map((lock) => lock.release())), 'bank')
-  }
-
-  #inOrder(accounts: readonly string[]): string[] {
-    const keyed = accounts.map((account) => ({ account, key: utf8Of(account, 'account', this.#ports.text) }))
-    keyed.sort((a, b) => compareBytes(a.key, 0, a.key.length, b.key, 0, b.key.length))
-    return keyed.map(({ account }) => account)
   }
 
   async #reach(point: CrashPoint): Promise<void> {

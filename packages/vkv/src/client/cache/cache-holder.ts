@@ -11,7 +11,7 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import type { CallOptions, ClerkLike, WatchHandle } from '@coppice/clerk/core'
+import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import {
   decodeCacheOpened,
   decodeKeepReply,
@@ -26,9 +26,10 @@ import {
   type Forgotten,
 } from '../../core/wire/operations/cache-operations.js'
 import { STREAM_CACHES, topicOfHolder } from '../../core/wire/changes.js'
-import { heldResourcesOf, FAREWELL_MS } from '../calls/held-resources.js'
-import type { Budget } from '../calls/budget.js'
+import { giveUp, tryToFree, heldResourcesOf, FAREWELL_MS, type Send } from '../calls/held-resources.js'
+import { Budget } from '../calls/budget.js'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
+import type { KvPorts } from '../ports.js'
 
 /** The number of keep-alives per ttl. */
 const KEEPS = 3
@@ -45,7 +46,7 @@ const LAZY_FORGETS = 100
  * Operations on leases are sent unordered. An earlier write of this connection may be waiting for a lease to be
  * returned. If the return had to wait for that write, both would be stuck.
  */
-const UNORDERED = { ordered: false } as const
+const UNORDERED = { ordered: false, failFast: false } as const
 
 /** The events that the holder reports to its cache. */
 export interface LeaseEvents {
@@ -62,7 +63,7 @@ export class CacheHolder {
   readonly ttlMs: number
   readonly #clerk: ClerkLike
   readonly #events: LeaseEvents
-  readonly #giveBack = (): Promise<unknown> => this.#close({ timeoutMs: FAREWELL_MS })
+  readonly #giveBack: () => Promise<unknown>
   #id: Index = 0
   readonly #deadline = new LeaseDeadline()
   #opening: Promise<Index> | undefined
@@ -74,10 +75,11 @@ export class CacheHolder {
   #flushing = false
   #closed = false
 
-  constructor(clerk: ClerkLike, ttlMs: number, events: LeaseEvents) {
+  constructor(clerk: ClerkLike, ports: KvPorts, ttlMs: number, events: LeaseEvents) {
     this.#clerk = clerk
     this.ttlMs = ttlMs
     this.#events = events
+    this.#giveBack = () => this.close(new Budget(clerk, ports, { timeout: FAREWELL_MS }))
   }
 
   /** The holder's id, or 0 if none is open. */
@@ -113,7 +115,7 @@ export class CacheHolder {
     const id = decodeCacheOpened(await this.#clerk.submit(encodeCacheOpen(this.ttlMs), UNORDERED))
     if (id === 0) return 0
     if (this.#unwanted) {
-      this.#closeInStore(id)
+      void tryToFree(this.#clerk, this.#closeRequest(id))
       return 0
     }
     this.#id = id
@@ -186,18 +188,12 @@ export class CacheHolder {
   }
 
   /** Closes the holder and returns its leases. */
-  close(budget: Budget): Promise<void> {
-    return this.#close(budget.next('cache'))
-  }
-
-  async #close(options: CallOptions): Promise<void> {
+  async close(budget: Budget): Promise<void> {
     this.#closed = true
     const id = this.#id
+    const leftMs = this.#deadline.until - latestOf(this.#clerk.clock)
     this.#end()
-    if (id !== 0)
-      await heldResourcesOf(this.#clerk).returning(
-        this.#clerk.submit(encodeCacheClose(id), { ...options, ...UNORDERED }),
-      )
+    if (id !== 0) await giveUp(this.#clerk, budget, 'cache', leftMs, this.#closeRequest(id))
   }
 
   #onChanges(id: Index, batch: readonly Change[]): void {
@@ -252,15 +248,11 @@ export class CacheHolder {
   lose(id: Index): void {
     if (id !== this.#id) return
     this.#end()
-    this.#closeInStore(id)
+    void tryToFree(this.#clerk, this.#closeRequest(id))
   }
 
-  #closeInStore(id: Index): void {
-    heldResourcesOf(this.#clerk)
-      .track(this.#clerk.submit(encodeCacheClose(id), UNORDERED))
-      .catch(() => {
-        // A failure is harmless, because the holder expires in the store anyway.
-      })
+  #closeRequest(id: Index): Send {
+    return (options) => this.#clerk.submit(encodeCacheClose(id), { ...options, ...UNORDERED })
   }
 
   #end(): void {

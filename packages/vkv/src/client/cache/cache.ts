@@ -94,7 +94,7 @@ export class Cache<V = string> {
       )
     this.#max = options.max ?? DEFAULT_MAX
     if (!isIntegerFrom(1, this.#max)) throw invalid(`max must be a positive number of entries, not ${this.#max}`)
-    this.#holder = new CacheHolder(clerk, leaseMs, {
+    this.#holder = new CacheHolder(clerk, ports, leaseMs, {
       revoked: (key, index) => this.#revoked(ports.text.decode(key), index),
       allRevoked: (index) => this.#allRevoked(index),
     })
@@ -145,8 +145,9 @@ export class Cache<V = string> {
     await this.#holder.close(budget)
   }
 
+  /** Like `close`, but never fails: leases that could not be returned expire. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close()
+    await this.close().catch(() => undefined)
   }
 
   async #load(key: string, name: string, options: Options | undefined): Promise<V | undefined> {

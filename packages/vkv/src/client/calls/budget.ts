@@ -10,6 +10,7 @@ import {
   type Duration,
 } from '@coppice/protocol'
 import type { ClerkLike, SubmitOptions } from '@coppice/clerk/core'
+import { unlessUnreachable } from '@coppice/clerk/internal/helpers'
 import { durationMs } from './duration.js'
 import { invalid, kindOf } from '../values/codecs.js'
 import type { KvPorts } from '../ports.js'
@@ -19,6 +20,11 @@ export interface Options {
   readonly signal?: AbortSignalLike | undefined
   /** The timeout of the whole call, including connecting and retries. Default: the connection's timeout (10 s). */
   readonly timeout?: Duration | undefined
+  /**
+   * If true, the call fails at once with UNAVAILABLE while no member of the group can be reached, unless its write has
+   * already been sent. Default: the connection's option, or false.
+   */
+  readonly failFast?: boolean | undefined
 }
 
 /** The details of a call that its errors report. */
@@ -32,6 +38,7 @@ export interface Tried {
 export class Budget {
   readonly signal: AbortSignalLike | undefined
   readonly deadline: Deadline
+  readonly failFast: boolean
   /**
    * The `ordered` option that the caller gave for a write. It is undefined for a read, and for a write that uses the
    * connection's default.
@@ -46,7 +53,9 @@ export class Budget {
     this.#clerk = clerk
     this.#hold = ports.hold
     this.signal = options.signal
-    const { ordered } = options
+    const { ordered, failFast = clerk.failFast ?? false } = options
+    if (typeof failFast !== 'boolean') throw invalid(`failFast must be true or false, not ${kindOf(failFast)}`)
+    this.failFast = failFast
     if (ordered !== undefined && typeof ordered !== 'boolean')
       throw invalid(`ordered must be true or false, not ${kindOf(ordered)}`)
     this.ordered = ordered
@@ -72,18 +81,18 @@ export class Budget {
     const timeoutMs = this.deadline.leftMs
     if (timeoutMs === 0) throw this.timedOut(what)
     this.#calls++
-    return { signal: this.signal, timeoutMs, ordered: this.ordered }
+    return { signal: this.signal, timeoutMs, ordered: this.ordered, failFast: this.failFast }
   }
 
   /** Like `next`, but returns the options for a nested call of this SDK's public API instead of a clerk call. */
   rest(what: string): Options {
     const { timeoutMs } = this.next(what)
-    return { signal: this.signal, timeout: timeoutMs }
+    return { signal: this.signal, timeout: timeoutMs, failFast: this.failFast }
   }
 
   /**
    * Waits for work that is shared with other calls. If this call is aborted or times out first, rejects with ABORTED or
-   * TIMEOUT, and the work continues.
+   * TIMEOUT (with `failFast`, also UNAVAILABLE), and the work continues.
    */
   within<T>(work: Promise<T>, what: string): Promise<T> {
     // If this caller gives up, a later failure of the work must not be an unhandled rejection.
@@ -93,7 +102,8 @@ export class Budget {
     }
     try {
       if (this.signal?.aborted === true) fail('abort')
-      return within(this.#clerk.clock, this.next(what).timeoutMs!, work, fail, this.signal)
+      const waiting = within(this.#clerk.clock, this.next(what).timeoutMs!, work, fail, this.signal)
+      return this.failFast ? unlessUnreachable(this.#clerk, waiting, (error) => Promise.reject(error)) : waiting
     } catch (error) {
       return Promise.reject(error as Error)
     }

@@ -1,13 +1,18 @@
 // The resources that a connection holds in the store and releases when it is closed: locks, places in lock queues,
 // sessions and cache leases. On close, the local code that uses a resource is notified first, and the store afterwards.
-import { CoppiceError, type Millis } from '@coppice/protocol'
-import type { ClerkLike } from '@coppice/clerk/core'
+import { CoppiceError, Deadline, within, type Millis } from '@coppice/protocol'
+import type { ClerkLike, SubmitOptions } from '@coppice/clerk/core'
+import { unlessUnreachable, WorkCount } from '@coppice/clerk/internal/helpers'
+import type { Budget } from './budget.js'
 
 /** The longest time that a graceful close takes. Resources that were not released by then expire by their ttl. */
 export const FAREWELL_MS: Millis = 1_000
 
 /** Ends one resource locally at once, and then notifies the store. */
 type GiveBack = () => Promise<unknown>
+
+/** Sends the request that frees a resource. */
+export type Send = (options: SubmitOptions) => Promise<unknown>
 
 const byClerk = new WeakMap<ClerkLike, HeldResources>()
 
@@ -19,6 +24,8 @@ export function heldResourcesOf(clerk: ClerkLike): HeldResources {
 }
 
 export class HeldResources {
+  /** The locks and permits that the application has yet to release. */
+  readonly locks = new WorkCount()
   readonly #all = new Set<GiveBack>()
   #closed: Promise<void> | undefined
 
@@ -50,14 +57,6 @@ export class HeldResources {
   }
 
   /**
-   * Tracks a request that releases a resource. Once a graceful close has begun, errors of the request are ignored,
-   * because the resource either was released or will expire.
-   */
-  async returning(request: Promise<unknown>): Promise<void> {
-    await this.track(this.closing ? request.catch(() => undefined) : request)
-  }
-
-  /**
    * Ends all resources locally, and does so synchronously. The returned promise resolves when every attempt to release
    * a resource in the store has succeeded or failed.
    */
@@ -79,6 +78,40 @@ export class HeldResources {
       await Promise.allSettled(some.map((giveBack) => giveBack()))
     }
   }
+}
+
+/** Sends a request that frees a resource. The result never rejects, because the resource otherwise expires. */
+export async function tryToFree(clerk: ClerkLike, send: Send): Promise<void> {
+  await heldResourcesOf(clerk)
+    .track(send({ failFast: false }))
+    .catch(() => undefined)
+}
+
+/** Gives up a resource that is no longer valid, but that the store may still have. A connected client waits briefly. */
+export async function giveUpDoubtful(clerk: ClerkLike, send: Send): Promise<void> {
+  const answer = tryToFree(clerk, send)
+  if (clerk.state !== 'reconnecting') await within(clerk.clock, FAREWELL_MS, answer)
+}
+
+/**
+ * Tells the store that a resource has been given up. It would have been held for another `leftMs`. Giving up what is
+ * lost cannot fail and does not wait, so the call fails only within that time, when a retry is still of use.
+ */
+export async function giveUp(
+  clerk: ClerkLike,
+  budget: Budget,
+  what: string,
+  leftMs: Millis,
+  send: Send,
+): Promise<void> {
+  if (leftMs <= 0) return void tryToFree(clerk, send)
+  const resources = heldResourcesOf(clerk)
+  const held = new Deadline(clerk.clock, leftMs)
+  const answer = resources.track(send({ ...budget.next(what), failFast: false })).catch((error: unknown) => {
+    if (!held.hasPassed && !resources.closing) throw error
+  })
+  if (!budget.failFast) await within(clerk.clock, leftMs, answer)
+  await unlessUnreachable(clerk, answer)
 }
 
 /**

@@ -15,10 +15,13 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import { Observable, type ClerkLike } from '@coppice/clerk/core'
+import { inContext } from '@coppice/clerk/internal/helpers'
 import { askForGrace } from '../compat/ask-for-grace.js'
 import type { AbortHandle, KvPorts } from '../ports.js'
 import { checkFunction } from '../values/codecs.js'
 import { plainAbort } from './abort.js'
+import type { Budget } from './budget.js'
+import { giveUp, giveUpDoubtful, type Send } from './held-resources.js'
 
 /**
  * The state of a lock, a leadership or a session. Only `held` is valid. A `suspended` holder has missed its deadline and
@@ -63,6 +66,12 @@ export class Hold {
   readonly #deadline = new LeaseDeadline()
   readonly #state = new Observable<HoldState>('held')
   suspends = false
+  /** Whether the hold was given up while it was valid, and whether the store has confirmed that it is given up. */
+  #isGivenUpInTime = false
+  #isConfirmed = false
+  #interruption: CoppiceError | undefined
+  /** Aborts the signal. Its listeners run in the async context of the call that has acquired the resource. */
+  readonly #abortSignal: (reason: unknown) => void
   #cancelTimer: () => void = () => undefined
   readonly #cancelJumps: (() => void) | undefined
   readonly #cancelFailure: (() => void) | undefined
@@ -78,6 +87,7 @@ export class Hold {
     this.#owner = owner
     this.#newAbort = () => (ports.newAbort ?? plainAbort)(() => void this.valid)
     this.#abort = this.#newAbort()
+    this.#abortSignal = inContext(clerk, (reason) => this.#abort.abort(reason))
     this.#deadline.prolong(sentAt, forMs)
     this.#cancelJumps = clock.onJump?.(() => this.#onJump())
     this.#cancelFailure = clerk.onPermanentError?.((error) => owner.failed(error))
@@ -127,7 +137,7 @@ export class Hold {
 
   onState(listener: (state: HoldState) => void): () => void {
     checkFunction(listener, 'onState')
-    return this.#state.listen(listener)
+    return this.#state.listen(listener, this.#clerk)
   }
 
   /** The timeout of a renewal. A short one makes the clerk open more connections (K2), which a suspension is not worth. */
@@ -142,9 +152,28 @@ export class Hold {
     if (this.suspends) askForGrace(this.#clerk)
     if (this.#state.value !== 'suspended' || !this.#isInTime) return
     this.#abort = this.#newAbort()
+    if (this.#interruption !== undefined) this.#abortSignal(this.#interruption)
     this.#state.set('held')
     this.#arm()
     if (!this.#state.hasListeners) this.#owner.resumedUnobserved?.()
+  }
+
+  /** Asks the holder to stop, by aborting the signal. The resource stays held. */
+  interrupt(reason: CoppiceError): void {
+    this.#interruption = reason
+    this.#abortSignal(reason)
+  }
+
+  /** Calls `end`, which must end the hold, and then tells the store with `send`. See `giveUp` for the errors. */
+  async giveUp(end: () => void, budget: Budget, what: string, send: Send): Promise<void> {
+    if (this.#isConfirmed) return
+    const { state } = this
+    this.#isGivenUpInTime ||= state === 'held'
+    end()
+    const confirm: Send = (options) => send(options).then(() => (this.#isConfirmed = true))
+    if (state === 'suspended') return giveUpDoubtful(this.#clerk, confirm)
+    const leftMs = this.#isGivenUpInTime ? this.#deadline.until - latestOf(this.#clock) : 0
+    await giveUp(this.#clerk, budget, what, leftMs, confirm)
   }
 
   /** Ends the hold and aborts its signal. */
@@ -155,7 +184,7 @@ export class Hold {
     this.#cancelTimer()
     this.#cancelJumps?.()
     this.#cancelFailure?.()
-    this.#abort.abort(reason)
+    this.#abortSignal(reason)
     this.#ended.abort(reason)
   }
 
@@ -165,7 +194,7 @@ export class Hold {
 
   #suspend(): void {
     this.#state.set('suspended')
-    this.#abort.abort(this.#owner.suspension())
+    this.#abortSignal(this.#owner.suspension())
   }
 
   /** Sets a timer for the deadline. If the hold has been renewed when the timer fires, the timer is set again. */

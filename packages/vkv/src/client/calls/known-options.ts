@@ -31,8 +31,10 @@ export const KNOWN = {
   getMergeable: new Set([...READ, 'since', 'whole']),
   watch: new Set([...CALL, 'from', 'exact', 'consistency', 'withoutValues', 'onInvalid']),
   lock: new Set([...LOCK, 'owner', 'token', 'suspend']),
+  withLocks: new Set([...LOCK, 'owner']),
   releaseLock: new Set([...CALL, 'token']),
   elect: new Set([...LOCK, 'value', 'suspend']),
+  campaign: new Set(['signal', 'ttl', 'value', 'suspend']),
   session: new Set([...CALL, 'ttl', 'name', 'suspend']),
   locks: new Set([...CALL, 'prefix', 'semaphores']),
   mirror: new Set([...CALL, 'onInvalid']),
@@ -43,6 +45,8 @@ export const KNOWN = {
   bank: new Set(['lockTtl', 'crashPoint']),
   cached: new Set(['lease', 'max', 'of']),
 } as const
+// Every call that can time out can also fail fast.
+for (const names of Object.values(KNOWN)) if (names.has('timeout')) names.add('failFast')
 
 /**
  * Throws INVALID_ARGUMENT for an unknown option, or for options that are not an object. The error names the mistake.

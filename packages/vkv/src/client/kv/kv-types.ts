@@ -185,8 +185,8 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
   const stale = isStale(consistency)
   if (from !== undefined && from !== 'any' && from !== 'primary')
     throw invalid(`from must be 'any' or 'primary', not ${JSON.stringify(from)}`)
-  const { signal, timeoutMs } = budget.next('read')
-  return { signal, timeoutMs, from, stale }
+  const { signal, timeoutMs, failFast } = budget.next('read')
+  return { signal, timeoutMs, failFast, from, stale }
 }
 
 /** Throws INVALID_ARGUMENT for an unknown value of the option `consistency`. */

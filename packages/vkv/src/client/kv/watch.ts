@@ -59,7 +59,7 @@ export type WatchEvent<K, V> =
     }
 
 /**
- * A watch. It ends when the consumer leaves the loop, calls `return` or aborts the signal. It can fail with COMPACTED
+ * A watch. It ends when the consumer leaves the loop, calls `return`, aborts the signal or drains the connection. It can fail with COMPACTED
  * (a CompactedError, if the needed changes are no longer kept), ABORTED, TIMEOUT (if the watch never started), CLOSED,
  * OVERLOADED, or INVALID_VALUE (unless `onInvalid` is given; the error has a `next` to resume from).
  */
@@ -67,6 +67,8 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
   readonly #view: View<K, V>
   readonly #changes: ToldChanges<WatchEvent<K, V> | undefined>
   readonly #options: InvalidValueOptions
+  /** False for the watch of a working copy, which a drain neither ends nor waits for. */
+  readonly #isOwn: boolean
   /**
    * The error that ends the watch. It waits for the other changes of its operation, so that a watch that resumes from its
    * `next` neither misses those changes nor meets the same value again.
@@ -81,7 +83,8 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
     this.#view = view
     this.#options = { onInvalid: options.onInvalid }
     const { exact = false, from, signal, withoutValues } = options
-    const { timeoutMs } = new Budget(clerk, ports, options).next('watch')
+    this.#isOwn = withoutValues !== true
+    const { timeoutMs, failFast } = new Budget(clerk, ports, options).next('watch')
     const stale = isStale(options.consistency)
     const filter = {
       stream: STREAM_KEYS,
@@ -91,7 +94,14 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
       stale,
       ...(withoutValues && { topicsOnly: true as const }),
     }
-    const settings = { signal, timeoutMs: timeoutMs!, hold: ports.hold, key: ports.text.decode(topic) }
+    const settings = {
+      signal,
+      timeoutMs: timeoutMs!,
+      failFast,
+      outlastsDrain: withoutValues,
+      hold: ports.hold,
+      key: ports.text.decode(topic),
+    }
     this.#changes = new ToldChanges(clerk, filter, (batch) => this.#validEventOf(batch), settings)
   }
 
@@ -128,6 +138,7 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
   }
 
   [Symbol.asyncIterator](): this {
+    if (this.#isOwn) this.#changes.loop.begin()
     return this
   }
 

@@ -11,10 +11,11 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import { warnOfOptions, observed, type ClerkLike } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
 import { encodeRelease, encodeRenew } from '../../core/wire/operations/lock-operations.js'
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { decodeDone } from '../../core/wire/replies/replies.js'
-import { heldResourcesOf, FAREWELL_MS } from '../calls/held-resources.js'
+import { giveUpDoubtful, heldResourcesOf, FAREWELL_MS, type Send } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { Hold, type HoldState, type SuspendOptions } from '../calls/hold.js'
 import { lockTtlMs } from './lock-ttl.js'
@@ -62,8 +63,12 @@ export class HeldLock {
    * the next holder that the work may be incomplete.
    */
   readonly #giveBack = (): Promise<void> => this.#abandon('its connection was closed', { timeout: FAREWELL_MS })
+  readonly #sendAbandon: Send = (options) =>
+    this.#clerk.submit(encodeRenew(this.name, this.#holding.owner, this.token, 0), options)
   readonly #hold: Hold
   #cancelRenewal: () => void = () => undefined
+  /** Ends this lock's part in a drain of the connection. */
+  #leaveDrain: () => void
   #renewing = false
   /** Whether the lock was handed over to another process, which keeps using the same owner id and fencing token. */
   #detached = false
@@ -103,6 +108,7 @@ export class HeldLock {
     }
     this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safe(holding.ttlMs))
     heldResourcesOf(clerk).add(this.#giveBack)
+    this.#leaveDrain = heldResourcesOf(clerk).locks.enter()
     // Count the ttl from the time at which the request was sent, however late the reply arrived.
     const firstMs = Math.max(0, sentAt + holding.ttlMs / 3 - latestOf(clerk.clock))
     this.#renewIn(firstMs)
@@ -145,6 +151,14 @@ export class HeldLock {
   /** @internal Declares that the caller will release the lock, whatever its signal says. */
   keep(): void {
     this.#isKept = true
+  }
+
+  /** @internal A leader's work has no end of its own, so a drain aborts its signal instead of waiting for a release. */
+  interruptOnDrain(): void {
+    if (this.#hold.state === 'ended') return
+    const drain = drainOf(this.#clerk)
+    this.#leaveDrain()
+    this.#leaveDrain = drain.onBegin(() => this.#hold.interrupt(drain.error(this.#holding.what)))
   }
 
   /**
@@ -211,9 +225,8 @@ export class HeldLock {
     // The store has renewed the lock, but this process has meanwhile given the lock up as lost. Abandon the lock, or
     // the store would keep it unused for the whole new ttl. If the abandon request fails, the lock expires with that
     // ttl.
-    const why = 'it expired or was released before the renewal was acknowledged'
-    await this.#abandon(why, { timeout: FAREWELL_MS }).catch(() => undefined)
-    throw lost(this.#holding.what, why)
+    await giveUpDoubtful(this.#clerk, this.#sendAbandon)
+    throw lost(this.#holding.what, 'it expired or was released before the renewal was acknowledged')
   }
 
   /**
@@ -255,31 +268,35 @@ export class HeldLock {
     throw lost(what, 'another client has acquired the lock')
   }
 
-  /** Releases the lock. This has no effect after the lock was lost, detached or released by `db.close()`. */
+  /**
+   * Releases the lock. If it is already lost, this neither waits nor fails, and if it is suspended, it waits for at
+   * most a second. It fails only if the store has not answered while the lock still lasts, and can then be repeated.
+   */
   async release(options?: Options): Promise<void> {
     warnOfOptions(this.#clerk, options, KNOWN.call, 'release')
     // Do not release a detached lock. Another process now holds it with the same token, so the request would release
     // that process's lock.
-    if (this.#detached) return
+    if (this.#detached || this.#failed) return
     this.#releasedInTime ||= this.valid
     // A lock that this process considers lost may still be held in the store. Abandon the lock instead of releasing it.
     // That tells the next holder that the work may be incomplete, because the aborted signal may have interrupted it.
     if (!this.#releasedInTime) return this.abandon(options)
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    this.#end(lost(what, 'it was released'))
-    await heldResourcesOf(this.#clerk).returning(
+    const end = (): void => this.#lose('it was released')
+    await this.#hold.giveUp(end, budget, what, (call) =>
       observed(
         this.#clerk,
         'release',
         () => this.#ports.text.decode(lock),
-        () => this.#clerk.submit(encodeRelease(lock, owner, this.token), budget.next(what)),
+        () => this.#clerk.submit(encodeRelease(lock, owner, this.token), call),
       ),
     )
   }
 
+  /** Like `release`, but never fails: a lock that could not be released expires. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.release()
+    await this.release().catch(() => undefined)
   }
 
   /**
@@ -292,12 +309,8 @@ export class HeldLock {
 
   async #abandon(why: string, options?: Options): Promise<void> {
     if (this.#detached || this.#failed) return
-    const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    this.#end(lost(what, why))
-    await heldResourcesOf(this.#clerk).returning(
-      this.#clerk.submit(encodeRenew(lock, owner, this.token, 0), budget.next(what)),
-    )
+    await this.#hold.giveUp(() => this.#lose(why), budget, this.#holding.what, this.#sendAbandon)
   }
 
   /** Gives up a resumed lock unless the program uses it within a ttl. If the request fails, the lock expires. */
@@ -370,6 +383,7 @@ export class HeldLock {
   #end(reason: CoppiceError): void {
     this.#cancelRenewal()
     this.#cancelUnused?.()
+    this.#leaveDrain()
     heldResourcesOf(this.#clerk).delete(this.#giveBack)
     this.#hold.end(reason)
   }

@@ -3,6 +3,7 @@
 // sent that renewal.
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
 import {
   encodeAcquire,
   encodeLeave,
@@ -12,7 +13,7 @@ import {
 import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.js'
 import { decodeAcquireReply, decodeConfirmation } from '../../core/wire/replies/replies.js'
 import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
-import { Budget, type Options } from '../calls/budget.js'
+import type { Budget, Options } from '../calls/budget.js'
 import type { SuspendOptions } from '../calls/hold.js'
 import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.js'
 import { HeldLock, type Holding, type Taken } from './held-lock.js'
@@ -22,7 +23,7 @@ import type { KvPorts } from '../ports.js'
 import { lockTtlMs } from './lock-ttl.js'
 import { takeOver } from './take-over.js'
 import type { Turn } from './turns.js'
-import { Failures, hasCode, waitMsOf } from './wait-rules.js'
+import { Failures, hasCode, waitBudget, waitMsOf } from './wait-rules.js'
 import { waitingOf, type WaitingSession } from './waiting-session.js'
 
 export { HeldLock } from './held-lock.js'
@@ -62,6 +63,7 @@ export async function acquireLock(
   checkOptions(options, value === undefined ? KNOWN.lock : KNOWN.elect, value === undefined ? 'lock' : 'elect')
   const request = lockRequest(clerk, ports, name, options, value)
   if (options.token === undefined) return requestLock(clerk, ports, request, options)
+  drainOf(clerk).admit(request.what)
   return heldResourcesOf(clerk).track(takeOver(clerk, ports, request, options.token, options))
 }
 
@@ -71,6 +73,8 @@ export interface LockRequest extends Holding {
   readonly kind?: typeof OP_ACQUIRE_PERMIT
   /** Orders the requests of a call for a permit. The caller holds the turn, and passes it when the acquisition ends. */
   readonly turn?: Turn | undefined
+  /** True if the request continues a call that began before any drain. It may still take a lock that is free. */
+  readonly isAdmitted?: boolean
 }
 
 /** Validates the arguments of an acquisition, and draws its owner id. */
@@ -116,7 +120,7 @@ class Attempt {
   readonly #waitUntil: Millis
   readonly #waiting: WaitingSession
   readonly #held: HeldResources
-  readonly #failures = new Failures()
+  readonly #failures: Failures
   /** The session under which this attempt may be in the lock's queue, or 0. */
   #session: Index = 0
   /** Whether the store may have recorded this attempt, either as the lock's holder or as a waiter in its queue. */
@@ -126,7 +130,8 @@ class Attempt {
     this.#clerk = clerk
     this.#ports = ports
     this.#holding = holding
-    this.#budget = new Budget(clerk, ports, options, waitMs === Infinity ? 0 : waitMs)
+    this.#budget = waitBudget(clerk, ports, options)
+    this.#failures = new Failures(this.#budget)
     this.#waitMs = waitMs
     this.#waitUntil = clerk.clock.now() + waitMs
     this.#waiting = waitingOf(clerk, ports)
@@ -136,6 +141,7 @@ class Attempt {
   async run(): Promise<HeldLock> {
     let entered = false
     try {
+      if (this.#holding.isAdmitted !== true) drainOf(this.#clerk).admit(this.#holding.what)
       // The first attempt uses no session, because acquiring a free lock needs none. A call that has a turn holds up
       // the later calls during such an attempt, so only the first call of a burst makes one.
       const { turn } = this.#holding
@@ -146,11 +152,11 @@ class Attempt {
       this.#waiting.enter()
       entered = true
       for (;;) {
-        if (this.#held.closing) throw closedError(this.#holding.what)
+        if (this.#isEnding) throw closedError(this.#holding.what)
         const held = await this.#try(() => this.#waiting.id(this.#budget, this.#holding.what))
         if (held !== undefined) return held
         turn?.hold()
-        if (this.#held.closing) continue
+        if (this.#isEnding) continue
         const pauseMs = this.#failures.pauseMs(this.#clerk.random)
         await this.#budget.pause(Math.min(pauseMs, this.#left()), this.#holding.what)
         if (this.#left() <= 0) throw this.#busy()
@@ -193,12 +199,17 @@ class Attempt {
       await this.#clerk.submit(encodeLeave(lock, owner, this.#session), this.#budget.next(what))
     const sentAt = latestOf(this.#clerk.clock)
     const operation = encodeAcquire(lock, owner, ttlMs, session, value, kind)
+    const wasUnsure = this.#unsure
     this.#unsure = true
     this.#session = session
     const options = this.#budget.next(what)
     const answer = this.#clerk.submit(operation, turn === undefined ? options : { ...options, ordered: true })
     if (session !== 0 || this.#waitMs === 0) turn?.pass()
-    const reply = decodeAcquireReply(await answer)
+    const reply = await answer.then(decodeAcquireReply, (error: unknown) => {
+      // A request that has failed fast was never sent, and an outage must not fill the queue with cleanups.
+      if (hasCode(error, 'UNAVAILABLE') && error.outcome === 'not-applied') this.#unsure = wasUnsure
+      throw error
+    })
     if (reply.kind !== 'full') this.#failures.clear()
     switch (reply.kind) {
       case 'acquired':
@@ -248,6 +259,10 @@ class Attempt {
     return held.handOut(this.#holding.suspend) ? held : undefined
   }
 
+  get #isEnding(): boolean {
+    return this.#held.closing || drainOf(this.#clerk).hasBegun
+  }
+
   #left(): Millis {
     return this.#waitUntil - this.#clerk.clock.now()
   }
@@ -277,6 +292,7 @@ export async function withLock<T>(
     () => acquireLock(clerk, ports, name, options),
   )
   lock.keep()
+  const leave = drainOf(clerk).work.enter()
   const { signal } = lock
   let wasInterrupted = false
   try {
@@ -286,6 +302,7 @@ export async function withLock<T>(
     wasInterrupted = signal.aborted && lock.valid
     throw error
   } finally {
+    leave()
     // Ignore a failed release. The work has already ended, and the only consequence is that other clients wait for the
     // ttl.
     await (wasInterrupted ? lock.abandon() : lock.release()).catch(() => undefined)

@@ -1,8 +1,10 @@
-// Only its deadline, its signal or a permanent error ends a wait for a lock or a permit. Any other failed request is
+// Only its deadline, its signal, `failFast` or a permanent error ends a wait for a lock or a permit. Any other failed request is
 // repeated. That is safe even after an unknown outcome, because the store recognizes the owner id of an acquisition.
 import { backoffMs, CoppiceError, type Duration, type ErrorCode, type Millis, type Random } from '@coppice/protocol'
-import type { Options } from '../calls/budget.js'
+import type { ClerkLike } from '@coppice/clerk/core'
+import { Budget, type Options } from '../calls/budget.js'
 import { durationMs } from '../calls/duration.js'
+import type { KvPorts } from '../ports.js'
 
 /** The bounds of the pause between two attempts, which keeps a failure from repeating in a tight loop. */
 const MIN_PAUSE_MS = 100
@@ -15,20 +17,34 @@ const TRANSIENT: readonly ErrorCode[] = ['TIMEOUT', 'UNAVAILABLE', 'OVERLOADED',
 export const hasCode = (error: unknown, ...codes: ErrorCode[]): error is CoppiceError =>
   error instanceof CoppiceError && codes.includes(error.code)
 
+type WaitOptions = Options & { readonly wait?: Duration | undefined }
+
 /** Returns how long a call waits, or undefined if it waits until its timeout. */
-export function waitMsOf({ wait, timeout }: Options & { readonly wait?: Duration | undefined }): Millis | undefined {
+export function waitMsOf({ wait, timeout }: WaitOptions): Millis | undefined {
   if (wait === Infinity) return timeout === undefined ? LONGEST_WAIT_MS : undefined
   return wait === undefined ? undefined : durationMs(wait, 'wait')
 }
 
+/** The budget of a call that may wait. `wait: Infinity` outlasts an outage even on a connection with `failFast`. */
+export function waitBudget(clerk: ClerkLike, ports: KvPorts, options: WaitOptions): Budget {
+  const { failFast = options.wait === Infinity ? false : undefined } = options
+  return new Budget(clerk, ports, { ...options, failFast }, waitMsOf(options))
+}
+
 /** The consecutive failed attempts of one wait. */
 export class Failures {
+  readonly #failFast: boolean
   #count = 0
   #last: CoppiceError | undefined
+
+  constructor({ failFast }: Budget) {
+    this.#failFast = failFast
+  }
 
   /** Records a transient error, and throws any other. */
   add(error: unknown): void {
     if (!hasCode(error, ...TRANSIENT)) throw error
+    if (this.#failFast && error.code === 'UNAVAILABLE') throw error
     this.#count++
     // The deadline may cut off the last attempt, and an earlier refusal explains more.
     if (this.#last === undefined || error.code !== 'TIMEOUT') this.#last = error

@@ -2,9 +2,10 @@
 // session, so a thousand waiters need only one keep-alive.
 import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
 import { encodeRelease } from '../../core/wire/operations/lock-operations.js'
 import { plainAbort } from '../calls/abort.js'
-import { heldResourcesOf } from '../calls/held-resources.js'
+import { tryToFree } from '../calls/held-resources.js'
 import type { Budget } from '../calls/budget.js'
 import type { Holding } from './held-lock.js'
 import type { KvPorts } from '../ports.js'
@@ -70,7 +71,7 @@ export class WaitingSession {
 
   async #open(): Promise<Session> {
     try {
-      const session = await sessionsOf(this.#clerk, this.#ports).open({ ttl: TTL_MS, suspend: false })
+      const session = await sessionsOf(this.#clerk, this.#ports).open({ ttl: TTL_MS, suspend: false, failFast: false })
       const lapsed = plainAbort(() => void session.signal.aborted)
       whenAborted(session.signal, () => {
         this.#cancelLinger()
@@ -78,6 +79,9 @@ export class WaitingSession {
       })
       this.#session = session
       this.#lapsed = lapsed
+      // The end of the session wakes all waiters, and removes them from their queues.
+      const cancelDrain = drainOf(this.#clerk).onBegin(() => void this.#end())
+      whenAborted(session.signal, cancelDrain)
       return session
     } finally {
       this.#opening = undefined
@@ -104,9 +108,7 @@ export class WaitingSession {
   leave(holding: Holding, session: Index): void {
     const release = encodeRelease(holding.lock, holding.owner, 0, session)
     // If this request fails, the place in the queue expires with the session, and a held lock expires with its ttl.
-    heldResourcesOf(this.#clerk)
-      .track(this.#clerk.submit(release))
-      .catch(() => undefined)
+    void tryToFree(this.#clerk, (options) => this.#clerk.submit(release, options))
   }
 
   async #end(): Promise<void> {

@@ -3,6 +3,7 @@
 // shows the store at one index, and needs no key history.
 import { CoppiceError, copyOf, whenAborted, type Change, type Index } from '@coppice/protocol'
 import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
+import { inContext } from '@coppice/clerk/internal/helpers'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { plainAbort } from '../calls/abort.js'
@@ -55,8 +56,8 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   /** Set if the codec checks writes against earlier reads. */
   readonly #reads: MirrorReads<V> | undefined
   readonly #invalid = new Map<string, InvalidValueError>()
-  readonly #changeListeners = new Set<(changes: readonly MirrorChange<V>[]) => void>()
-  readonly #connectionListeners = new Set<(connected: boolean) => void>()
+  readonly #changeListeners = new Map<unknown, (changes: readonly MirrorChange<V>[]) => void>()
+  readonly #connectionListeners = new Map<unknown, (connected: boolean) => void>()
   readonly #closing = plainAbort()
   #handle: WatchHandle | undefined
   /** All calls of `waitFor` share one request for progress. */
@@ -204,12 +205,12 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
    * ends the calls. An error of a listener becomes an unhandled rejection.
    */
   onChange(listener: (changes: readonly MirrorChange<V>[]) => void): () => void {
-    return listen(this.#changeListeners, listener)
+    return listen(this.#clerk, this.#changeListeners, listener)
   }
 
   /** Calls `listener` when `connected` changes or `error` is set. Returns a function that ends the calls. */
   onConnection(listener: (connected: boolean) => void): () => void {
-    return listen(this.#connectionListeners, listener)
+    return listen(this.#clerk, this.#connectionListeners, listener)
   }
 
   /** Stops following the store. The content stays readable, and no listener is called any more. */
@@ -244,14 +245,8 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     const { signal } = this.#closing
     const updates: Updates = new Map([...this.#versions.keys()].map((key) => [key, undefined]))
     let [from, newest] = [Infinity, this.#index]
-    const range = rangeOf(
-      this.#clerk,
-      this.#ports,
-      this.#view,
-      { prefix: this.#prefix, signal },
-      'range',
-      (each) => each,
-    )
+    const options = { prefix: this.#prefix, signal, failFast: false }
+    const range = rangeOf(this.#clerk, this.#ports, this.#view, options, 'range', (each) => each)
     for await (const { entries, index } of range.pages()) {
       for (const entry of entries) this.#add(updates, entry.key, entry)
       from = Math.min(from, index)
@@ -269,6 +264,8 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
    */
   #watch(updates: Updates, from: Index, newest: Index): Promise<Index> {
     const { signal } = this.#closing
+    // The codec and `onInvalid` run in the async context of the call that has opened the mirror.
+    const show = inContext(this.#clerk, (index: Index) => this.#show(updates, index))
     return new Promise((resolve, reject) => {
       if (signal.aborted) return resolve(from)
       const stop = (next: Index): void => {
@@ -282,7 +279,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
           watch.consumed(size)
           this.#add(updates, topic, kind === CHANGE_PUT ? { value: payload, version: index } : undefined)
           const following = batch[i + 1]?.index ?? next
-          if (following > index && following >= newest) this.#show(updates, following)
+          if (following > index && following >= newest) show(following)
         }
         lastChange = batch.at(-1)!.index
       }
@@ -290,7 +287,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
       const synced = (next: Index): void => {
         if (next < newest) stop(next)
         // A replica that has taken over in the middle of an operation may not know yet that it is committed.
-        else if (next > lastChange) this.#show(updates, next)
+        else if (next > lastChange) show(next)
       }
       const end = (error: CoppiceError): void => {
         stopListening()
@@ -338,7 +335,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     this.#failures = 0
     this.#setConnected(true)
     for (const error of errors) notify([this.#onInvalid], error)
-    if (changes.length > 0) notify(this.#changeListeners, changes)
+    if (changes.length > 0) notify(this.#changeListeners.values(), changes)
   }
 
   /** Leaves out a key that is not UTF-8, because its text would also be that of other keys. */
@@ -352,7 +349,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   #setConnected(connected: boolean): void {
     if (connected === this.#connected) return
     this.#connected = connected
-    notify(this.#connectionListeners, connected)
+    notify(this.#connectionListeners.values(), connected)
   }
 
   #fail(error: Error): void {
@@ -360,7 +357,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     this.#error = error
     this.#reads?.close()
     this.#connected = false
-    notify(this.#connectionListeners, false)
+    notify(this.#connectionListeners.values(), false)
   }
 }
 
@@ -373,9 +370,13 @@ function versionOf(write: unknown): Index | undefined {
   return version as Index | undefined
 }
 
-function listen<L>(listeners: Set<L>, listener: L): () => void {
+function listen<T>(
+  clerk: ClerkLike,
+  listeners: Map<unknown, (event: T) => void>,
+  listener: (event: T) => void,
+): () => void {
   checkFunction(listener, 'mirror: the listener')
-  listeners.add(listener)
+  listeners.set(listener, inContext(clerk, listener))
   return () => void listeners.delete(listener)
 }
 

@@ -3,10 +3,10 @@ import type { CoppiceError, Millis } from '@coppice/protocol'
 import { callName, type ClerkLike } from '@coppice/clerk/core'
 import { OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.js'
 import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/operations/permit-names.js'
-import { Budget } from '../calls/budget.js'
+import type { Budget } from '../calls/budget.js'
 import { lockBusy, lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.js'
 import { Turn } from '../locks/turns.js'
-import { waitMsOf } from '../locks/wait-rules.js'
+import { waitBudget, waitMsOf } from '../locks/wait-rules.js'
 import type { KvPorts } from '../ports.js'
 import { invalid } from '../values/codecs.js'
 import { isIntegerFrom } from '../values/integers.js'
@@ -39,7 +39,7 @@ export class PermitCall {
     this.name = name
     this.options = options
     this.waitMs = waitMsOf(options)
-    this.budget = new Budget(clerk, ports, options, this.waitMs)
+    this.budget = waitBudget(clerk, ports, options)
     this.turn = new Turn(clerk, name, this.budget)
     this.#limit = limit
     this.#weight = weight
@@ -63,7 +63,8 @@ export class PermitCall {
   /** The options with which a lock is awaited for the rest of this call. */
   patience(): LockOptions {
     const { signal, timeout } = this.options
-    return this.waitMs === undefined ? this.budget.rest('semaphore') : { signal, timeout, wait: this.leftMs }
+    const { failFast } = this.budget
+    return this.waitMs === undefined ? this.budget.rest('semaphore') : { signal, timeout, failFast, wait: this.leftMs }
   }
 
   /** The error of a call that has no time left. */

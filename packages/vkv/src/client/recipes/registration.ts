@@ -3,6 +3,7 @@
 // of the key does not make it permanent.
 import { CoppiceError, copyOf, isPermanent, type Duration, type Index } from '@coppice/protocol'
 import { observed } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
 import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { encodePut } from '../../core/wire/operations/operations.js'
 import { plainAbort } from '../calls/abort.js'
@@ -36,6 +37,7 @@ export class Registration<V, W = never> {
   /** The latest write, until the key is found to be missing. */
   #written: { readonly session: Session; readonly version: Index } | undefined
   #error: Error | undefined
+  #cancelDrain: (() => void) | undefined
 
   private constructor(ports: KvPorts, part: TxnPart<unknown, V>, key: unknown, value: V, options: RegisterOptions) {
     this.#ports = ports
@@ -65,6 +67,9 @@ export class Registration<V, W = never> {
       if (!registration.#closing.signal.aborted) warnOfEnd(part.clerk, 'registration', part.view.nameOf(key), error)
       registration.#fail(error)
     })
+    // Others should stop sending work to a process that is about to end.
+    const drain = drainOf(part.clerk)
+    registration.#cancelDrain = drain.onBegin(() => registration.#fail(drain.error('register')))
     return registration
   }
 
@@ -90,15 +95,20 @@ export class Registration<V, W = never> {
     )
   }
 
-  /** Deletes the key, unless another process has registered it since. If this fails, the key expires after the ttl. */
+  /**
+   * Deletes the key, unless another process has registered it since. If this fails, the key expires after the ttl. It
+   * waits and fails like the `close` of its session.
+   */
   async close(options?: Options): Promise<void> {
     if (this.#closing.signal.aborted) return
     this.#closing.abort(undefined)
+    this.#cancelDrain?.()
     await this.#session?.close(options)
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
+  /** Like `close`, but never fails. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close().catch(() => undefined)
   }
 
   async #keep(): Promise<never> {
@@ -106,7 +116,7 @@ export class Registration<V, W = never> {
     const { signal } = this.#closing
     for (let failures = 0; ; failures++) {
       try {
-        if (this.#written === undefined) await this.#write({ signal })
+        if (this.#written === undefined) await this.#write({ signal, failFast: false })
         const { session, version } = this.#written!
         const filter = { stream: STREAM_KEYS, topic: this.#key, exact: true, from: version + 1 }
         // A put is not undone, because two processes with the same key would overwrite each other forever.
@@ -145,8 +155,11 @@ export class Registration<V, W = never> {
   }
 
   async #openSession(budget: Budget): Promise<Session> {
-    const { timeout } = budget.rest('register')
-    const session = await sessionsOf(this.#part.clerk, this.#ports).open({ ...this.#sessionOptions, timeout }, true)
+    const { timeout, failFast } = budget.rest('register')
+    const session = await sessionsOf(this.#part.clerk, this.#ports).open(
+      { ...this.#sessionOptions, timeout, failFast },
+      true,
+    )
     this.#session = session
     if (this.#closing.signal.aborted) await session.close()
     return session

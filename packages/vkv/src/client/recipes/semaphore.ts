@@ -1,5 +1,6 @@
 // A weighted semaphore (PROTOCOL 9). Each permit is a lock of its own, which the store grants while there is room.
 import { observed, type ClerkLike } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
 import { MAX_SEMAPHORE_LIMIT } from '../../core/wire/operations/permit-names.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { requestLock, type HeldLock, type LockOptions } from '../locks/lock.js'
@@ -62,9 +63,11 @@ export class Semaphore<Permit extends HeldLock = HeldLock> {
     checkFunction(work, 'withPermit')
     const permit = await this.acquire(options)
     permit.keep()
+    const leave = drainOf(this.#clerk).work.enter()
     try {
       return await work(permit)
     } finally {
+      leave()
       await release(permit)
     }
   }
@@ -72,7 +75,7 @@ export class Semaphore<Permit extends HeldLock = HeldLock> {
 
 /** Obtains a permit from the store, or else by the protocol of older stores. */
 async function acquire(call: PermitCall): Promise<HeldLock> {
-  const failures = new Failures()
+  const failures = new Failures(call.budget)
   try {
     do {
       try {

@@ -2,11 +2,10 @@
 // keep-alive. The keys that are bound to the session are then deleted. The session's signal is aborted before any other
 // client can see that the keys are gone.
 import { CoppiceError, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
-import { warnOfOptions, type ClerkLike } from '@coppice/clerk/core'
+import { warnOfOptions, type CallOptions, type ClerkLike } from '@coppice/clerk/core'
 import { END_CLOSED } from '../../core/wire/changes.js'
 import { decodeDone } from '../../core/wire/replies/replies.js'
 import { encodeEndSession } from '../../core/wire/operations/session-operations.js'
-import { heldResourcesOf } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { Hold, type HoldState } from '../calls/hold.js'
 import { paramsOf, safeSessionMs } from '../calls/safe-time.js'
@@ -119,19 +118,22 @@ export class Session {
   }
 
   /**
-   * Ends the session and deletes its keys. The call has no effect if the session was already lost or was ended by
-   * `db.close()`.
+   * Ends the session and deletes its keys. If it is already lost, this neither waits nor fails, and if it is suspended,
+   * it waits for at most a second. It fails only if the store has not answered while the session still lasts.
    */
   async close(options?: Options): Promise<void> {
     warnOfOptions(this.#clerk, options, KNOWN.call, 'close')
     const budget = new Budget(this.#clerk, this.#ports, options)
     if (this.#failed) return
-    this.lose('it was closed')
-    await heldResourcesOf(this.#clerk).returning(endSession(this.#clerk, this.id, END_CLOSED, budget))
+    const end = (): void => this.lose('it was closed')
+    await this.#hold.giveUp(end, budget, `session ${this.id}`, (call) =>
+      endSession(this.#clerk, this.id, END_CLOSED, call),
+    )
   }
 
+  /** Like `close`, but never fails: a session that could not be closed expires. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close()
+    await this.close().catch(() => undefined)
   }
 
   #safeMs(): Millis {
@@ -140,8 +142,8 @@ export class Session {
 }
 
 /** Returns whether the session existed. */
-export async function endSession(clerk: ClerkLike, id: Index, why: number, budget: Budget): Promise<boolean> {
-  return decodeDone(await clerk.submit(encodeEndSession(id, why), budget.next(`session ${id}`)))
+export async function endSession(clerk: ClerkLike, id: Index, why: number, options: CallOptions): Promise<boolean> {
+  return decodeDone(await clerk.submit(encodeEndSession(id, why), options))
 }
 
 function ended(id: Index, why: string): CoppiceError {

@@ -12,6 +12,7 @@ import {
   type Duration,
 } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
 import { END_REVOKED } from '../../core/wire/changes.js'
 import { encodeRange, TABLE_SESSIONS } from '../../core/wire/queries/queries.js'
 import {
@@ -107,6 +108,7 @@ export class Sessions {
       throw invalid(`the name of a session has ${name.length} bytes, above the limit of ${MAX_SESSION_NAME_BYTES}`)
     }
     const budget = new Budget(this.#clerk, this.#ports, options)
+    drainOf(this.#clerk).admit('session')
     const open = (asSticky: boolean) =>
       heldResourcesOf(this.#clerk).track(this.#open(ttlMs, name, asSticky, options, budget))
     if (!isSticky) return open(false)
@@ -175,7 +177,7 @@ export class Sessions {
   /** Ends any client's session by its id, and returns whether it existed. */
   revoke(id: Index, options?: Options): Promise<boolean> {
     if (!isIntegerFrom(1, id)) throw invalid(`${id} is not a valid session id`)
-    return endSession(this.#clerk, id, END_REVOKED, new Budget(this.#clerk, this.#ports, options))
+    return endSession(this.#clerk, id, END_REVOKED, new Budget(this.#clerk, this.#ports, options).next(`session ${id}`))
   }
 
   /** Closes all sessions when the connection closes gracefully. */

@@ -60,8 +60,8 @@ async function completed(
   // Only a working copy (a local copy that is edited offline) sets `lineage`. A working copy fetches the missing
   // changes itself, so return a partial answer.
   if (lineage !== undefined) return { ...answer, partial: true }
-  const { signal, timeoutMs } = budget.next('merge')
-  const stored = await getMergeable(writing, key, { signal, timeoutMs })
+  const { signal, timeoutMs, failFast } = budget.next('merge')
+  const stored = await getMergeable(writing, key, { signal, timeoutMs, failFast })
   return stored === undefined ? answer : { ok: true, version: stored.version, value: stored.value }
 }
 

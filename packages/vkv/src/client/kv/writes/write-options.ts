@@ -104,7 +104,11 @@ export function refusal(
     case 'sessionEnded':
       return notApplied(`${what}: session ${reply.session} has ended`, 'SESSION_ENDED', tried)
     case 'reused':
-      return notApplied(`${what}: its idempotency key was used for another operation`, 'IDEMPOTENCY_CONFLICT', tried)
+      return notApplied(
+        `${what}: its idempotency key was used for another operation, and that earlier call was applied; this call has written nothing`,
+        'IDEMPOTENCY_CONFLICT',
+        tried,
+      )
     case 'mergeable':
       return notApplied(
         `${what}: the key has a mergeable value; use merge(), or delete the key first`,

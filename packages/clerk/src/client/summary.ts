@@ -1,0 +1,19 @@
+// The short form in which a client is logged. Its fields include buffers with recent keys and values.
+import type { Epoch, GroupName } from '@coppice/protocol'
+import type { ClerkLike, ConnectionState } from './api.js'
+
+/** What `JSON.stringify` and `console.log` show of a client. */
+export interface ClientSummary {
+  readonly state: ConnectionState
+  /** Undefined until the client has found the cluster, like `epoch`. */
+  readonly group: GroupName | undefined
+  readonly epoch: Epoch | undefined
+}
+
+/** @internal The name of the method that Node's `console.log` calls. */
+export const INSPECT: unique symbol = Symbol.for('nodejs.util.inspect.custom')
+
+/** @internal */
+export function summaryOf({ state = 'connected', configuration }: ClerkLike): ClientSummary {
+  return { state, group: configuration?.group, epoch: configuration?.epoch }
+}

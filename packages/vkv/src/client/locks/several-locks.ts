@@ -1,0 +1,111 @@
+// Holds several locks at once. All clients take locks in the byte order of their names, so they cannot deadlock.
+import { Deadline, whenAborted, type AbortSignalLike } from '@coppice/protocol'
+import { observed, type ClerkLike } from '@coppice/clerk/core'
+import { drainOf } from '@coppice/clerk/internal/helpers'
+import { compareBytes } from '../../core/table/compare-bytes.js'
+import { MAX_GUARDS } from '../../core/wire/operation-parts.js'
+import { plainAbort } from '../calls/abort.js'
+import { checkOptions, KNOWN } from '../calls/known-options.js'
+import { textKv, type Kv } from '../kv/kv.js'
+import type { KvPorts } from '../ports.js'
+import { checkFunction, invalid, kindOf, nameBytes, nameText } from '../values/codecs.js'
+import { lockRequest, requestLock, type HeldLock, type LockOptions } from './lock.js'
+import { waitBudget, waitMsOf } from './wait-rules.js'
+
+/** Options of `withLocks`. `wait` and `timeout` apply to all locks together. */
+export type LocksOptions = Omit<LockOptions, 'token' | 'suspend'>
+
+/** The locks under which the work of `withLocks` runs. */
+export interface HeldLocks {
+  /** Aborted when any of the locks is lost, before another client can hold it, and when the work has ended. */
+  readonly signal: AbortSignalLike
+  /** A view of the store whose writes the server rejects with FENCED once any of the locks has been lost. */
+  readonly kv: Kv
+  /** Each lock, with its `token` and `taken`, in the order of the given names. */
+  readonly locks: readonly HeldLock[]
+}
+
+const byBytes = (a: Uint8Array, b: Uint8Array): number => compareBytes(a, 0, a.length, b, 0, b.length)
+
+/**
+ * Acquires all the locks or none, and returns them in the order of `names`. A name that is given twice is locked once.
+ * `onLocked` gets the number of locks that are held so far.
+ */
+export async function acquireLocks(
+  clerk: ClerkLike,
+  ports: KvPorts,
+  names: readonly (string | Uint8Array)[],
+  options: LocksOptions,
+  onLocked?: (count: number) => Promise<void>,
+): Promise<HeldLock[]> {
+  const sorted = names
+    .map((name, place) => ({ name: nameBytes(name, 'lock name', ports.text), place }))
+    .sort((a, b) => byBytes(a.name, b.name))
+  const budget = waitBudget(clerk, ports, options)
+  const waitMs = waitMsOf(options)
+  const waiting = waitMs === undefined ? undefined : new Deadline(clerk.clock, waitMs)
+  const optionsOfNext = (): LockOptions => {
+    const rest = { ...options, ...budget.rest('lock'), suspend: false }
+    return waiting === undefined ? rest : { ...rest, timeout: options.timeout, wait: waiting.leftMs }
+  }
+  for (;;) {
+    const held: HeldLock[] = []
+    const byPlace: HeldLock[] = []
+    try {
+      for (const { name, place } of sorted) {
+        if (held.length === 0 || byBytes(name, held.at(-1)!.name) !== 0) {
+          const next = optionsOfNext()
+          const request = { ...lockRequest(clerk, ports, name, next), isAdmitted: held.length > 0 }
+          held.push(await requestLock(clerk, ports, request, next))
+          await onLocked?.(held.length)
+        }
+        byPlace[place] = held.at(-1)!
+      }
+    } catch (error) {
+      giveBackUnused(held)
+      throw error
+    }
+    if (held.every(({ valid }) => valid)) return byPlace
+    // A lock was lost during the wait for a later one. Taking it again now would break the order.
+    giveBackUnused(held)
+  }
+}
+
+/**
+ * Gives up locks under which nothing was done, without waiting. The next holder must still learn that an earlier one
+ * has left its work incomplete. A lock that cannot be given up expires.
+ */
+export function giveBackUnused(locks: readonly HeldLock[]): void {
+  for (const lock of locks.toReversed())
+    (lock.taken === 'free' ? lock.release() : lock.abandon()).catch(() => undefined)
+}
+
+/** Runs `work` while holding all the locks, and releases them whatever happens. */
+export async function withLocks<T>(
+  clerk: ClerkLike,
+  ports: KvPorts,
+  names: readonly (string | Uint8Array)[],
+  options: LocksOptions,
+  work: (held: HeldLocks) => Promise<T> | T,
+): Promise<T> {
+  checkOptions(options, KNOWN.withLocks, 'withLocks')
+  checkFunction(work, 'withLocks')
+  if (!Array.isArray(names)) throw invalid(`withLocks: the names must be an array, not ${kindOf(names)}`)
+  if (names.length === 0 || names.length > MAX_GUARDS)
+    throw invalid(`withLocks: expected 1 to ${MAX_GUARDS} names, not ${names.length}`)
+  const key = (): string => names.map((name) => nameText(name, ports.text)).join(', ')
+  const locks = await observed(clerk, 'lock', key, () => acquireLocks(clerk, ports, names, options))
+  const distinct = [...new Set(locks)]
+  const abort = (ports.newAbort ?? plainAbort)(() => distinct.forEach((lock) => void lock.valid))
+  for (const { signal } of distinct) whenAborted(signal, () => abort.abort(signal.reason))
+  const kv = textKv(clerk, ports).guarded(distinct.map(({ guard }) => guard))
+  const leave = drainOf(clerk).work.enter()
+  try {
+    return await work({ signal: abort.signal, kv, locks })
+  } finally {
+    leave()
+    // The loss of one lock may have interrupted the work under all of them. A lock that cannot be given up expires.
+    const isIntact = distinct.every(({ valid }) => valid)
+    await Promise.allSettled(distinct.map((lock) => (isIntact ? lock.release() : lock.abandon())))
+  }
+}

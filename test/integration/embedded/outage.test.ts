@@ -1,0 +1,125 @@
+// What a program sees while its cluster is down: giving up what is lost, and the option `failFast`.
+import { once } from 'node:events'
+import { open } from '@coppice/vkv'
+import { expect, onTestFinished, test } from 'vitest'
+import { freeAddress } from '../../kit/ports.mjs'
+import { seats } from '../../unit/machine/seats.js'
+import { settlesAtOnce, start } from './start.js'
+
+/** No call can end by this timeout within a test. */
+const PATIENT = { timeout: '1h' }
+const FAILED_FAST = { code: 'UNAVAILABLE', outcome: 'not-applied', retryable: true, attempts: 0 }
+
+test.each([false, true])('giving up what is lost neither waits nor fails (suspend: %s)', async (suspend) => {
+  const { cluster, db } = await start({}, { ...PATIENT, suspend })
+  const semaphore = db.semaphore('permits', { limit: 1 })
+  const holders = [await db.lock('a'), await db.lock('b'), await semaphore.acquire()] as const
+  const [lead, session, registration] = [await db.elect('c'), await db.session(), await db.kv.register('d', '')]
+  const cache = db.cached()
+  await cache.get('key')
+  await cluster.partition(['client'], cluster.ids)
+  await cluster.advance('1m')
+  await cluster.crash('r1')
+  await cluster.heal()
+  await expect.poll(() => db.state).toBe('reconnecting')
+
+  const { signal } = lead
+  const calls = {
+    release: () => holders[0].release({ signal }),
+    abandon: () => holders[1].abandon(),
+    permit: () => holders[2].release(),
+    resign: () => lead.resign(),
+    session: () => session.close(),
+    registration: () => registration.close(),
+    cache: () => cache.close(),
+  }
+  for (const [name, call] of Object.entries(calls)) expect(await settlesAtOnce(call()), name).toBe(true)
+  for (const each of [...holders, lead, session, registration, cache])
+    expect(await settlesAtOnce(each[Symbol.asyncDispose]())).toBe(true)
+})
+
+test('a release in an outage fails only while the lock lasts, and a disposal never does', async () => {
+  const { cluster, db, other } = await start({}, { timeout: 300 })
+  const [long, disposed] = [
+    await db.lock('a', { ttl: '1h', ...PATIENT }),
+    await db.lock('b', { ttl: '1h', ...PATIENT }),
+  ]
+  const short = await db.lock('c', { ttl: '1s', ...PATIENT })
+  await cluster.crash('r1')
+  await short.release(PATIENT)
+  await expect(long.release()).rejects.toMatchObject({ code: expect.stringMatching(/UNAVAILABLE|TIMEOUT/) })
+  await disposed[Symbol.asyncDispose]()
+  await cluster.restart('r1')
+  await long.release(PATIENT)
+  expect((await other.lock('a', { wait: 0 })).taken).toBe('free')
+})
+
+test('a campaign leads again after an outage, also on a connection with failFast', async () => {
+  const { cluster, db } = await start({}, { failFast: true })
+  const tokens: number[] = []
+  for await (const lead of db.campaign('scheduler', { ttl: '1s' })) {
+    if (tokens.push(lead.token) === 2) break
+    await Promise.all([lead.signal.aborted || once(lead.signal, 'abort'), cluster.crash('r1')])
+    setTimeout(() => void cluster.restart('r1'), 300)
+  }
+  expect(tokens[1]).toBeGreaterThan(tokens[0]!)
+  expect(await db.leader('scheduler')).toBeUndefined()
+})
+
+test.each(['connection', 'call'])(
+  'with failFast on the %s, every kind of call fails until a member is back',
+  async (where) => {
+    const { cluster, db } = await start({}, { ...PATIENT, failFast: where === 'connection' })
+    const options = where === 'call' ? { failFast: true } : undefined
+    const { kv } = db
+    const [lock, mirror] = [await db.lock('held', { ttl: '1h' }), await kv.mirror()]
+    await cluster.crash('r1')
+    await expect.poll(() => db.state).toBe('reconnecting')
+    const calls = {
+      get: () => kv.get('k', options),
+      put: () => kv.put('k', 'v', options),
+      update: () => kv.update('k', () => 'v', options),
+      txn: () => kv.txn().put('k', 'v').commit(options),
+      range: () => kv.count({ ...options }),
+      deleteRange: () => kv.deleteRange({ prefix: 'k', ...options }),
+      watch: () => kv.watch('k', options).next(),
+      mirror: () => kv.mirror('k', options),
+      register: () => kv.register('k', 'v', options),
+      cached: () => db.cached().get('k', options),
+      lock: () => db.lock('k', { wait: '1h', ...options }),
+      withLocks: () => db.withLocks(['k', 'l'], { wait: '1h', ...options }, () => undefined),
+      permit: () => db.semaphore('k', { limit: 1 }).acquire({ wait: '1h', ...options }),
+      observe: () => db.observe('k', options).next(),
+      session: () => db.session(options),
+      time: () => db.time(options),
+      machine: () => db.machine(seats).free(undefined, options),
+    }
+    for (const [name, call] of Object.entries(calls)) await expect(call(), name).rejects.toMatchObject(FAILED_FAST)
+    await lock.release(options)
+    const patient = kv.put('patient', 'v', { failFast: false })
+
+    await cluster.restart('r1')
+    await mirror.waitFor(await patient, { failFast: false })
+    expect([...mirror.keys()]).toEqual(['patient'])
+    expect((await db.lock('held', { wait: 0, ...options })).taken).toBe('free')
+  },
+)
+
+test('with failFast, a client that has never found its cluster fails its calls', async () => {
+  const db = open([await freeAddress()], { ...PATIENT, failFast: true })
+  onTestFinished(() => db.close())
+  await expect(db.kv.put('k', 'v')).rejects.toMatchObject(FAILED_FAST)
+  await expect(db.kv.get('k', { failFast: 1 as never })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+})
+
+test('with failFast, a write that has been sent waits for its outcome', async () => {
+  const { cluster, db } = await start({}, { ...PATIENT, failFast: true })
+  await db.kv.put('first', 'v')
+  await cluster.pause('r1')
+  const sent = db.kv.increment('count')
+  await new Promise((resolve) => setTimeout(resolve, 0))
+  await cluster.crash('r1')
+  await expect(db.kv.get('count')).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  await cluster.restart('r1')
+  expect((await sent).value).toBe(1)
+})
