@@ -27,6 +27,7 @@ import {
   publicPackages,
   reexport,
   specifierOf,
+  writeEntryModule,
   writeIfChanged,
 } from './package/entries.mjs'
 import { beginPack } from './package/packing.mjs'
@@ -151,7 +152,7 @@ function compileAdapters(entries) {
 /** Writes the ECMAScript module of `coppice/NAME`, and its types. */
 async function writeEntry(entry, generics) {
   const [code, types, target] = [join(DIST, ENTRY_DIR, entry.path), join(DIST, entry.path), join(DIST, entry.file)]
-  writeIfChanged(`${code}.js`, reexport(specifierOf(code, target), entry))
+  writeEntryModule(code, reexport(specifierOf(code, target), entry))
   writeIfChanged(`${types}.d.ts`, reexport(specifierOf(types, target), entry))
   const kinds = await (entry.isAdapter ? declaredExports(target) : loadedExports(target))
   writeIfChanged(`${types}.d.cts`, commonJsTypes(`./${posix.basename(entry.path)}.js`, kinds, generics))

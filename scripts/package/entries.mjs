@@ -1,7 +1,7 @@
 // The entry points of the package `coppice`: `coppice` is `@coppice/vkv`, and `coppice/NAME` is `@coppice/NAME`.
 // This file uses only Node's built-in modules, because it is loaded before anything is installed.
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { dirname, join, posix, relative, sep } from 'node:path'
+import { basename, dirname, join, posix, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -67,7 +67,8 @@ export const isPublic = ({ name }) => !OWN_ENTRIES.has(name) && !name.includes('
 
 /** The code and the types of an entry point, for `import` and for `require`, relative to `dist`. */
 export function entryFiles({ path }) {
-  return [`${ENTRY_DIR}/${path}.js`, `${ENTRY_DIR}/${path}.cjs`, `${path}.d.ts`, `${path}.d.cts`]
+  const code = ['js', 'sync.cjs', 'cjs'].map((ending) => `${ENTRY_DIR}/${path}.${ending}`)
+  return [...code, `${path}.d.ts`, `${path}.d.cts`]
 }
 
 /** Replaces a file atomically, and leaves it untouched if it already has this content. */
@@ -85,6 +86,15 @@ export function reexport(specifier, { hasDefault }) {
 }
 
 /**
+ * Writes the ECMAScript module `code`.js, and the file through which Node requires it. Node 22.12 warns about the `require` of
+ * such a module, unless the caller is in node_modules.
+ */
+export function writeEntryModule(code, content) {
+  writeIfChanged(`${code}.js`, content)
+  writeIfChanged(`${code}.sync.cjs`, `module.exports = require('./${basename(code)}.js')\n`)
+}
+
+/**
  * Writes entry points into `dist` that forward to the `@coppice/*` packages instead of copies of them. With these,
  * programs in a clone import `coppice` and get the latest build.
  */
@@ -93,7 +103,7 @@ export function writeForwardingEntries(dist) {
     // Adapters are not workspaces, so they cannot be imported by name.
     const target = (from) => (entry.isAdapter ? specifierOf(from, join(root, entry.file)) : entry.name)
     const [code, types] = [join(dist, ENTRY_DIR, entry.path), join(dist, entry.path)]
-    writeIfChanged(`${code}.js`, reexport(target(code), entry))
+    writeEntryModule(code, reexport(target(code), entry))
     writeIfChanged(`${code}.cjs`, `module.exports = require('${target(code)}')\n`)
     for (const extension of ['d.ts', 'd.cts']) writeIfChanged(`${types}.${extension}`, reexport(target(types), entry))
   }

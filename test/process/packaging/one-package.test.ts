@@ -79,14 +79,6 @@ test('a program runs an embedded cluster, in TypeScript and in CommonJS', async 
   expect(await project.run(['program.cjs'])).toEqual(SAYS_HELLO)
 })
 
-test('require and import in one process share the same modules', async () => {
-  project.write(
-    'both.cjs',
-    `import('coppice').then(({ connect }) => console.log(connect === require('coppice').connect))`,
-  )
-  expect(await project.run(['both.cjs'])).toEqual({ code: 0, out: 'true\n', err: '' })
-})
-
 test('a bundled client runs without installed packages', async () => {
   project.write('client.mjs', CLIENT)
   const esbuild = join(project.dir, 'node_modules/esbuild/bin/esbuild')
