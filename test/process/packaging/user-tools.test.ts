@@ -1,0 +1,146 @@
+// The packed package in the tools of a user: Jest, a `require` that cannot load ECMAScript modules, and a compiler that
+// writes declaration files.
+import { cpSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { entriesOf, isPublic, publicPackages } from '../../../scripts/package/entries.mjs'
+import { ForeignProject } from '../support/foreign-project.js'
+import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST } from '../support/jest.js'
+import { platformNamed } from '../support/platforms.js'
+import { unexportedTypes } from '../support/public-types.js'
+import { installedFromNpm } from '../support/runtimes.js'
+import { INSTALL_MS } from '../support/tarball.js'
+import { unpackTodaysPackage } from '../support/unpacked-package.js'
+
+const project = new ForeignProject()
+const dist = join(project.dir, 'node_modules/coppice/dist')
+const entries = entriesOf(publicPackages())
+const specifierOf = ({ path }: { path: string }) => (path === 'index' ? 'coppice' : `coppice/${path}`)
+/** As on Node before 20.19 and 22.12. */
+const AS_OLDER_NODE = '--no-experimental-require-module'
+
+beforeAll(async () => {
+  await unpackTodaysPackage(project.dir)
+  project.write('package.json', '{}')
+}, INSTALL_MS)
+afterAll(() => project.remove())
+
+test('Jest needs no configuration', { timeout: INSTALL_MS }, async () => {
+  project.write('manual.test.js', MANUAL_TEST)
+  project.write('broad.test.js', BROAD_TEST)
+  await expectPasses(project, 3, [join(await installedFromNpm('jest', JEST_VERSION), 'jest/bin/jest.js')])
+})
+
+test('Node 22.12 requires the ECMAScript modules without a warning', { timeout: INSTALL_MS }, async ({ skip }) => {
+  const platform = platformNamed('Node 22.12')
+  const [command] = (await platform.install(platform)) ?? []
+  if (command === undefined) return skip('needs micromamba')
+  project.write(
+    'one.cjs',
+    `const { open } = require('coppice')\nimport('coppice').then((all) => console.log(all.open === open))`,
+  )
+  expect(await project.run(['one.cjs'], { command })).toEqual({ code: 0, out: 'true\n', err: '' })
+})
+
+test('the CommonJS build has the exports of the other, and each recognizes the errors of the other', async () => {
+  // This entry point is the program of a worker thread.
+  const names = entries.map(specifierOf).filter((name: string) => !name.endsWith('/thread'))
+  project.write(
+    'copies.cjs',
+    `const assert = require('node:assert/strict')
+    const recognized = new Set()
+    void (async () => {
+      for (const name of ${JSON.stringify(names)}) {
+        const [required, imported] = [require(name), await import(name)]
+        assert.deepEqual(Object.keys(required).sort(), Object.keys(imported), name)
+        if (!${JSON.stringify(entries.filter(isPublic).map(specifierOf))}.includes(name)) continue
+        for (const [key, type] of Object.entries(required)) {
+          if (!(type?.prototype instanceof Error)) continue
+          assert.notEqual(type, imported[key])
+          const error = Object.create(type.prototype)
+          assert(!(error instanceof class extends type {}) && !(new Error() instanceof type) && !(null instanceof type))
+          if (error instanceof imported[key]) recognized.add(key)
+          else console.error(key)
+        }
+      }
+      const { CompactedError, CoppiceError, InvalidValueError } = require('coppice')
+      const compacted = new (await import('coppice')).CompactedError(1, 2)
+      console.log([CompactedError, CoppiceError, InvalidValueError].map((type) => compacted instanceof type).join())
+      console.log(recognized.size > 10)
+    })()`,
+  )
+  const { code, out, err } = await project.run([AS_OLDER_NODE, 'copies.cjs'])
+  expect({ code, out }, err).toEqual({ code: 0, out: 'true,true,false\ntrue\n' })
+  // These classes are internal, or a deprecated name of such a class.
+  expect(new Set(err.trim().split('\n'))).toEqual(
+    new Set('BackupError DecodeError HistoryError HttpError InvariantError Refusal ValueNotLoaded'.split(' ')),
+  )
+})
+
+test('the chunks that the CommonJS build loads late need no ECMAScript module either', async () => {
+  const chunks = readdirSync(join(dist, 'commonjs')).map((file) => join(dist, 'commonjs', file))
+  const late = chunks.flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/=> require\("\.\/([^"]+)"\)/g)])
+  expect(late.length).toBeGreaterThan(10)
+  project.write(
+    'late.cjs',
+    late.map(([, file]) => `require(${JSON.stringify(join(dist, 'commonjs', file!))})`).join('\n'),
+  )
+  expect(await project.run([AS_OLDER_NODE, 'late.cjs'])).toEqual({ code: 0, out: '', err: '' })
+})
+
+test('a required cluster and client work with an imported state machine and imported working copies', async () => {
+  project.write(
+    'mixed.cjs',
+    `const { startEmbedded } = require('coppice/embedded')
+    void (async () => {
+      const { command, defineMachine } = await import('coppice/machine')
+      const { counter, openWorkspace } = await import('coppice/mergeable')
+      const commands = { add: command((state) => ++state.n) }
+      const tally = defineMachine({ name: 'tally', version: 1, initial: () => ({ n: 0 }), commands })
+      const cluster = await startEmbedded({ replicas: 1, groups: { tally } })
+      console.log(await (await cluster.connect({ group: 'tally' })).machine(tally).add())
+      const workspace = await openWorkspace(() => cluster.connect(), { dir: 'copies' })
+      const copy = await workspace.open('visits', counter())
+      copy.edit((visits) => visits.add(2))
+      await copy.sync()
+      console.log(copy.view)
+      await workspace.close()
+      await cluster.close()
+    })()`,
+  )
+  expect(await project.run([AS_OLDER_NODE, 'mixed.cjs'])).toEqual({ code: 0, out: '1\n2\n', err: '' })
+})
+
+test('the signatures of all public entry points name only types that a user can import', () => {
+  expect(unexportedTypes(dist)).toEqual([])
+})
+
+test.each(['mts', 'cts'])('the declarations of a shared .%s module keep the types that it infers', async (ending) => {
+  // It imports neither the client nor the protocol.
+  project.write(
+    `${ending}/shared.${ending}`,
+    `import { startEmbedded } from 'coppice/embedded'
+    export const connect = async () => (await startEmbedded()).connect()
+    export const lock = async () => (await connect()).lock('job')
+    export const permits = async () => (await connect()).semaphore('reports', { limit: 2 })
+    export const lead = async () => (await connect()).elect('scheduler')
+    export const session = async () => (await connect()).session()
+    export const clerk = async () => (await connect()).clerk
+    export const clock = async () => (await clerk()).clock`,
+  )
+  await project.compile(
+    'shared.json',
+    { module: 'nodenext', skipLibCheck: true, declaration: true, rootDir: ending, outDir: 'out' },
+    [ending],
+  )
+  const declared = `shared.d.${ending}`
+  expect(readFileSync(join(project.dir, 'out', declared), 'utf8')).not.toMatch(/\bany\b|packages\//)
+  const calls = ['connect', 'lock', 'permits', 'lead', 'session', 'clerk', 'clock']
+  const misspelt = calls.map((name) => `// @ts-expect-error\nvoid shared.${name}().then((each) => each.relese())`)
+  project.write(
+    `app/app.${ending}`,
+    [`import * as shared from './shared.${ending.replace('t', 'j')}'`, ...misspelt].join('\n'),
+  )
+  cpSync(join(project.dir, 'out', declared), join(project.dir, 'app', declared))
+  await project.compile('app.json', { module: 'nodenext', skipLibCheck: true, noEmit: true }, [`app/app.${ending}`])
+})
