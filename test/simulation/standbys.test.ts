@@ -5,7 +5,7 @@ import { runCleanScenario } from './clean-run.js'
 import { MUTANTS } from './mutants/index.js'
 import { MUTANT_SCENARIOS } from './scenarios/index.js'
 
-const names = MUTANTS.filter(({ rule }) => rule.startsWith('F')).map(({ scenario }) => scenario)
+const names = MUTANTS.filter(({ rule }) => rule.startsWith('F') || rule === 'P10').map(({ scenario }) => scenario)
 
 test.each(MUTANT_SCENARIOS.filter(({ name }) => names.includes(name)))(
   '$name holds every invariant',

@@ -228,8 +228,9 @@ export class Cluster {
    * Starts another config server with an empty store. The new server knows the cluster's initial config servers, and
    * waits to be added.
    */
-  newConfigServer(): ConfigHost {
+  newConfigServer(address?: string): ConfigHost {
     const host = this.#makeConfig(`c${this.configs.length + 1}`)
+    if (address !== undefined) host.configure({ address, peers: this.#firstConfigs, wanted: this.plan.wanted })
     host.start()
     return host
   }

@@ -14,6 +14,14 @@ export const STANDBY_MUTANTS: readonly MutantDefinition[] = [
     'undefined',
   ),
   mutant(
+    'the place of a removed member stays vacant',
+    'P10',
+    'lost-member-leaves-its-place-to-the-next-voter',
+    `${GROUP}/layout.js`,
+    'successors.length === 0',
+    'true',
+  ),
+  mutant(
     'a standby gives up when the log is gone',
     'F1',
     'standby-is-cut-off-for-longer-than-the-log-lasts',

@@ -57,6 +57,27 @@ export const STANDBY_SCENARIOS: readonly Scenario[] = [
     { ...SHORT_LOG, spares: 1, healMs: 12_000 },
   ),
   scripted(
+    'lost-member-leaves-its-place-to-the-next-voter',
+    async (s) => {
+      const [first, lost, standby] = await demoteThird(s)
+      const [spare, client] = [s.c.replicas.find((host) => ![first, lost, standby].includes(host))!, s.client('writer')]
+      const register = () => s.c.oracle.registers.newest!
+      lost.crash()
+      await client.puts('k', 3)
+      while (register().servers.some(({ id }) => id === lost.id)) {
+        s.c.requestUnregistration([lost.id], () => undefined)
+        await s.sleep(1_000)
+      }
+      // This address puts the new config server on the spare's host.
+      const { id, address } = s.c.newConfigServer(`${spare.id}:6990`)
+      s.c.requestConfigServers({ add: { id, address }, remove: s.c.configs.find((host) => host !== s.leader)!.id })
+      await client.puts('k', 3)
+      await s.until(() => hasMembers(s, [first, spare]) && hasCaughtUp(s, standby), 10_000)
+      check(!register().members.includes(standby.id), 'P10', () => 'the standby is a member for good')
+    },
+    { spares: 1, healMs: 25_000 },
+  ),
+  scripted(
     'standby-and-member-change-roles',
     async (s) => {
       const [standby, client] = [await nonVotingStandby(s), s.client('writer')]
