@@ -1,7 +1,12 @@
 // vKV, the versioned key-value store, as a replicated state machine (PROTOCOL 9, Grove §6). It maps each key to a value
-// and a version, and also holds locks. A version is the index of the log entry that wrote the value, and is part of the
-// state. This file runs operations, expiry and queries. kv-rules.ts checks requests, and kv-state.ts saves the state.
-import type { Index, Millis, ShortTrouble, Writer } from '@coppice/protocol'
+// and a version, which is the index of the log entry that wrote the value. If entry 7 is `put('a', 'x')`, a replica:
+//
+// 1. parses the entry, and finds the row of its kind in operation-table.ts;
+// 2. checks its conditions, such as `ifVersion`, and stores a → ('x', 7) (native/apply-write.ts);
+// 3. replies with the version 7, and reports the change to watchers.
+//
+// The base classes check requests (kv-rules.ts), save the state (kv-state.ts) and expire keys (kv-ticks.ts).
+import type { Index, Millis, Writer } from '@coppice/protocol'
 import { finish, ValueNotLoaded } from '@coppice/replica'
 import type {
   Asker,
@@ -14,7 +19,7 @@ import type {
   Job,
 } from '@coppice/replica'
 import { applyOnce } from './apply-once.js'
-import { KvState } from './kv-state.js'
+import { KvTicks } from './kv-ticks.js'
 import { legacyRejectionOf } from './native/compat/legacy-rejection.js'
 import { decidingValues } from './native/needed-values.js'
 import { prefetchKeys } from './native/prefetch.js'
@@ -22,61 +27,13 @@ import { Repeats } from './native/repeats.js'
 import { NAMES, OPERATIONS } from './operation-table.js'
 import { answerQuery } from './queries.js'
 import { quotaRefusal } from './quota-requests.js'
-import { BYTES_PER_TICK, endDue, ENDS_PER_TICK } from './store/expiry.js'
 import { returnsExpired } from './store/lifetimes/returns-expired.js'
 import { COPIED_BYTES_SHIFT, countWork, workDone } from './table/work.js'
 import { WantedVersions } from './wanted-versions.js'
-import { SINCE_FORGOTTEN_LOCKS, SINCE_SHORT_GRACE, SINCE_SMALL_TICKS } from './wire/since.js'
 
 /** @internal The KV store as a state machine: keys with values and versions, and locks. */
-export class KvMachine extends KvState implements StateMachine {
-  /** The names of operations and queries in metrics. */
-  readonly names = NAMES
-  /** @internal */
-  readonly repeats: RepeatRules = new Repeats(this.bytes, {
-    caches: () => this.store.caches,
-    keys: () => this.store.keys,
-    lastIndex: () => this.lastIndex,
-  })
-  /** @internal */
-  readonly slicing: Slicing = {
-    work: workDone,
-    apply: (index, elapsedMs, buffer, start, end, out, changes, asker) => {
-      countWork(1 + ((end - start) >> COPIED_BYTES_SHIFT))
-      this.store.sessions.owners.asker = asker
-      try {
-        return this.#apply(index, elapsedMs, buffer, start, end, out, changes)
-      } catch (error) {
-        if (!(error instanceof ValueNotLoaded)) throw error
-        return this.#applyWhenLoaded(buffer, this.#apply.bind(this, index, elapsedMs, buffer, start, end, out, changes))
-      }
-    },
-    tick: (index, elapsedMs, changes, stalledAt, short) => this.#tick(index, elapsedMs, changes, stalledAt, short),
-    read: (buffer, start, end, out, position, caller) => {
-      const before = out.length
-      const version = this.#read(buffer, start, end, out, position, caller)
-      countWork(1 + ((end - start + out.length - before) >> COPIED_BYTES_SHIFT))
-      return version
-    },
-  }
-  readonly #wanted = new WantedVersions(this.registry)
-  /** The number of expirations in the latest consecutive ticks that reached their size limit. It is not replicated. */
-  #continuedEnds = 0
-
-  apply(
-    index: Index,
-    elapsedMs: Millis,
-    buffer: Uint8Array,
-    start: number,
-    end: number,
-    out: Writer,
-    changes: ChangeSink,
-    asker?: Asker,
-  ): void {
-    const rest = this.slicing.apply(index, elapsedMs, buffer, start, end, out, changes, asker)
-    if (rest !== undefined) finish(rest)
-  }
-
+export class KvMachine extends KvTicks implements StateMachine {
+  /** Applies the operation in buffer[start, end), and writes its reply to `out`. A long one returns the rest of its work. */
   #apply(
     index: Index,
     elapsedMs: Millis,
@@ -96,8 +53,67 @@ export class KvMachine extends KvState implements StateMachine {
     if (store.sessions.owners.asker !== undefined) this.#wanted.noteOfToken(op, store)
     if (op.onceEnd > op.onceStart) return applyOnce(op, index, buffer, start, end, store, out, changes, this.merges)
     this.#wanted.note(op, buffer, store)
+    // For a put, this calls `applyWrite`.
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.merges)
     if (typeof result === 'object') return result
+  }
+
+  /** Writes the answer to a query to `out`. Returns the index that must be committed before the answer is sent. */
+  #read(
+    buffer: Uint8Array,
+    start: number,
+    end: number,
+    out: Writer,
+    position?: LogPosition,
+    caller?: QueryCaller,
+  ): Job<Index> | Index {
+    return answerQuery(this.store, this.registry, this.bytes, this.lastIndex, buffer, start, end, out, position, caller)
+  }
+
+  /** The names of operations and queries in metrics. */
+  readonly names = NAMES
+  /** @internal */
+  readonly repeats: RepeatRules = new Repeats(this.bytes, {
+    caches: () => this.store.caches,
+    keys: () => this.store.keys,
+    lastIndex: () => this.lastIndex,
+  })
+  /** @internal The replica's entry points, which count the work so that a long operation can pause. */
+  readonly slicing: Slicing = {
+    work: workDone,
+    apply: (index, elapsedMs, buffer, start, end, out, changes, asker) => {
+      countWork(1 + ((end - start) >> COPIED_BYTES_SHIFT))
+      this.store.sessions.owners.asker = asker
+      try {
+        return this.#apply(index, elapsedMs, buffer, start, end, out, changes)
+      } catch (error) {
+        if (!(error instanceof ValueNotLoaded)) throw error
+        return this.#applyWhenLoaded(buffer, this.#apply.bind(this, index, elapsedMs, buffer, start, end, out, changes))
+      }
+    },
+    tick: (index, elapsedMs, changes, stalledAt, short) =>
+      this.tickInSlices(index, elapsedMs, changes, stalledAt, short),
+    read: (buffer, start, end, out, position, caller) => {
+      const before = out.length
+      const version = this.#read(buffer, start, end, out, position, caller)
+      countWork(1 + ((end - start + out.length - before) >> COPIED_BYTES_SHIFT))
+      return version
+    },
+  }
+  readonly #wanted = new WantedVersions(this.registry)
+
+  apply(
+    index: Index,
+    elapsedMs: Millis,
+    buffer: Uint8Array,
+    start: number,
+    end: number,
+    out: Writer,
+    changes: ChangeSink,
+    asker?: Asker,
+  ): void {
+    const rest = this.slicing.apply(index, elapsedMs, buffer, start, end, out, changes, asker)
+    if (rest !== undefined) finish(rest)
   }
 
   /** V3: an operation that cannot pause reads its values before it has any effect, so it can begin again. */
@@ -112,78 +128,9 @@ export class KvMachine extends KvState implements StateMachine {
     prefetchKeys(this.store.keys, what, buffer, start, count)
   }
 
-  get dueAt(): Millis {
-    const { expiries, quotas, vkv9Grace } = this.store
-    return this.#mustForgetLocks || quotas.isCounting ? 0 : Math.min(expiries.dueAt, vkv9Grace.dueAt)
-  }
-
-  /** @internal */
-  get detectsOutagesFrom(): Millis {
-    return this.store.vkv9Grace.nearAt
-  }
-
-  /** @internal */
-  get holders(): number | undefined {
-    const { grace, locks, sessions } = this.store
-    return grace.isEnabled ? sessions.table.count + locks.table.count - locks.abandoned.count : undefined
-  }
-
-  /** @internal */
-  get etcdLeases(): number {
-    return this.store.etcd.leaseCount
-  }
-
-  /** @internal */
-  get postponedHolders(): number {
-    return this.store.grace.postponed
-  }
-
-  /** @internal */
-  get knowsShortTrouble(): boolean {
-    return this.registry.has(SINCE_SHORT_GRACE)
-  }
-
-  /** @internal Large values thus expire at the same rate as small ones. */
-  get continuesTick(): boolean {
-    return this.#continuedEnds > 0
-  }
-
-  get #mustForgetLocks(): boolean {
-    return this.store.locks.abandoned.areTooMany && this.registry.has(SINCE_FORGOTTEN_LOCKS)
-  }
-
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): void {
-    finish(this.#tick(index, elapsedMs, changes, stalledAt, short))
-  }
-
-  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): Job {
-    this.lastIndex = index
-    const store = this.store
-    const now = store.passTo(elapsedMs)
-    store.locks.at(index, now, changes)
-    if (stalledAt !== undefined) store.grace.onTrouble(index, now, stalledAt, short)
-    yield* store.vkv9Grace.tick(index, now)
-    const maxBytes = this.registry.has(SINCE_SMALL_TICKS) ? BYTES_PER_TICK : Infinity
-    const ends = yield* endDue(store, index, now, changes, maxBytes)
-    this.#continuedEnds = ends > 0 && this.#continuedEnds + ends < ENDS_PER_TICK ? this.#continuedEnds + ends : 0
-    if (this.#mustForgetLocks) yield* store.locks.abandoned.forgetOldest(index)
-    store.quotas.countSome()
-  }
-
   read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Index {
     const version = this.#read(buffer, start, end, out, position)
     return typeof version === 'number' ? version : finish(version)
-  }
-
-  #read(
-    buffer: Uint8Array,
-    start: number,
-    end: number,
-    out: Writer,
-    position?: LogPosition,
-    caller?: QueryCaller,
-  ): Job<Index> | Index {
-    return answerQuery(this.store, this.registry, this.bytes, this.lastIndex, buffer, start, end, out, position, caller)
   }
 
   /**
