@@ -70,7 +70,15 @@ export * from './compat/releases.js'
 export * from './flow-control/free-space.js'
 export * from './monitoring/no-status.js'
 export * from './monitoring/conditions.js'
-export * from './compat/released-sentences.js'
+export {
+  conditionsInNote,
+  NO_LEADER_KNOWN,
+  NOT_YET,
+  saysUnsupported,
+  STATE_DIFFERS,
+  STORE_NOT_KNOWN,
+  UPGRADE_FAILED,
+} from './compat/released-sentences.js'
 export * from './compat/deprecated.js'
 export * from './monitoring/durations.js'
 export type { ToleranceLimit, FailureTolerance } from './monitoring/failure-tolerance.js'

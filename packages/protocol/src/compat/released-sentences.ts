@@ -1,6 +1,7 @@
 // The message texts that peers of wire versions 3 to 7 use in place of codes. Those peers search this release's
 // messages for these texts, and this release searches their messages in turn. Nothing in this file may therefore be
-// reworded. Peers of version 8 and later send and read codes. No other file may match the text of a message.
+// reworded. Peers of version 8 and later send and read codes, except for the two refusals at the end of this file. No other
+// file may match the text of a peer's message.
 import type { StatusCondition } from '../monitoring/conditions.js'
 
 /**
@@ -58,4 +59,16 @@ export function conditionsInNote(note: string): StatusCondition[] {
     const server = /that of ([^,]+),/.exec(message)?.[1]
     return { code: 'state-differs', message, ...(server === undefined ? {} : { server }) }
   })
+}
+
+/** @internal Whether a server has refused a write because it does not know its form, or is held at an older release. */
+export function saysFormatIsNewer(message: string): boolean {
+  return /unknown (flags|relation)|needs the data format/.test(message)
+}
+
+/** @internal Whether a group has refused the marked input of a state machine's call, because it has older members. */
+export function saysInputIsMarked(message: string): boolean {
+  return /has no (command|query) "\$(raw|marked):|a schema that changes the type of its input needs every member/.test(
+    message,
+  )
 }

@@ -3,6 +3,7 @@
 // During the retries, later ordered writes of the connection wait for this write.
 import { WriteSlot, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
 import { CoppiceError, type Millis } from '@coppice/protocol'
+import { saysFormatIsNewer } from '@coppice/protocol/internal/helpers'
 import { keysOfMerge, OP_MERGE } from '../../../core/wire/operations/merge-operations.js'
 import { ParsedWrite } from '../../../core/wire/operations/operations.js'
 import { WRITE_BLOCKED } from '../../../core/wire/replies/replies.js'
@@ -172,7 +173,7 @@ const needNoFallback = new WeakSet<ClerkLike>()
 
 /** Released servers give their refusal no code of its own. */
 export const lacksSupport = ({ unsupported, message }: CoppiceError): boolean =>
-  unsupported === true || /unknown (flags|relation)|needs the data format/.test(message)
+  unsupported === true || saysFormatIsNewer(message)
 
 /** The clerks that are currently revoking cache leases in advance for their queued writes. */
 const revoking = new WeakSet<ClerkLike>()
