@@ -40,11 +40,6 @@ export class BackupProgress {
     this.progressAt = s.step.now
   }
 
-  /** A backup that has all earlier records begins to owe an acknowledgement now. */
-  onRecordDue(firstIndex: Index): void {
-    if (this.durable >= firstIndex) this.progressAt = this.#s.step.now
-  }
-
   /** Sends the newest record of the tail. */
   sendRecord(message: AppendMessage): void {
     if (this.#received.low >= message.prevIndex || this.#resendAt === Infinity) this.#resendLater()

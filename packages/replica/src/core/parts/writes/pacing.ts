@@ -9,7 +9,7 @@ import type { BackupProgress } from './backup-progress.js'
 import { Distance } from './distance.js'
 import type { SharedAcks } from './shared-acks.js'
 
-type Needs = Pick<Services, 'disk' | 'role' | 'step' | 'supervision'>
+type Needs = Pick<Services, 'disk' | 'step' | 'supervision'>
 
 export class Pacing {
   readonly #s: Needs
@@ -38,9 +38,8 @@ export class Pacing {
     this.#distance.onCommitted(step.now, step.now - record.closedAt, disk.lastMs)
   }
 
-  /** R12: the open record collects operations while disks or processors are busy, but never waits for the network. */
+  /** R12: an open record with entries collects operations while disks or processors are busy, but never waits for the network. */
   get mayClose(): boolean {
-    if (this.#open.entries === 0) return false
     const { count } = this.#tail
     const inFlight = this.#open.entries < REPLICATION.worthyEntries ? 1 : REPLICATION.recordsInFlight
     if (count < inFlight || this.#open.length >= REPLICATION.fullRecordBytes) return true
@@ -49,12 +48,11 @@ export class Pacing {
   }
 
   /**
-   * C1: whether a new commit index must be sent in a separate message, because reads and watches at the backup wait for
+   * C1: whether a commit index that the backup lacks must be sent in a separate message, because reads and watches at the backup wait for
    * it. A record that is open or in flight brings an append or another commit. That is soon enough for a near backup, and
    * for one that counts the acknowledgements itself (C3).
    */
-  owesCommit({ id, sentCommit }: BackupProgress): boolean {
-    if (sentCommit >= this.#s.role.commitIndex) return false
+  owesCommit({ id }: BackupProgress): boolean {
     if (this.#tail.count === 0 && this.#open.entries === 0) return true
     return this.#distance.isRemote ? !this.#acks.isSubscribed(id) : this.#distance.isFar
   }

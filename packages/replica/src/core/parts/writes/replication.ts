@@ -61,7 +61,8 @@ export class Replication implements Task {
     const record: TailRecord = { firstIndex, end, bytes, openedAt, closedAt: s.step.now }
     this.tail.push(record)
     this.#sentTo = end
-    for (const b of this.#backups) b.onRecordDue(firstIndex)
+    // A backup that has all earlier records begins to owe an acknowledgement now.
+    for (const b of this.#backups) if (b.durable >= firstIndex) b.progressAt = s.step.now
     if (s.role.sealed) return
     const message = appendOf(s.role, record)
     for (const b of this.#backups) b.sendRecord(message)
@@ -70,7 +71,7 @@ export class Replication implements Task {
   onAck(from: Sender, m: AppendAckMessage): void {
     const { role } = this.#s
     // R2: an acknowledgement from another epoch proves nothing about the log of this epoch.
-    if (!this.#isReplicating || m.epoch !== role.meta.epoch || !role.isMember(from)) return
+    if (!role.leading || role.sealed || m.epoch !== role.meta.epoch || !role.isMember(from)) return
     const b = this.#backups.find(({ id }) => id === from.id)
     if (b === undefined) return
     b.onAck(m, this.latency)
@@ -80,12 +81,12 @@ export class Replication implements Task {
   /** R3: an entry is committed once it is on the disks of all members. */
   advanceCommit(): void {
     const s = this.#s
-    if (!this.#isReplicating) return
+    if (!s.role.leading || s.role.sealed) return
     let least = s.disk.durableIndex
     for (const b of this.#backups) if (b.durable < least) least = b.durable
     s.role.commitUpTo(this.#chains.wholeUpTo(least))
     this.tail.trim(Math.max(least, s.role.commitIndex), this.#onCommitted)
-    this.#chains.fillWindow()
+    if (this.#chains.unsentBytes > 0) this.#chains.fillWindow()
     this.#pacing.shareDurableIndex()
   }
 
@@ -114,21 +115,20 @@ export class Replication implements Task {
     this.#chains.clear()
   }
 
-  get #isReplicating(): boolean {
-    return this.#s.role.leading && !this.#s.role.sealed
-  }
-
+  /** The driver asks after every step, so the common answers take no further call. */
   get wantsFlush(): boolean {
-    if (!this.#isReplicating) return false
-    for (const b of this.#backups) if (this.#pacing.owesCommit(b)) return true
-    return this.#pacing.mayClose
+    const { role } = this.#s
+    if (!role.leading || role.sealed) return false
+    for (const b of this.#backups) if (b.sentCommit < role.commitIndex && this.#pacing.owesCommit(b)) return true
+    return this.#open.entries > 0 && this.#pacing.mayClose
   }
 
   /** Called at the end of an event loop turn. Sends the open record and the commit index, if they are due. */
   flush(): void {
-    if (!this.#isReplicating) return
-    if (this.#pacing.mayClose) this.close()
-    for (const b of this.#backups) if (this.#pacing.owesCommit(b)) b.sendCommit(this.#sentTo)
+    const { role } = this.#s
+    if (!role.leading || role.sealed) return
+    if (this.#open.entries > 0 && this.#pacing.mayClose) this.close()
+    for (const b of this.#backups) if (b.sentCommit < role.commitIndex && this.#pacing.owesCommit(b)) b.sendCommit(this.#sentTo)
   }
 
   get isActive(): boolean {
@@ -136,13 +136,15 @@ export class Replication implements Task {
   }
 
   get wakeAt(): Millis {
+    if (!this.#s.role.leading || this.#s.role.sealed) return Infinity
     let at = Infinity
-    if (this.#isReplicating) for (const b of this.#backups) at = Math.min(at, b.wakeAt(this.#sentTo))
+    for (const b of this.#backups) at = Math.min(at, b.wakeAt(this.#sentTo))
     return at
   }
 
   tick(): void {
-    if (this.#isReplicating) for (const b of this.#backups) b.tick(this.#sentTo)
+    if (!this.#s.role.leading || this.#s.role.sealed) return
+    for (const b of this.#backups) b.tick(this.#sentTo)
   }
 
   onProgress(peer: NodeId): void {
