@@ -18,7 +18,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
     'PROTOCOL 9',
     TOO_LATE,
     HOLD,
-    'this.#abort.abort(this.#owner.suspension());',
+    'this.#abortSignal(this.#owner.suspension());',
     '',
   ),
   mutant('refused renewal ends a suspension', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'if (!held)', 'if (false)'),

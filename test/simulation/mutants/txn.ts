@@ -9,7 +9,13 @@ export const TXN_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'transaction compares nothing',
     rule: 'PROTOCOL 9',
-    edits: [{ file: FILE, find: 'const failed = firstFailed(txn, b, store);', replace: 'const failed = -1;' }],
+    edits: [
+      {
+        file: FILE,
+        find: 'firstFailed(txn, b, store);\n    if (failed === undefined)',
+        replace: '-1;\n    if (false)',
+      },
+    ],
     scenario: SCENARIO,
     seeds: 3,
   },

@@ -7,7 +7,7 @@ import type { Tail, TailRecord } from '../../storage/log/log.js'
 import { REPLICATION } from '../../tuning.js'
 import type { Latency } from './latency.js'
 
-type Needs = Pick<Services, 'activity' | 'role' | 'step' | 'time'>
+type Needs = Pick<Services, 'role' | 'step' | 'time'>
 
 export class BackupProgress {
   readonly id: NodeId
@@ -89,19 +89,15 @@ export class BackupProgress {
     this.progressAt = Math.min(this.progressAt + sleptMs, now)
   }
 
-  wakeAt(sentTo: Index): Millis {
-    return Math.min(this.#heartbeatAt, this.#received.low < sentTo ? this.#resendAt : Infinity)
+  wakeAt(sentTo: Index, heartbeatMs: Millis): Millis {
+    const heartbeatAt = heartbeatMs === Infinity ? Infinity : this.#sentAt + heartbeatMs
+    return Math.min(heartbeatAt, this.#received.low < sentTo ? this.#resendAt : Infinity)
   }
 
-  tick(sentTo: Index): void {
+  tick(sentTo: Index, heartbeatMs: Millis): void {
     const { now } = this.#s.step
     if (this.#received.low < sentTo && now >= this.#resendAt) this.#resend()
-    if (now >= this.#heartbeatAt) this.sendCommit(sentTo)
-  }
-
-  get #heartbeatAt(): Millis {
-    if (!this.#s.activity.quiescent) return this.#sentAt + REPLICATION.heartbeatMs
-    return this.#s.activity.resting ? Infinity : this.#sentAt + REPLICATION.quiescentHeartbeatMs
+    if (heartbeatMs < Infinity && now >= this.#sentAt + heartbeatMs) this.sendCommit(sentTo)
   }
 
   #sendAppend(message: AppendMessage): void {

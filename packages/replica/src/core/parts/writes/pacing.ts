@@ -1,6 +1,6 @@
 // Decides when the primary sends a record or a commit index (PROTOCOL R12, C1, C3). Near members get few messages, and
 // distant ones get early messages. No safety rule depends on these decisions.
-import type { Index } from '@coppice/protocol'
+import type { Index, Millis } from '@coppice/protocol'
 import type { Services } from '../../services/services.js'
 import type { Tail, TailRecord } from '../../storage/log/log.js'
 import type { OpenRecord } from '../../storage/log/open-record.js'
@@ -9,7 +9,7 @@ import type { BackupProgress } from './backup-progress.js'
 import { Distance } from './distance.js'
 import type { SharedAcks } from './shared-acks.js'
 
-type Needs = Pick<Services, 'disk' | 'step' | 'supervision'>
+type Needs = Pick<Services, 'activity' | 'disk' | 'step' | 'supervision'>
 
 export class Pacing {
   readonly #s: Needs
@@ -55,6 +55,13 @@ export class Pacing {
   owesCommit({ id }: BackupProgress): boolean {
     if (this.#tail.count === 0 && this.#open.entries === 0) return true
     return this.#distance.isRemote ? !this.#acks.isSubscribed(id) : this.#distance.isFar
+  }
+
+  /** The interval of commit messages to a backup that gets no records. */
+  get heartbeatMs(): Millis {
+    const { activity } = this.#s
+    if (!activity.quiescent) return REPLICATION.heartbeatMs
+    return activity.resting ? Infinity : REPLICATION.quiescentHeartbeatMs
   }
 
   /** C3: tells remote backups what the primary's disk holds, so that they can compute the commit index. */

@@ -128,7 +128,8 @@ export class Replication implements Task {
     const { role } = this.#s
     if (!role.leading || role.sealed) return
     if (this.#open.entries > 0 && this.#pacing.mayClose) this.close()
-    for (const b of this.#backups) if (b.sentCommit < role.commitIndex && this.#pacing.owesCommit(b)) b.sendCommit(this.#sentTo)
+    for (const b of this.#backups)
+      if (b.sentCommit < role.commitIndex && this.#pacing.owesCommit(b)) b.sendCommit(this.#sentTo)
   }
 
   get isActive(): boolean {
@@ -137,14 +138,15 @@ export class Replication implements Task {
 
   get wakeAt(): Millis {
     if (!this.#s.role.leading || this.#s.role.sealed) return Infinity
+    const { heartbeatMs } = this.#pacing
     let at = Infinity
-    for (const b of this.#backups) at = Math.min(at, b.wakeAt(this.#sentTo))
+    for (const b of this.#backups) at = Math.min(at, b.wakeAt(this.#sentTo, heartbeatMs))
     return at
   }
 
   tick(): void {
     if (!this.#s.role.leading || this.#s.role.sealed) return
-    for (const b of this.#backups) b.tick(this.#sentTo)
+    for (const b of this.#backups) b.tick(this.#sentTo, this.#pacing.heartbeatMs)
   }
 
   onProgress(peer: NodeId): void {
