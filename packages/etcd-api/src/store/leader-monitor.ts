@@ -71,9 +71,9 @@ export class LeaderMonitor {
     this.#isWatching = false
   }
 
-  /** Whether the group has been silent for so long that streams end, and that a standby serves an old copy. */
-  async isLost(): Promise<boolean> {
-    return !(await this.isReachable(this.#access.isCutOff() ? CUT_OFF_STREAM_PATIENCE_MS : STREAM_PATIENCE_MS))
+  /** Whether the group has been silent for `patienceMs`, or for a shorter time while most links fail. */
+  async isLost(patienceMs = STREAM_PATIENCE_MS): Promise<boolean> {
+    return !(await this.isReachable(this.#access.isCutOff() ? CUT_OFF_STREAM_PATIENCE_MS : patienceMs))
   }
 
   /** Whether the group answers the pending read, or a new one, within `patienceMs` of its start. */

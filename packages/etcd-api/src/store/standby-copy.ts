@@ -13,9 +13,9 @@ import { pause, type Reader } from './store.js'
  * a newer revision, so that under steady writes the copy would never be used again.
  */
 const CATCH_UP_MS = 1_000
-/** The replica's statistics are reused for this long, in ms. A waiting read looks at them at the same interval. */
+/** The interval, in ms, at which a waiting read looks at the copy. */
 const POLL_MS = 10
-/** The interval, in ms, at which open watches and forwarded reads are checked. */
+/** The interval, in ms, at which the copy's lag, open watches and forwarded reads are checked. */
 const CHECK_MS = 500
 
 const STALE = { stale: true }
@@ -63,10 +63,10 @@ export class StandbyCopy {
     }
   }
 
-  /** Undefined unless the copy is current. */
-  get #stats(): ReplicaStats | undefined {
+  /** Undefined unless the copy is current. Statistics are expensive, and each answer of the copy has its own age too. */
+  #statsIfCurrent(maxAgeMs = CHECK_MS): ReplicaStats | undefined {
     const at = monotonicMs()
-    if (this.#recent === undefined || at - this.#recent.at >= POLL_MS)
+    if (this.#recent === undefined || at - this.#recent.at >= maxAgeMs)
       this.#recent = { at, stats: this.#access.stats() }
     const { stats } = this.#recent
     return stats?.standbyProblem === undefined ? stats : undefined
@@ -76,7 +76,7 @@ export class StandbyCopy {
   async #readCopy(clerk: Clerk, query: Uint8Array): Promise<ReadAnswer | undefined> {
     const [begunAt, wanted] = [monotonicMs(), this.#returned]
     const since = Math.max(this.#changedAt, begunAt - MAX_CURRENT_LAG_MS)
-    while (this.#stats !== undefined) {
+    while (this.#statsIfCurrent() !== undefined) {
       const askedAt = monotonicMs()
       const answer = await clerk.readAnswer(query, STALE).catch(ignoreDenial)
       if (answer === undefined) break
@@ -94,7 +94,7 @@ export class StandbyCopy {
   async #advancesBeyond({ minIndex, ageMs }: ReadAnswer, deadline: number): Promise<boolean> {
     while (monotonicMs() < deadline) {
       await pause(POLL_MS)
-      const stats = this.#stats
+      const stats = this.#statsIfCurrent(POLL_MS)
       if (stats === undefined) return false
       if (stats.commitIndex > minIndex || (stats.standbyLagMs ?? 0) < ageMs) return true
     }
@@ -118,12 +118,12 @@ export class StandbyCopy {
 
   /** After an outage, a caller's connection may reach the group before the monitor's does. */
   async #isOutOfReach(): Promise<boolean> {
-    return (await this.#leader.isLost()) && monotonicMs() - this.#heardAt > MAX_CURRENT_LAG_MS
+    return (await this.#leader.isLost(MAX_CURRENT_LAG_MS)) && monotonicMs() - this.#heardAt > MAX_CURRENT_LAG_MS
   }
 
   /** Events come from the copy if possible. Events from the members would make each read wait for the copy. */
   #watch(clerk: Clerk, filter: WatchFilter, handler: WatchHandler): WatchHandle {
-    const handle = clerk.watch({ ...filter, stale: this.#stats !== undefined }, handler)
+    const handle = clerk.watch({ ...filter, stale: this.#statsIfCurrent() !== undefined }, handler)
     this.#watches.add(handle)
     if (!this.#isPlacing) void this.#placeWatches()
     const close = (): void => {
@@ -136,7 +136,7 @@ export class StandbyCopy {
   async #placeWatches(): Promise<void> {
     this.#isPlacing = true
     while (this.#watches.size > 0) {
-      const isStale = this.#stats !== undefined || (await this.#isOutOfReach())
+      const isStale = this.#statsIfCurrent() !== undefined || (await this.#isOutOfReach())
       for (const watch of this.#watches) watch.setStale!(isStale)
       await pause(CHECK_MS)
     }
