@@ -26,6 +26,8 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 const ADDED = [
   // One line for each purpose, below a comment that names it.
   '',
+  // The lag up to which a standby's copy counts as current.
+  'MAX_CURRENT_LAG_MS',
   // Errors are recognized across copies of the packages, except by a replica that evaluates a merge.
   'recognizeAllCopies isOwnMergeError',
   // The client of quotas parses sizes, and the store counts its limits for each token.
