@@ -117,6 +117,11 @@ function* values(): Batches {
   yield largest(queries('get', [kv.encodeGet(key), wire.encodeEntry(key)]))
   yield largest(operations('delete', [kv.encodeDelete(key)]))
 
+  const nested = bytes('['.repeat(wire.MAX_PARSED_BYTES / 2 - 1).padEnd(wire.MAX_PARSED_BYTES - 2, ']'))
+  const onJson = kv.encodeCondPut(key, bytes('[]'), undefined)
+  onJson[1]! |= wire.AS_JSON
+  yield operations('conditions on the most JSON that is parsed', [kv.encodePut(key, nested), ...repeated(onJson, 4)])
+
   const wide = new Uint8Array(256 * 1024)
   const wideKeys = times(WIDE_KEYS, (i) => bytes(`w/${i}`))
   const putWide = txnOf(wideKeys.map((key) => ({ kind: wire.STEP_PUT, key, value: wide })))
