@@ -71,7 +71,7 @@ const STEPS: readonly ((key: string, value: string) => Promise<unknown>)[] = [
   async (key, value) => {
     const write = () => etcd('kv/put', { key: btoa(key), value: btoa(value) })
     await put(key, value, write, /^8 etcdserver: mvcc: database space exceeded/)
-    expect((await etcd('maintenance/alarm', {})).alarms).toBeUndefined()
+    expect((await etcd('maintenance/alarm', {}))['alarms']).toBeUndefined()
   },
   async (key) => (await etcd('kv/deleterange', { key: btoa(key) }), model.delete(key)),
 ]

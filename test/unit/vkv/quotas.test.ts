@@ -51,7 +51,7 @@ const stepsOf = (all: Writes): wire.Step[] =>
   all.map(([name, next]) =>
     next === undefined
       ? { kind: wire.STEP_DELETE, key: bytes(name) }
-      : { kind: wire.STEP_PUT_LASTING, key: bytes(name), value: next, ttlMs: next.length, session: 0 },
+      : { kind: wire.STEP_PUT_LASTING, key: bytes(name), value: next, ttlMs: next.length + 1, session: 0 },
   )
 const etcdStepsOf = (all: Writes, lease: bigint): etcd.RequestOp[] =>
   all.map(([name, next]) => {
@@ -71,7 +71,7 @@ const anyRequest: fc.Arbitrary<Request> = fc.oneof(
       request([k], () => encodeOnce({ key: bytes(`${++keyedWrites}`), keepMs: 500 }, encodePut(bytes(k), v))),
     ),
   key.map((k) => request([], () => encodeDelete(bytes(k)))),
-  key.map((k) => request([k], () => wire.encodeIncrement(bytes(k), 999, 0, []))),
+  key.map((k) => request([k], () => wire.encodeIncrement(bytes(k), 999))),
   fc.tuple(key, value).map(([k, v]) => request([k], () => encodeCondPut(bytes(k), undefined, v))),
   fc.tuple(key, value).map(([k, v]) => request([], () => encodeCondPut(bytes(k), v, undefined))),
   key.map((k) => request([], () => wire.encodeDeleteRange({ prefix: bytes(k) }, 0))),
@@ -123,7 +123,9 @@ test('usage and refusals agree with the model after any history', () => {
         expect(m.apply(setQuota(step.prefix, step.limit))[0] === quotas.QUOTA_CHANGED).toBe(isKnown)
       } else {
         const operation = step.encode(session)
-        if (m.machine.validateOperation(operation, 0, operation.length) !== undefined) continue
+        const problem = m.machine.validateOperation(operation, 0, operation.length)
+        expect(problem ?? 'valid').toMatch(/^valid$|twice|duplicate/)
+        if (problem !== undefined) continue
         const full = [...limits].filter(([name, limit]) => usageOf(m, name) >= limit)
         const isRefused = full.some(([name]) => step.puts.some((each) => each.startsWith(name)))
         expect(refusalOf(m, operation) !== undefined).toBe(isRefused)
