@@ -58,6 +58,7 @@ export class WatchedMachine extends JournaledMachine implements EventClerk {
       fakeServices({
         now: 0,
         role: this.#role,
+        log: Object.defineProperty({}, 'nextIndex', { get: () => this.log.length + 1 }),
         rules: this.machine,
         bytes: {
           latin1: (b: Uint8Array, start: number, end: number) => (this.counts.names++, nodeBytes.latin1(b, start, end)),
