@@ -34,7 +34,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
     s.epoch === from && areRegistered(s, plan.next) ? { ...s, reservedEpoch: highestEpoch(env, s) + 1 } : undefined,
   )
   if (prev === undefined) return abandoned('the epoch changed during the reconfiguration')
-  // RESERVE has shown that the leader, its disk and its links work. A suspect that was held up by the same cause as they
+  // S2: RESERVE has shown that the leader, its disk and its links work. A suspect that was held up by the same cause as they
   // were has recovered too by now.
   const acquittal = plan.byTimeout === true ? env.interrupted() : undefined
   if (acquittal !== undefined) return abandoned(acquittal, [], true)
