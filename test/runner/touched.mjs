@@ -10,7 +10,7 @@ const OLD_RELEASES = ['releases', 'generated']
 export const SUBJECTS = {
   'adapters/': ['adapters'],
   'bin/': ['packaging', 'platforms'],
-  'deploy/': ['kubernetes', 'hosts'],
+  'deploy/': ['containers', 'kubernetes', 'hosts'],
   'examples/': ['browsers', 'packaging'],
   'package.json': ['packaging', 'platforms'],
   'package-lock.json': ['packaging', 'platforms'],
