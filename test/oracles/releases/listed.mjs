@@ -292,17 +292,29 @@ export const LISTED = [
       (isRefused(newer) || (newer.value.write.result === true && readsAsGiven(newer))),
   },
   {
-    name: 'edits that do not read back',
+    name: 'values that do not read back',
     kind: 'typed',
     isIn: only('0.6.0'),
     isRare: true,
-    reason: 'Over a stored value, a typed view stored one that read back differently. Since 0.7.0 that write fails.',
+    reason:
+      'A typed view stored an edit that read back differently, or a value that read as a default. Both fail since 0.7.0.',
     matches: ({ older, newer }) =>
-      older.note?.before !== undefined &&
       isAccepted(older) &&
       !readsAsGiven(older) &&
       isRefused(newer) &&
-      isDeepStrictEqual(newer.value.read, newer.note.before),
+      (newer.note.before === undefined
+        ? newer.note.message.includes("the schema's default")
+        : isDeepStrictEqual(newer.value.read, newer.note.before)),
+  },
+  {
+    name: 'stored forms that do not read back',
+    kind: 'typed',
+    isIn: only('0.6.0'),
+    isRare: true,
+    reason:
+      'A value was stored in a form that read back differently, although another form reads back as it was given.',
+    matches: ({ older, newer }) =>
+      isAccepted(older) && !readsAsGiven(older) && isAccepted(newer) && readsAsGiven(newer),
   },
   {
     name: 'edits that are taken for inputs',
