@@ -24,14 +24,12 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 
 /** The names that the next release adds to public entry points, and must then keep. Helpers belong in `internal` ones. */
 const ADDED = [
-  // One line for each purpose, below a comment that names it.
-  '',
   // The lag up to which a standby's copy counts as current.
   'MAX_CURRENT_LAG_MS',
   // Errors are recognized across copies of the packages, except by a replica that evaluates a merge.
   'recognizeAllCopies isOwnMergeError',
-  // The client of quotas parses sizes, and the store counts its limits for each token.
-  'parseSize TokenCounts',
+  // The client of quotas parses sizes.
+  'parseSize',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

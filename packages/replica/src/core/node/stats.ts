@@ -1,9 +1,9 @@
 // A replica's statistics and current status. Reading them changes nothing.
 import type { Index, LargestHolder, ReplicaStats, TokenUsage } from '@coppice/protocol'
+import { TokenCounts } from '@coppice/protocol/internal/helpers'
 import type { Parts } from '../parts/parts.js'
 import type { Services } from '../services/services.js'
 import type { OperationNames } from '../state/state-machine.js'
-import { TokenCounts } from '../state/tokens/token-counts.js'
 import { REPLICATION } from '../tuning.js'
 
 type Needs = Pick<

@@ -11,7 +11,8 @@
 //
 // A holder ID inside a table key takes eight bytes, big-endian. Holders and marks expire through the expiry index.
 import { EMPTY_BYTES, readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
-import { TokenCounts, type ChangeSink } from '@coppice/replica'
+import { TokenCounts } from '@coppice/protocol/internal/helpers'
+import type { ChangeSink } from '@coppice/replica'
 import {
   EXPIRY_HOLDER,
   EXPIRY_MARK,

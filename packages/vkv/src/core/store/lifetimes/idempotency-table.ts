@@ -19,7 +19,8 @@ import {
   Writer,
 } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
-import { TokenCounts, type Asker } from '@coppice/replica'
+import { TokenCounts } from '@coppice/protocol/internal/helpers'
+import type { Asker } from '@coppice/replica'
 import { EXPIRY_ONCE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
 import { hashKey } from '../../table/hash-index.js'
 import type { Table } from '../../table/table.js'

@@ -4,7 +4,8 @@
 //
 //   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       stored in the sessions' `bound` table
 import { readU53, Writer, type Index, type LimitUse } from '@coppice/protocol'
-import type { Asker, TokenCounts } from '@coppice/replica'
+import type { TokenCounts } from '@coppice/protocol/internal/helpers'
+import type { Asker } from '@coppice/replica'
 import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'
 
