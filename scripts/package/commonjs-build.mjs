@@ -2,12 +2,14 @@
 // before 20.19 and 22.12. The export conditions of package.json give all others the one build that `import` loads.
 // Entry points share their code in chunks, so each module is evaluated once, and a client loads no server.
 import { readFileSync } from 'node:fs'
-import { dirname, join, relative, sep } from 'node:path'
-import { ENTRY_DIR } from './entries.mjs'
+import { basename, dirname, join, relative, sep } from 'node:path'
+import { declaredExports } from './commonjs-types.mjs'
+import { ENTRY_DIR, specifierOf } from './entries.mjs'
 import { noticesOf } from './notices.mjs'
 import { withOwnUrl } from './own-url.mjs'
 
 const CHUNK_DIR = 'commonjs'
+const LATE_ADAPTER = 'late-adapter.cjs'
 /** These libraries have no CommonJS build and are imported statically, so they are bundled. */
 const BUNDLED_LIBRARIES = /^https?-proxy-agent$/
 /** The dynamic import of a chunk. That of a library or of a user's file stays, because it may need `import`. */
@@ -44,7 +46,28 @@ export async function commonJsFiles(dist, entries) {
     const output = metafile.outputs[relative(dist, path).split(sep).join('/')]
     return [path, `'use strict';\n${code}${noticesOf(output, dist)}`]
   })
-  return new Map(await Promise.all(converted))
+  const files = new Map(await Promise.all(converted))
+  const late = join(dist, CHUNK_DIR, LATE_ADAPTER)
+  files.set(late, readFileSync(new URL(LATE_ADAPTER, import.meta.url), 'utf8'))
+  for (const { path, file } of entries.filter(({ isAdapter }) => isAdapter)) {
+    const own = join(dist, ENTRY_DIR, `${path}.cjs`)
+    const kinds = JSON.stringify(await declaredExports(join(dist, file)))
+    const standIn = `require('${specifierOf(own, late)}')('coppice/${path}', () => import('./${basename(path)}.js'), ${kinds})`
+    files.set(own, withFallback(files.get(own), standIn))
+  }
+  return files
+}
+
+/** Exports the value of `standIn` if the code requires a library that has only ECMAScript modules. */
+function withFallback(code, standIn) {
+  return `'use strict';
+try {
+${code}
+} catch (error) {
+  if (error.code !== 'ERR_REQUIRE_ESM') throw error;
+  module.exports = ${standIn};
+}
+`
 }
 
 function definitionOfBundleUrl(code, file, dist) {

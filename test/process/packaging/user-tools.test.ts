@@ -88,6 +88,17 @@ test('the chunks that the CommonJS build loads late need no ECMAScript module ei
   expect(await project.run([AS_OLDER_NODE, 'late.cjs'])).toEqual({ code: 0, out: '', err: '' })
 })
 
+test('an older Node can require an adapter whose library has only ECMAScript modules', async () => {
+  project.write('node_modules/@verrou/core/package.json', '{ "type": "module", "exports": "./index.js" }')
+  project.write('node_modules/@verrou/core/index.js', 'export class E_LOCK_NOT_OWNED extends Error {}')
+  project.write(
+    'adapter.cjs',
+    `const required = require('coppice/verrou')
+    import('coppice/verrou').then((imported) => setImmediate(() => console.log(required.coppiceStore === imported.coppiceStore, typeof imported.coppiceStore)))`,
+  )
+  expect(await project.run([AS_OLDER_NODE, 'adapter.cjs'])).toEqual({ code: 0, out: 'true function\n', err: '' })
+})
+
 test('a required cluster and client work with an imported state machine and imported working copies', async () => {
   project.write(
     'mixed.cjs',
