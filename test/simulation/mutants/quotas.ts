@@ -6,7 +6,12 @@ const ofQuotas = (name: string, file: string, find: string, replace: string): Mu
   mutant(name, 'PROTOCOL 5 R4', 'quotas-are-filled', file, find, replace)
 
 export const QUOTA_MUTANTS: readonly MutantDefinition[] = [
-  ofQuotas('admission ignores quotas', ADMISSION, 'overQuota = s.state.quotaRefusal(buffer, at + 4, next);', ''),
-  ofQuotas('a quota refuses the rest of a message', ADMISSION, 's.state.quotaRefusal(...op) === overQuota', 'true'),
+  ofQuotas('admission ignores quotas', ADMISSION, 'overQuota = s.state.quotaRefusal(buffer, at + 4, next, asker);', ''),
+  ofQuotas(
+    'a quota refuses the rest of a message',
+    ADMISSION,
+    's.state.quotaRefusal(...op, asker) === overQuota',
+    'true',
+  ),
   ofQuotas('a loaded snapshot has no quotas', 'vkv/dist/core/kv-state.js', 'store.quotas.loaded();', ''),
 ]

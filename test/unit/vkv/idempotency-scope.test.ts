@@ -3,6 +3,7 @@ import { decodeWriteReply, encodePut } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import { TokenTable } from '../../../packages/replica/src/core/state/tokens/token-table.js'
 import { encodeOnce } from '../../../packages/vkv/src/core/wire/operations/idempotency.js'
+import { encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.js'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../seeded-fast-check.js'
 import { bytes, DrivenMachine } from './machine-help.js'
@@ -63,6 +64,19 @@ test('tokens without a common key use the same idempotency key independently', (
     ['applied', 'applied'],
     ['repeated', 'repeated'],
   ])
+})
+
+test('the idempotency key of a separate token takes no write past a full quota', () => {
+  const group = new Group()
+  const { m, tokens, serials } = group
+  group.put('billing', 'billing/1', 'event')
+  m.apply(encodeSetQuota(bytes(''), 1))
+  const isRefused = (name: Name, key: string): boolean => {
+    const b = encodeOnce({ key: bytes('event'), keepMs: KEEP_MS }, encodePut(bytes(key), bytes('v')))
+    const asker = tokens.askerOf(tokens.live(serials.get(name)!, m.now)!, m.now)
+    return m.machine.quotaRefusal(b, 0, b.length, () => asker) !== undefined
+  }
+  expect([isRefused('billing-2', 'billing/2'), isRefused('shipping', 'shipping/1')]).toEqual([false, true])
 })
 
 test.each<[string, (group: Group) => Name | undefined]>([

@@ -5,6 +5,7 @@ import type { BytesPort, Index, Millis, ShortTrouble } from '@coppice/protocol'
 import { finish } from '@coppice/replica'
 import type {
   Allowed,
+  Asker,
   ChangeSink,
   JournalUser,
   MachineSize,
@@ -105,8 +106,8 @@ export class WitnessedMachine implements StateMachine {
   allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
     return this.#machine.allowedWhenFull(buffer, start, end)
   }
-  quotaRefusal(buffer: Uint8Array, start: number, end: number): string | undefined {
-    return this.#machine.quotaRefusal(buffer, start, end)
+  quotaRefusal(buffer: Uint8Array, start: number, end: number, asker?: () => Asker | undefined): string | undefined {
+    return this.#machine.quotaRefusal(buffer, start, end, asker)
   }
   get size(): MachineSize {
     return this.#machine.size

@@ -147,9 +147,9 @@ export class KvMachine extends KvTicks implements StateMachine {
   }
 
   /** @internal */
-  quotaRefusal(buffer: Uint8Array, start: number, end: number): string | undefined {
+  quotaRefusal(buffer: Uint8Array, start: number, end: number, asker?: () => Asker | undefined): string | undefined {
     if (!this.store.quotas.isAnyFull || this.op.parse(buffer, start, end) !== undefined) return undefined
-    return quotaRefusal(this.store, this.op, buffer)
+    return quotaRefusal(this.store, this.op, buffer, asker?.())
   }
 
   /** Produces an error message for 0.1.0 clients, which do not know mergeable values. */

@@ -1,6 +1,6 @@
 // Answers the requests about quotas, and finds the operations that a full quota refuses (PROTOCOL 5 R4).
 import { readU53, type Index, type Writer } from '@coppice/protocol'
-import type { Allowed } from '@coppice/replica'
+import type { Allowed, Asker } from '@coppice/replica'
 import { shown } from './access/denials.js'
 import type { KeyStore } from './store/key-store.js'
 import type { Quotas } from './store/quotas.js'
@@ -38,7 +38,12 @@ function concerns(prefix: Uint8Array, { prefixes, ranges }: Allowed): boolean {
  * Returns the error message if the operation may put a key under a full quota. Both branches of a transaction count,
  * because the one that runs is not known until it is applied.
  */
-export function quotaRefusal({ quotas, once }: KeyStore, op: ParsedOperation, b: Uint8Array): string | undefined {
+export function quotaRefusal(
+  { quotas, once }: KeyStore,
+  op: ParsedOperation,
+  b: Uint8Array,
+  asker: Asker | undefined,
+): string | undefined {
   let full: ListedQuota | undefined
   if (op.kind === OP_ETCD_TXN && op.etcd.kind === OP_ETCD_TXN)
     someStep(op.etcd.txn, ({ requestPut }) => {
@@ -47,8 +52,9 @@ export function quotaRefusal({ quotas, once }: KeyStore, op: ParsedOperation, b:
     })
   else eachWrittenKey(op, b, (start, end) => (full ??= quotas.fullOneOf(b, start, end)), 'puts')
   if (full === undefined) return undefined
-  // A repetition writes nothing, and its caller must learn that the write has been applied.
-  if (once.isRepetition(op, b)) return undefined
+  // An operation with a used idempotency key writes nothing, and its caller must learn that the key's write was applied.
+  // That includes another operation, because a client may have made the write in another form than its first request.
+  if (op.onceEnd > op.onceStart && once.find(op, b, asker) !== 'new') return undefined
   const what = full.prefix.length === 0 ? 'the group' : `the prefix ${shown(full.prefix)}`
   return `${what} uses ${full.used} bytes, and its quota is ${full.limit}; delete keys, or raise the quota with "coppice quota set"`
 }

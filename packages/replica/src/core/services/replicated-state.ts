@@ -8,7 +8,7 @@ import type { Recovered } from './services.js'
 import type { Applier } from '../state/apply.js'
 import type { DueEntries } from './due-entries.js'
 import type { ClerkTable } from '../state/exactly-once.js'
-import type { MachineSize, StateMachine } from '../state/state-machine.js'
+import type { Asker, MachineSize, StateMachine } from '../state/state-machine.js'
 
 export class ReplicatedState {
   /** The tokens after all entries of the log. See `DueEntries.owesTokenChange` for the exception. */
@@ -95,8 +95,8 @@ export class ReplicatedState {
   }
 
   /** Returns why a quota leaves no space for the operation, as of the last applied entry. */
-  quotaRefusal(buffer: Uint8Array, start: number, end: number): string | undefined {
-    return this.#machine.quotaRefusal?.(buffer, start, end)
+  quotaRefusal(buffer: Uint8Array, start: number, end: number, asker: () => Asker | undefined): string | undefined {
+    return this.#machine.quotaRefusal?.(buffer, start, end, asker)
   }
 
   /** The time at which the state machine needs a tick, as of the last applied entry. */

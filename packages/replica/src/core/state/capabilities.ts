@@ -7,6 +7,7 @@ import type { WatchView } from '../journal/record.js'
 import type { ValueTable } from '../journal/values/ports.js'
 import type {
   Allowed,
+  Asker,
   ChangeSink,
   EntryHashes,
   MachineSize,
@@ -187,10 +188,10 @@ export interface CapacityCapability {
   allowedWhenFull?(buffer: Uint8Array, start: number, end: number): boolean
   /**
    * Returns an error message if a quota leaves no space for this valid operation. Only the primary asks, before the
-   * operation enters the log, so the result need not be the same on all replicas.
+   * operation enters the log, so the result need not be the same on all replicas. `asker` returns the caller's token.
    * @internal
    */
-  quotaRefusal?(buffer: Uint8Array, start: number, end: number): string | undefined
+  quotaRefusal?(buffer: Uint8Array, start: number, end: number, asker?: () => Asker | undefined): string | undefined
 }
 
 /** Data that is stored in snapshots, but is not part of the replicated state. */

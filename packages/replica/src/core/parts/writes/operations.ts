@@ -1,13 +1,14 @@
 // Admits the new operations of a clerk's message (PROTOCOL 5 R4, R5). Each operation is validated, gets a log index and
 // is copied into the open record. The first one that fails a check is rejected with the reason.
 import { MAX_RECORD_BYTES, MAX_RECORD_ENTRIES, readU32 } from '@coppice/protocol'
-import type { ConnectionId, RequestId, RequestsMessage } from '@coppice/protocol'
+import type { ConnectionId, Index, RequestId, RequestsMessage } from '@coppice/protocol'
 import { refusalOf } from '../../state/tokens/permit.js'
 import type { Permit, Refusal } from '../../state/tokens/permit.js'
 import type { OpenRecord, RecordContents } from '../../storage/log/open-record.js'
 import type { Services } from '../../services/services.js'
 import type { ClerkSession, Segment } from '../../state/clerk-session.js'
 import type { Job } from '../../state/slicing.js'
+import type { Asker } from '../../state/state-machine.js'
 import type { PendingReplies } from './pending-replies.js'
 import type { Proposer } from './proposer.js'
 import type { Replication } from './replication.js'
@@ -72,7 +73,7 @@ export class Operations {
     m: RequestsMessage,
     from: RequestId,
     to: RequestId,
-    { allowed }: Permit,
+    { allowed, token }: Permit,
     lost: string | undefined,
   ): void {
     const s = this.#s
@@ -87,6 +88,7 @@ export class Operations {
     const { operations } = s.counts
     const isOlder = this.#olderClients.has(connection)
     const { repeats } = s.rules
+    const asker = (): Asker | undefined => this.#askerOf(token)
     let id = from
     while (id < to) {
       this.#proposer.reserve(4 + readU32(buffer, at))
@@ -117,7 +119,7 @@ export class Operations {
         if (refusal !== undefined) break
         lacksSpace = isFull && !this.#allowedWhenFull(buffer, at + 4, next)
         if (lacksSpace) break
-        overQuota = s.state.quotaRefusal(buffer, at + 4, next)
+        overQuota = s.state.quotaRefusal(buffer, at + 4, next, asker)
         if (overQuota !== undefined) break
         late = stale && s.rules.readsTime?.(buffer, at + 4, next) === true
         if (late) break
@@ -154,7 +156,7 @@ export class Operations {
       if (refusal !== undefined) return this.refuseSome(connection, m, id, 1, to, 'denied', refusal.message)
       if (lacksSpace) return this.#refuseFull(connection, m, at, id, to)
       if (overQuota !== undefined) {
-        const count = this.#countWhile(m, at, to - id, (...op) => s.state.quotaRefusal(...op) === overQuota)
+        const count = this.#countWhile(m, at, to - id, (...op) => s.state.quotaRefusal(...op, asker) === overQuota)
         return this.refuseSome(connection, m, id, count, to, 'noSpace', overQuota)
       }
       // Start a new record. This operation needs a log time no earlier than its arrival, but the current record has the
@@ -200,6 +202,12 @@ export class Operations {
     this.#unapplied -= count
     if (segment === undefined) return
     this.#pending.addReplies(connection, session.clerkId, segment, this.#s.state.applier.fullReplies)
+  }
+
+  #askerOf(serial: Index): Asker | undefined {
+    const { state, time } = this.#s
+    const token = state.tokens.live(serial, time.elapsedMs)
+    return token && state.tokens.askerOf(token, time.elapsedMs)
   }
 
   #allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
