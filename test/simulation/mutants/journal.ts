@@ -74,6 +74,13 @@ export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
     "op: 'keepValues', end: 0",
   ),
   mutant(
+    'no snapshot follows the values of copied history',
+    'copy-of-the-history-is-followed-by-a-crash',
+    'parts/snapshots/snapshots',
+    'values.keptEnd > values.snapshotEnd',
+    'false',
+  ),
+  mutant(
     'a snapshot reclaims the values of a span that is being stored',
     'history-is-copied-while-its-values-are-replaced',
     'journal/journal-writes',

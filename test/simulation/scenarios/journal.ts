@@ -114,6 +114,19 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     },
     LARGE_PLAN,
   ),
+  // A release up to 0.9.0 discards the values after the snapshot, so one must follow the copy in spite of the crash.
+  scripted(
+    'copy-of-the-history-is-followed-by-a-crash',
+    async (s) => {
+      await copyLargeValues(s, async (spare) => {
+        const isPassed = (): boolean => spare.store.snapshot!.values!.end >= spare.store.journal.values.keptEnd
+        await s.until(() => !isPassed() && missingAt(spare) === 0, 8_000)
+        await restart(s, spare)
+        check(await s.until(isPassed, 2_000), 'journal', () => 'no snapshot follows the copied values')
+      })
+    },
+    LARGE_PLAN,
+  ),
   // Writes replace the values that the history names, and their snapshots reclaim space between the steps of a span.
   scripted(
     'history-is-copied-while-its-values-are-replaced',

@@ -83,7 +83,7 @@ test('the copy of the history describes its progress until it is complete', () =
   const step = { now: 0, event: () => undefined }
   const commits = { totals: () => ({ count: 0, waitedMs: 0, pendingMs: 0 }) }
   const s = { commits, counts: { repairs: {} }, options: {}, recovered: { changes, journalIo }, role: {}, step }
-  const backfill = new Backfill(s as never, { fetch: answer(new Uint8Array(10 * MiB)) } as never, {} as never)
+  const backfill = new Backfill(s as never, { fetch: answer(new Uint8Array(10 * MiB)) } as never)
   const shown = [1_000, 5_000, 9_000].map((now) => {
     step.now = now
     backfill.tick()

@@ -80,7 +80,7 @@ export function createParts(s: Services) {
   const versionSwitch = new VersionSwitch(s, proposer)
   const watches = new Watches(s, lease, reporter, reads.ping, s.options.maxFeeds)
   const blocks = new BlockFetcher(s)
-  const backfill = new Backfill(s, blocks, snapshots)
+  const backfill = new Backfill(s, blocks)
   const copyPace = new CopyPace(s)
   const drain = new Drain(s, inbox, replication, sealing)
   const tokenRevalidator = new TokenRevalidator(s, reads.replies, watches, questions)

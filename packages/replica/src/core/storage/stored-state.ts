@@ -161,6 +161,7 @@ export class StoredState {
     this.unfinishedValues.from = Math.max(header.values?.end ?? 0, values?.keptEnd ?? 0)
     if (values !== undefined) {
       values.atSnapshot = values.totals
+      values.snapshotEnd = header.values?.end ?? 0
       values.incoming = { bytes: Math.max(0, this.unfinishedValues.to - this.unfinishedValues.from), until: Infinity }
     }
     if (header.journal !== undefined) this.changes.intactFrom = this.#journalStart

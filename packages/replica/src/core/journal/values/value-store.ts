@@ -28,6 +28,8 @@ export class ValueStore {
   releasedBytes = 0
   /** The `totals` of the committed snapshot. */
   atSnapshot = { storedBytes: 0, releasedBytes: 0 }
+  /** The end of the value files when the committed snapshot began. */
+  snapshotEnd = 0
   /** The free disk space, without any space that the store could give up. */
   freeDiskBytes = Infinity
   /** The state's damaged values that no other server could supply, by address. */

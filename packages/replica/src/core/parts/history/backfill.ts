@@ -10,7 +10,6 @@ import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
 import { runSteps } from '../scrub/routine.js'
-import type { Snapshots } from '../snapshots/snapshots.js'
 import type { BlockFetcher } from './block-fetcher.js'
 import { PackedCopy, type CopyNeeds } from './packed-copy.js'
 
@@ -30,7 +29,6 @@ interface Span {
 export class Backfill implements Task {
   readonly #s: Needs
   readonly #fetcher: BlockFetcher
-  readonly #snapshots: Snapshots
   #packed: PackedCopy
   /** When the next span may begin. Infinity while one is in progress. */
   #nextAt: Millis
@@ -45,10 +43,9 @@ export class Backfill implements Task {
   /** The last reported failure to store a span. */
   #writeError: string | undefined
 
-  constructor(s: Needs, fetcher: BlockFetcher, snapshots: Snapshots) {
+  constructor(s: Needs, fetcher: BlockFetcher) {
     this.#s = s
     this.#fetcher = fetcher
-    this.#snapshots = snapshots
     this.#packed = new PackedCopy(s, fetcher)
     this.#nextAt = s.step.now + HISTORY.startMs
     this.#uncopiedTo = s.recovered.changes.intactFrom
@@ -176,7 +173,6 @@ export class Backfill implements Task {
     if (journal.missingBytes > 0) return
     this.#pace = this.#progress = undefined
     if (this.#fetchedBytes > 0) step.event('historyCopied', { bytes: this.#fetchedBytes, floor: journal.floor })
-    if (this.#packed.keptEnd > 0) this.#snapshots.demand('copiedValues')
     this.#packed = new PackedCopy(this.#s, this.#fetcher)
     this.#fetchedBytes = 0
     this.#isRepair = false

@@ -49,7 +49,7 @@ const AT_ONCE = HISTORY.maxFetches - 1
 
 export class PackedCopy {
   /** The value files are kept up to this address, whatever the snapshot says. It is 0 until a block has named a value. */
-  keptEnd = 0
+  #keptEnd = 0
   readonly #s: CopyNeeds
   readonly #fetcher: BlockFetcher
   #held: HeldValues
@@ -175,7 +175,7 @@ export class PackedCopy {
     // V4: a snapshot that begins now lets these values be reclaimed, unless it finds the blocks that name them.
     const release = journalIo.holdSnapshots()
     const end = stored.reduce((most, { named }) => Math.max(most, ...named.map((gap) => gap.address + gap.length)), 0)
-    let error = end > this.keptEnd ? yield* this.#keepValues() : undefined
+    let error = end > this.#keptEnd ? yield* this.#keepValues() : undefined
     const { at } = copies.at(-1)!.block
     if (error === undefined) {
       const ascending = stored.toReversed()
@@ -197,7 +197,7 @@ export class PackedCopy {
     const { end } = writer
     yield* waitFor((then) => writer.sync(then))
     const error = yield* waitFor<string | undefined>((then) => send({ op: 'keepValues', end }, then))
-    if (error === undefined) this.keptEnd = end
+    if (error === undefined) this.#keptEnd = end
     return error
   }
 }

@@ -25,9 +25,10 @@ export const NO_VALUES = { storedBytes: 0, releasedBytes: 0 }
 
 export class SnapshotWriter {
   readonly index: Index
-  /** The log's `bytesWritten`, the totals of the values, and `JobValues.uses`, all at `index`. */
+  /** The log's `bytesWritten`, the totals and the end of the values, and `JobValues.uses`, all at `index`. */
   readonly logBytes: number
   readonly valueTotals: typeof NO_VALUES
+  readonly valuesEnd: number
   readonly valueUses: number
   writtenBytes = 0
   readonly #s: WriterNeeds
@@ -67,6 +68,7 @@ export class SnapshotWriter {
     const summaries = encodeSummaries(journal.blocks)
     this.logBytes = log.bytesWritten
     this.valueTotals = journal.values?.totals ?? NO_VALUES
+    this.valuesEnd = journal.values?.writer.end ?? 0
     this.valueUses = journal.values?.job.uses ?? 0
   }
 

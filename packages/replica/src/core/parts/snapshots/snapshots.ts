@@ -60,15 +60,17 @@ export class Snapshots implements Task {
     return this.#demands.some(({ reason }) => reasons.includes(reason))
   }
 
-  /** The demands that were asked for, and those that follow from the log, which a restart must not forget. */
+  /** The demands that were asked for, and those that follow from the store, which a restart must not forget. */
   get #demands(): readonly Demand[] {
     const { log, recovered, retention, supervision } = this.#s
-    const { purged } = recovered.changes
+    const { purged, values } = recovered.changes
     let demands = this.#asked
     if (purged !== undefined && log.snapshotIndex <= purged.at)
       demands = [...demands, { reason: 'purge', index: purged.at + 1 }]
     if (supervision !== undefined && log.snapshotIndex < retention.requiredSnapshot)
       demands = [...demands, { reason: 'machine', index: retention.requiredSnapshot }]
+    if (values !== undefined && values.keptEnd > values.snapshotEnd && recovered.changes.missingBytes === 0)
+      demands = [...demands, { reason: 'copiedValues', index: 0 }]
     return demands
   }
 
@@ -279,7 +281,11 @@ export class Snapshots implements Task {
     this.#isCommitting = true
     this.#valueUses = writer.valueUses
     const { values } = recovered.changes
-    if (values !== undefined) [values.atSnapshot, values.incoming] = [writer.valueTotals, undefined]
+    if (values !== undefined) {
+      values.atSnapshot = writer.valueTotals
+      values.snapshotEnd = writer.valuesEnd
+      values.incoming = undefined
+    }
     log.snapshotCommitted(index, header.totalBytes, writer.logBytes)
     const below = cutsLog ? index : this.#usualCut
     const cut: DiskWrite[] = below > log.base ? [{ kind: 'cutPrefix', below }] : []
