@@ -55,4 +55,8 @@ test('a store with twenty custom types still reports all the versions of release
   const { names } = new Versions(new KvMachine(nodeBytes, own))
   expect(names.length).toBeLessThanOrEqual(256)
   expect(names).toContainEqual(expect.stringMatching(/^vkv\/7 own\/20 \w+ log\/4$/))
+  for (const plain of new KvMachine(nodeBytes).versions.slice(1)) {
+    expect(names).toContain(`${plain} log/4`)
+    expect(names).toContainEqual(expect.stringMatching(`^${plain} own/20 \\w+ log/4$`))
+  }
 })

@@ -94,6 +94,10 @@ export abstract class KvState extends KvRules {
   get versions(): readonly string[] {
     return this.registry.versions
   }
+  /** @internal */
+  isRareVersion(version: string): boolean {
+    return this.registry.hasSomeCustom(version)
+  }
 
   use(version: string, index = this.lastIndex): void {
     this.registry.use(version)

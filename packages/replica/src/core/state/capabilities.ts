@@ -67,6 +67,11 @@ export interface VersioningCapability {
    * @internal
    */
   readonly switchesEagerly?: boolean
+  /**
+   * Whether groups rarely have this version. If a message cannot list all versions, it omits these first.
+   * @internal
+   */
+  isRareVersion?(version: string): boolean
 }
 
 /** Operations that read the log's time, and work that is due at a time, such as expiry and timers. */

@@ -121,6 +121,7 @@ export interface MachineRules extends Pick<
   | 'needsNewer'
   | 'versionsFor'
   | 'switchesEagerly'
+  | 'isRareVersion'
   | 'readsTime'
   | 'isRenewal'
   | 'mayDelay'

@@ -150,9 +150,11 @@ export class Versions {
 
   /** The versions that this program supports, oldest first, as far as they fit into a message. */
   get names(): readonly string[] {
-    const older = this.#all.slice(0, -MAX_NAMES + 1)
-    const kept = older.includes(this.#current) ? [this.#current] : older.slice(0, 1)
-    return [...kept, ...this.#all.slice(older.length)].map((each) => each.name)
+    if (this.#all.length <= MAX_NAMES) return this.#all.map((each) => each.name)
+    const rarity = ({ machine }: Version): number => Number(this.#machine.isRareVersion?.(machine) === true)
+    const listed = new Set(this.#all.toSorted((a, b) => rarity(b) - rarity(a)).slice(1 - MAX_NAMES))
+    listed.add(listed.has(this.#current) ? this.#all[0]! : this.#current)
+    return this.#all.filter((each) => listed.has(each)).map((each) => each.name)
   }
 
   /** Requests a switch, because an entry needs this log format. */

@@ -71,6 +71,12 @@ export class MergeRegistry {
     this.#parsed.clear()
   }
 
+  /** Whether a version has some of this program's custom types and rules, but not all. */
+  hasSomeCustom(version: string): boolean {
+    const count = Number(/ own\/(\d+)/.exec(version)?.[1] ?? 0)
+    return count > 0 && count < this.#own.length
+  }
+
   /** Whether the group could change to a version with more types and rules. */
   get hasNewer(): boolean {
     return this.#known < this.#own.length
