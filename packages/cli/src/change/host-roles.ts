@@ -43,7 +43,7 @@ export function changeRoles(
     }
     const done = `${replicas.join(', ')} ${replicas.length === 1 ? 'is' : 'are'} ${mayVote ? 'promoted' : 'demoted'}`
     return stepping(ofMain, admin, deadline, done, async (main, liveness) => {
-      const { configServers, members, nonVoting = [], size = DEFAULT_CLUSTER_SIZE } = main
+      const { configServers, nonVoting = [], size = DEFAULT_CLUSTER_SIZE } = main
       if (replicas.some((id) => nonVoting.includes(id) === mayVote))
         return 'the config servers do not all know that yet'
       const pending = (await withdrawVote(admin, main, liveness, onStep)) ?? pendingMembers(main, liveness)
@@ -54,6 +54,8 @@ export function changeRoles(
         )
       for (const id of mayVote ? replicas.filter((each) => !votes(main, each)) : [])
         onStep(`${id} takes the next vote that becomes vacant, such as by "coppice host demote"`)
+      // `main` was read before the view that shows that the members have moved.
+      const { members } = liveness.groups[DEFAULT_GROUP] ?? main
       return { replicas, voters: configServers.map(({ id }) => id), members, standbys: nonVoting }
     })
   })

@@ -18,7 +18,8 @@ export function versionFindings({ servers }: InspectedCluster): Finding[] {
     {
       name: 'version',
       cause: `${listOf(old.map(({ id }) => id))} ${old.length === 1 ? 'runs' : 'run'} an older version${which} than the others (${ofOthers})`,
-      effect: 'New features stay disabled until all servers are upgraded',
+      effect:
+        'Some new features stay disabled until all servers are upgraded, and an older standby cannot follow a group in a new format',
       next: `Install the new version there, and restart the servers one at a time with coppice restart`,
     },
   ]
