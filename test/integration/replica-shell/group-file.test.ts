@@ -1,25 +1,47 @@
-// Where the data of a removed group goes.
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+// What a server remembers of the further groups that it hosts.
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { makeDirectory } from '@coppice/runtime'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { groupsIn, putAside, writeGroup } from '../../../packages/replica/src/shell/groups/group-file.js'
+import { join } from 'node:path'
+import { afterEach, expect, test } from 'vitest'
+import {
+  clearUnborn,
+  directoryOf,
+  groupsIn,
+  putAside,
+  readGroup,
+  writeGroup,
+} from '../../../packages/replica/src/shell/groups/group-file.js'
 
-vi.mock('@coppice/runtime', async (original) => {
-  const runtime = await original<{ makeDirectory: typeof makeDirectory }>()
-  return { ...runtime, makeDirectory: vi.fn(runtime.makeDirectory) }
+const dataDir = mkdtempSync(join(tmpdir(), 'coppice-groups-'))
+afterEach(() => rmSync(dataDir, { recursive: true, force: true }))
+
+test('group files are read as written, without groups that were never created', () => {
+  writeGroup(dataDir, 'seats', { machine: 'seats.ts', wanted: 5 })
+  writeGroup(dataDir, 'orders', {})
+  mkdirSync(join(directoryOf(dataDir, 'checked'), 'machine'), { recursive: true })
+  expect(groupsIn(dataDir).map((group) => [group, readGroup(dataDir, group)])).toEqual([
+    ['orders', {}],
+    ['seats', { machine: 'seats.ts', wanted: 5 }],
+  ])
+  for (const group of ['checked', 'orders']) clearUnborn(dataDir, group)
+  expect(['checked', 'orders'].map((group) => existsSync(directoryOf(dataDir, group)))).toEqual([false, true])
 })
 
-test('a group is removed although the disk has no space for another directory', () => {
-  const dir = mkdtempSync(join(tmpdir(), 'coppice-group-file-'))
-  onTestFinished(() => rmSync(dir, { recursive: true }))
-  for (const group of ['bills', 'orders']) writeGroup(dir, group, {})
-  vi.mocked(makeDirectory).mockImplementationOnce(() => {
-    throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+test('a damaged group file is named, and fields of later releases are accepted', () => {
+  writeGroup(dataDir, 'orders', {})
+  const path = join(directoryOf(dataDir, 'orders'), 'group.json')
+  writeFileSync(path, '{"format":1,"wanted":"all"}')
+  expect(() => readGroup(dataDir, 'orders')).toThrow(/groups.orders.group\.json is damaged: wanted: /)
+  writeFileSync(path, '{"format":1,"wanted":3,"colour":"red"}')
+  expect(readGroup(dataDir, 'orders')).toEqual({ wanted: 3 })
+})
+
+test('data that is set aside twice is kept in two places', () => {
+  const places = [1, 2].map(() => {
+    writeGroup(dataDir, 'orders', {})
+    return putAside(dataDir, 'orders')
   })
-  const paths = [putAside(dir, 'bills'), putAside(dir, 'orders')]
-  expect(paths.map((path) => dirname(path))).toEqual([join(dir, 'groups'), join(dir, 'removed-groups')])
-  expect(paths.filter((path) => existsSync(join(path, 'group.json')))).toEqual(paths)
-  expect(groupsIn(dir)).toEqual([])
+  expect(new Set(places).size).toBe(2)
+  for (const place of places) expect(existsSync(join(place, 'group.json'))).toBe(true)
+  expect(groupsIn(dataDir)).toEqual([])
 })
