@@ -1,4 +1,4 @@
-// What a program sees while its cluster is down: giving up what is lost, and the option `failFast`.
+// A program while its cluster is down: giving up what is lost, and the option `failFast`.
 import { once } from 'node:events'
 import { open } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'

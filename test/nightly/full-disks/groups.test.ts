@@ -1,4 +1,4 @@
-// What the commands and the log report about additional groups on a full disk.
+// The reports of the commands and the log about additional groups on a full disk.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'

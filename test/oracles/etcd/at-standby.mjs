@@ -1,4 +1,4 @@
-// What clients that adopt every URL of the member list do at a standby's endpoint. Each check returns its differences from
+// The calls that clients which adopt every URL of the member list make at a standby's endpoint. Each check returns its differences from
 // etcd's behaviour.
 import { randomUUID } from 'node:crypto'
 import { Etcd3 } from 'etcd3'

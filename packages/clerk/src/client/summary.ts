@@ -2,7 +2,7 @@
 import type { Epoch, GroupName } from '@coppice/protocol'
 import type { ClerkLike, ConnectionState } from './api.js'
 
-/** What `JSON.stringify` and `console.log` show of a client. */
+/** The short form of a client, which `JSON.stringify` and `console.log` show. */
 export interface ClientSummary {
   readonly state: ConnectionState
   /** Undefined until the client has found the cluster, like `epoch`. */

@@ -1,4 +1,4 @@
-// What a host gives to a new core: its settings, and the time that the previous core has saved.
+// The options of a new core: its settings, and the time that the previous core has saved.
 import type { Epoch, Index, ListHistory, Millis, NodeId, Release, TimelineSpan } from '@coppice/protocol'
 import type { Counts } from './counts.js'
 import type { Position } from './journal/record.js'

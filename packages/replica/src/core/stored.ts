@@ -1,4 +1,4 @@
-// What a replica keeps on its disk, and the writes that change it (PROTOCOL 7).
+// The durable state of a replica, and the writes that change it (PROTOCOL 7).
 import type {
   ClusterId,
   ConfigServerEntry,

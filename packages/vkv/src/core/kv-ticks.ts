@@ -1,4 +1,4 @@
-// What happens in vKV as the log's time passes (PROTOCOL 9): keys, sessions and locks expire. The primary logs a tick when
+// Expires the keys, sessions and locks of vKV as the log's time passes (PROTOCOL 9). The primary logs a tick when
 // `dueAt` is reached, so all replicas do this work at the same index.
 import type { Index, Millis, ShortTrouble } from '@coppice/protocol'
 import { finish, type ChangeSink, type Job } from '@coppice/replica'

@@ -139,7 +139,7 @@ export class ReplicatedState {
     return limits.map((use) => ({ ...use, holder: this.tokens.named(use.holder) }))
   }
 
-  /** What a token holds in the state, as of the last applied entry. */
+  /** The sessions and idempotency keys of a token, as of the last applied entry. */
   heldBy(token: Index): Pick<TokenUsage, 'sessions' | 'idempotencyKeys'> {
     return (this.stateless ? undefined : this.#machine.heldBy?.(token)) ?? { sessions: 0, idempotencyKeys: 0 }
   }

@@ -1,4 +1,4 @@
-// What a core learns about its process: its options when it is loaded, and the host's health while it runs.
+// The inputs that a core gets from its process: its options when it is loaded, and the host's health while it runs.
 import { MIN_LOG_BYTES_KEPT, SNAPSHOT_EVERY_BYTES, type Millis } from '@coppice/protocol'
 import { randomSeed, systemClock } from '@coppice/runtime'
 import { hasBacklog, hasLeases, hasStorm, watchMemory } from '@coppice/runtime/internal/helpers'

@@ -1,4 +1,4 @@
-// What a replica serves over HTTP: the figures for health checks and metrics, backups, and the routes of its state machine.
+// The HTTP interface of a replica: the figures for health checks and metrics, backups, and the routes of its state machine.
 import { Lookout, type OwnStats, type ReplicaVitals } from '@coppice/monitoring'
 import { Durations } from '@coppice/protocol'
 import { wsTransport, type CallerCredentials } from '@coppice/runtime/server'

@@ -29,7 +29,7 @@ export interface GroupParts {
   event(name: EventName, fields: LogFields): void
 }
 
-/** What one group does for the whole process. That is the first group, and the others have `NO_DUTIES`. */
+/** The duties that the first group performs for the whole process. The other groups have `NO_DUTIES`. */
 interface ProcessDuties {
   readonly stranded: SuccessorCheck['stranded']
   readonly guard: ServerWire<'replica'>['guard']

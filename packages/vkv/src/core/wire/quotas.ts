@@ -20,7 +20,7 @@ export const QUOTA_NOT_FOUND = 100
 export const QUOTA_TOO_MANY = 101
 export const QUOTA_DENIED = 102
 
-/** What a key counts besides its name and its value. It is roughly the memory that the store needs for a key. */
+/** The bytes that a key counts besides its name and its value. They are roughly the memory that the store needs for a key. */
 const KEY_OVERHEAD_BYTES = 100
 
 /** @internal The bytes that a key counts towards each quota whose prefix it has. */

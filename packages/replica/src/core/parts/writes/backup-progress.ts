@@ -1,4 +1,4 @@
-// What the primary knows about one backup, and the messages that it sends there: records, their retransmissions and
+// The primary's view of one backup, and the messages that it sends there: records, their retransmissions and
 // heartbeats (PROTOCOL 5 R1, R6).
 import { backoffMs, FRAGMENT_BYTES, RangeCounter, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { AppendAckMessage, AppendMessage, Index, Millis, NodeId } from '@coppice/protocol'

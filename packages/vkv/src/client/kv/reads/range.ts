@@ -58,7 +58,7 @@ export class Range<T> implements AsyncIterable<T> {
   }
 }
 
-/** What a scan transfers besides the keys, which also names it in traces: values, their sizes, or nothing. */
+/** The data that a scan transfers besides the keys, which also names it in traces: values, their sizes, or nothing. */
 type Content = 'range' | 'sizes' | 'keys' | 'children'
 
 /** A page as the store has returned it. */

@@ -27,7 +27,7 @@ export interface JsonWrite<Reply, T> {
   withoutStore(): Promise<T>
 }
 
-/** What a connection has learned about its group. */
+/** A connection's knowledge of its group. */
 interface Support {
   isPresent: boolean
   /** The latest refusal. An upgrade of the members begins a new epoch, but a switch that was merely slow does not. */
