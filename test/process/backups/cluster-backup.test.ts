@@ -118,12 +118,17 @@ test('group create --restore reads the backup format 1 of earlier releases', asy
 
 test('a backup goes on without a group that is removed meanwhile', async () => {
   await json(old, 'group', 'create', 'doomed')
-  const { processes } = await json(old, '--group', 'orders', 'status')
-  const { address } = processes.find(({ role }: { role: string }) => role === 'primary')
+  // The groups have different members, so each request goes to the primary of its group.
+  const primaries = new Map<string, string>()
   const proxy = createServer(async (incoming, response) => {
     const { url, headers } = incoming
+    const group = new URL(url!, 'http://proxy').searchParams.get('group') ?? 'main'
+    if (!primaries.has(group)) {
+      const { processes } = await json(old, '--group', group, 'status')
+      primaries.set(group, processes.find(({ role }: { role: string }) => role === 'primary').address)
+    }
     if (/^\/backup\?.*doomed/.test(url!)) await json(old, 'group', 'rm', 'doomed', '--yes')
-    request(`http://${address}${url}`, { headers }, (answer) =>
+    request(`http://${primaries.get(group)}${url}`, { headers }, (answer) =>
       answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
     ).end()
   })

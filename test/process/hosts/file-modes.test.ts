@@ -1,5 +1,5 @@
 // Other users of a host can read nothing in its data directory.
-import { chmodSync, lstatSync, readdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, lstatSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
@@ -21,6 +21,8 @@ test('a data directory is private, also one that an earlier release left open', 
   expect(exposed()).toEqual([])
   await host.stop()
 
+  // The releases that left a directory open did not write this file.
+  rmSync(join(host.dataDir, '.gitignore'))
   writeFileSync(join(host.dataDir, 'notes.txt'), "not Coppice's")
   for (const { name, stat } of entries()) chmodSync(join(host.dataDir, name), stat.isDirectory() ? 0o755 : 0o644)
   await host.start(['run'])

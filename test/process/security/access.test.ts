@@ -135,6 +135,7 @@ test('a team reaches its quota alone, and the operator sees who uses what', asyn
   await logs.kv.delete('logs/1')
   await logs.kv.put('logs/2', '')
   expect([await admin.quotas.delete('logs/'), await admin.quotas.delete('logs/')]).toEqual([true, false])
+  await Promise.all([logs.kv.delete('logs/2'), shop.kv.delete('web/1')])
 })
 
 test('a token for several groups is rotated and revoked in all, and another token of that name is kept', async () => {

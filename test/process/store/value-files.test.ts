@@ -138,7 +138,10 @@ test('damaged values are never served, and are repaired from the other member', 
 })
 
 test('a backup is restored into value files, unless the version is held, and by 0.6.0', async () => {
+  // Only a held cluster writes a file that earlier releases read.
+  await restart(r2, COMMAND, '--hold-version', '0.9.0')
   await until('a backup', () => coppice('backup', file))
+  await restart(r2, COMMAND)
   const [old, held] = [join(dir, 'old'), join(dir, 'held')]
   expect(await runNode([released, 'restore', file, old])).toMatchObject({ code: 0 })
   await coppice('restore', file, held, '--hold-version', '0.6.0')
