@@ -127,7 +127,7 @@ test('the signatures of all public entry points name only types that a user can 
 })
 
 test.each(['mts', 'cts'])('the declarations of a shared .%s module keep the types that it infers', async (ending) => {
-  // It imports neither the client nor the protocol.
+  // The module imports neither the client nor the protocol.
   project.write(
     `${ending}/shared.${ending}`,
     `import { startEmbedded } from 'coppice/embedded'
