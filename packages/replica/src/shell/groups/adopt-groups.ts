@@ -24,6 +24,7 @@ export interface AdoptionPorts {
 }
 
 export class GroupAdoption {
+  readonly #firstGroup: GroupName
   readonly #ports: AdoptionPorts
   /** The last failure of each group, so that a failure that repeats is logged once. */
   readonly #failures = new Map<GroupName, string>()
@@ -32,7 +33,8 @@ export class GroupAdoption {
   /** Whether the last look found no group left to adopt. */
   #isDone = false
 
-  constructor(ports: AdoptionPorts) {
+  constructor(firstGroup: GroupName, ports: AdoptionPorts) {
+    this.#firstGroup = firstGroup
     this.#ports = ports
     this.#schedule(FIRST_RETRY_MS)
   }
@@ -71,8 +73,14 @@ export class GroupAdoption {
     if (this.#isDone && shared.length === 0) return true
     const answers = await Promise.allSettled(peers.map((peer) => this.#additionalGroupsOf(peer)))
     const known = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
-    // A peer that was just restored from a backup may host groups that it has not registered yet.
-    let isDone = known.every(({ group }) => hosted.includes(group) || shared.some(([name]) => name === group))
+    // A peer that was just restored from a backup may host groups that it has not registered yet, so every running peer
+    // must have answered. Until the first group has members, that peer may not have registered at all.
+    const { members = [], down = [] } = liveness.groups[this.#firstGroup] ?? {}
+    const hasHeardAll = peers.every(({ id }, i) => answers[i]!.status === 'fulfilled' || down.includes(id))
+    let isDone =
+      members.length > 0 &&
+      hasHeardAll &&
+      known.every(({ group }) => hosted.includes(group) || shared.some(([name]) => name === group))
     for (const [group] of shared) {
       // Take the group's settings only from a peer on which the group is running. A peer that cannot start the group
       // may not know which state machine the group uses.

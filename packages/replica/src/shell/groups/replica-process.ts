@@ -65,7 +65,7 @@ export class ReplicaProcess implements RunningServer {
     const { id, adoptGroups, transport } = this.#options
     const { lookout } = this.#host.sharedHost
     if (adoptGroups !== true || lookout === undefined) return
-    this.#adoption = new GroupAdoption({
+    this.#adoption = new GroupAdoption(this.#options.group, {
       liveness: () => lookout.liveness(),
       peers: async () => {
         const { servers = [] } = (await lookout.configuration()) ?? {}
