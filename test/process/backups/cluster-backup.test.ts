@@ -59,6 +59,7 @@ function untilServing(dev: Dev, only?: string): Promise<unknown> {
 beforeAll(async () => {
   for (const name of ['counter.mjs', 'client.mjs']) writeFileSync(file(name), source(1))
   await old.start(SMALL, { COPPICE_MACHINES: dir })
+  await json(old, 'kv', 'put', 'first', '1')
   await json(old, 'group', 'create', 'orders', '--members', '1')
   await json(old, '--group', 'orders', 'kv', 'put', 'a', '1')
   await json(old, 'group', 'create', 'shop', '--machine', 'counter.mjs')
@@ -139,6 +140,26 @@ test('a backup goes on without a group that is removed meanwhile', async () => {
   expect(ran, ran.err).toMatchObject({ code: 0, err: expect.stringContaining('removed meanwhile') })
   const { groups } = await json(old, 'backup', 'verify', file('rest.backup'))
   expect([groups.includes('shop'), groups.includes('doomed')]).toEqual([true, false])
+})
+
+test('dev --restore restores every group although the restored replica stalls before it registers', async () => {
+  const stall = `
+    const send = process.send?.bind(process)
+    if (process.argv.includes('r1'))
+      process.send = (message, ...rest) => {
+        const sent = send(message, ...rest)
+        if ('ready' in message) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5_000)
+        return sent
+      }`
+  writeFileSync(file('stall.cjs'), stall)
+  const stalled = new Dev()
+  onTestFinished(() => stalled.remove())
+  await stalled.start(['--config-servers', '1', '--replicas', '1', '--spares', '1', '--restore', file('all.backup')], {
+    COPPICE_MACHINES: dir,
+    NODE_OPTIONS: `--require ${JSON.stringify(file('stall.cjs'))}`,
+  })
+  expect(await stalled.succeed('kv', 'get', 'first')).toBe('1')
+  await untilServing(stalled, 'shop')
 })
 
 test('a call that was pending in the backup is sent again after a restore, and later calls run once', async () => {

@@ -8,6 +8,7 @@ import { argumentsOf, type SettingFlags } from '../settings/flags.js'
 import { carryOut, HELD_DIR } from './breaking.js'
 import { writeClusterFile } from './cluster-file.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
+import { untilRegistered } from './registration.js'
 
 export class Supervisor {
   readonly #dataDir: string
@@ -15,6 +16,7 @@ export class Supervisor {
   readonly #configServers: Child[]
   readonly #replicas: Child[]
   #running = false
+  #stopping = false
   #stopped = false
 
   /** `restartMs` is the pause before a process that died is started again. */
@@ -66,13 +68,17 @@ export class Supervisor {
     await Promise.all(
       [...this.#configServers, ...(first === undefined ? others : [first])].map((child) => child.start()),
     )
-    if (first !== undefined) await Promise.all(others.map((child) => child.start()))
+    if (first !== undefined && others.length > 0) {
+      await untilRegistered(this.#layout, first.id, () => this.#stopping)
+      if (this.#stopping) return
+      await Promise.all(others.map((child) => child.start()))
+    }
     this.#running = true
   }
 
   /**
-   * The replica into which a backup was restored, recognized as the only replica with data. This replica must start
-   * first, or the other replicas would form an empty group.
+   * The replica into which a backup was restored, recognized as the only replica with data. This replica must
+   * register first, or the other replicas would form an empty group.
    */
   get #restored(): Child | undefined {
     const filled = this.#replicas.filter(({ id }) => existsSync(join(this.#dataDir, id)))
@@ -84,6 +90,7 @@ export class Supervisor {
    * stops.
    */
   async stop(): Promise<void> {
+    this.#stopping = true
     await Promise.all(this.#configServers.map((child) => child.stop()))
     await Promise.all(this.#replicas.map((child) => child.stop()))
     this.#stopped = true

@@ -1,0 +1,30 @@
+// Waits until the config servers of a dev cluster know a replica.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CoppiceError } from '@coppice/protocol'
+import type { ClusterFile } from './cluster-file.js'
+
+const REGISTER_TIMEOUT_MS = 60_000
+const POLL_MS = 50
+
+/** Rejects if the replica does not register in time. Resolves early once `isStopping` returns true. */
+export async function untilRegistered(layout: ClusterFile, id: string, isStopping: () => boolean): Promise<void> {
+  const { connectAdmin } = await import('@coppice/clerk')
+  const addresses = layout.configServers.map(({ address }) => address)
+  const admin = connectAdmin(addresses, { group: layout.group, timeout: 2_000 })
+  const deadline = performance.now() + REGISTER_TIMEOUT_MS
+  const isRegistered = (): Promise<boolean> =>
+    admin.getGroup().then(
+      ({ state }) => state.servers.some((server) => server.id === id),
+      // Tokens are part of the group's state, so a cluster that demands one already has that state.
+      (error: unknown) => error instanceof CoppiceError && error.code === 'UNAUTHORIZED',
+    )
+  try {
+    while (!isStopping() && !(await isRegistered())) {
+      if (performance.now() > deadline)
+        throw new Error(`${id} has not registered with the config servers after ${REGISTER_TIMEOUT_MS / 1_000} s`)
+      await sleep(POLL_MS)
+    }
+  } finally {
+    admin.close()
+  }
+}
