@@ -337,7 +337,8 @@ export abstract class Host implements LinkServer {
     const { trace, kernel } = this.around
     if (trace.enabled) trace.line(kernel.now, this.name, `< ${describeInput(input)}`)
     const workBefore = workDone()
-    const effects = (core as unknown as Core<object, { kind: string }>).step(this.clock.now(), input)
+    // The core reuses its array, and an effect that completes at once begins another step.
+    const effects = (core as unknown as Core<object, { kind: string }>).step(this.clock.now(), input).slice()
     this.cpu.machineWork(kernel.now, workDone() - workBefore)
     for (let i = 0; i < effects.length && this.alive; i++) {
       const effect = effects[i]!
