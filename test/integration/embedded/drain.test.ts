@@ -138,6 +138,16 @@ test('a drain ends in an outage, and its timeout cuts work short', async () => {
   expect([(await standing).done, (await observing).done]).toEqual([true, true])
 })
 
+test('close ends a drain that waits for work which ignores its signal', async () => {
+  const { db, other } = await start()
+  const begun = latch()
+  void db.withLock('a', HOUR, () => (begun.open(), new Promise(() => undefined)))
+  await begun.opened
+  await Promise.all([db.drain(), db.close()])
+  await expect(db.kv.get('a')).rejects.toMatchObject(CLOSED)
+  await (await other.lock('a', { wait: '10s' })).release()
+})
+
 test('an effect handler finishes and reports its result', async () => {
   const mailer = defineMachine({
     name: 'mailer',

@@ -52,6 +52,8 @@ export class Db {
   readonly ports: KvPorts
   readonly #sessions: Sessions
   #draining: Promise<void> | undefined
+  /** Ends the wait of the drains that have begun. */
+  readonly #drainEnds: (() => void)[] = []
 
   /** @internal */
   constructor(clerk: ClosableClerk, ports: KvPorts) {
@@ -226,6 +228,7 @@ export class Db {
     // Resources that could not be released expire in the store.
     await budget.within(released, 'close').catch(() => undefined)
     await this.clerk.close()
+    for (const end of this.#drainEnds.splice(0)) end()
   }
 
   /**
@@ -237,14 +240,15 @@ export class Db {
    *    writes still work. Awaiting the drain inside such work would therefore never end.
    * 3. Pending calls end, other locks and permits get a second to be released, and the connection is closed.
    *
-   * There is no timeout by default. `timeout` and `signal` cut the wait short, but `drain` still resolves.
+   * There is no timeout by default. `timeout`, `signal` and `close()` cut the wait short, but `drain` still resolves.
    */
   async drain(options: Options = {}): Promise<void> {
     checkOptions(options, KNOWN.call, 'drain')
     const { signal, timeout = Infinity } = options
     const budget = new Budget(this.clerk, this.ports, { signal, timeout, failFast: false })
     const close = (): Promise<void> => this.close()
-    await (this.#draining = budget.within(windDown(this.clerk), 'drain').then(close, close))
+    const closed = new Promise<void>((resolve) => this.#drainEnds.push(resolve))
+    await (this.#draining = budget.within(Promise.race([windDown(this.clerk), closed]), 'drain').then(close, close))
   }
 
   /** Closes the connection, or waits for a drain that has begun. */
