@@ -160,6 +160,8 @@ test('the last release refuses the backup file of a cluster that is not held, bu
   const [file, target] = [join(dir, 'new.backup'), join(dir, 'restored')]
   await serving('current', [], async (db) => {
     await db.kv.put('text', 'a line of text '.repeat(1_000))
+    // A backup is incomplete while the additional group is still loading.
+    await withShop(async (calls) => expect(await calls.sell()).toBe(10))
     expect(await runCommand(['backup', file, '--config', config])).toMatchObject({ code: 0 })
   })
   const refused = spawnSync(process.execPath, [commands[LAST]!, 'restore', file, target], { encoding: 'utf8' })
