@@ -12,6 +12,7 @@ import { collectionsOf, mapChildren, type Route, routeTo, stepOf, withoutMembers
 import { idOfContent, idOfMember, type Origin, uniqueId } from './element-ids.js'
 import { type Migration, probe, PROVISIONAL_ID, run } from './migration.js'
 import { Described, groupedBy, Pairing } from './pairing.js'
+import { readJson } from '../structure/read-json.js'
 
 /**
  * If the function needs other collections to convert a member, each probe has to include them. This limits the total
@@ -47,7 +48,7 @@ export function migrated(migration: Migration, value: unknown): unknown {
   }
   // Replace the ids in the whole text, because the function may also have stored the ids that `insert` returned.
   const text = storedText(to.type, first).replace(new RegExp(PROVISIONAL_ID, 'g'), (id) => ids.get(id) ?? id)
-  return to.type.fromJson(JSON.parse(text))
+  return to.type.fromJson(readJson(text))
 }
 
 function insertedIn(type: MergeType, value: unknown, route: Route = [], context = '', found: Inserted[] = []) {

@@ -9,6 +9,7 @@ import { carryTexts, withoutValidTexts } from './parsed-texts.js'
 import { diff, isNested, NO_CHANGE, patched, type PatchLimits } from './patch.js'
 import { promoted } from './reconcile.js'
 import { type IndexedText, patchText, touchedJson } from './stored-text.js'
+import { readJson } from './read-json.js'
 
 /**
  * The input of `mergePatch`.
@@ -64,7 +65,7 @@ export function mergePatch({ type, ancestor, current, patch, isFirst, limits }: 
   // read the key after that.
   if (!isAlone) type.fromJson(type.toJson(withoutValidTexts(type, merged), 'short'))
   const forward = diff(type, present, merged)
-  const change = JSON.parse(forward) as Json
+  const change = readJson(forward)
   const all: Delta = [[0, current.length]]
   const { splice, reverse } =
     forward === NO_CHANGE ? { splice: all, reverse: all } : patchText(type, current, change, [present, merged])

@@ -12,6 +12,7 @@ import { invalid, within } from '../errors.js'
 import { fieldsOf, type MergeType, storedText } from '../merge-type.js'
 import { checkedKey } from '../types/maps.js'
 import { keyedContainerOf, type Step, traitsOf } from './traits.js'
+import { readJson } from './read-json.js'
 
 /** The text of the patch that changes nothing. */
 export const NO_CHANGE = '{}'
@@ -67,7 +68,7 @@ export interface PatchLimits {
   readonly maxChars: number
 }
 
-const TRUSTED: PatchLimits = { parse: (text) => JSON.parse(text) as Json, maxChars: Infinity }
+const TRUSTED: PatchLimits = { parse: readJson, maxChars: Infinity }
 
 /** Applies the text of a patch. The result shares every unchanged part with `value`. */
 export function applyPatch(type: MergeType, value: unknown, patch: string): unknown {

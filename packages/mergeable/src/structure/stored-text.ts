@@ -10,6 +10,7 @@ import { COMMA, membersOf, type Range } from './members.js'
 import { withWholeCharacters } from './parsed-texts.js'
 import { isNested, isRemoval, MAX_LITERAL_CHARS } from './patch.js'
 import { keyedContainerOf, traitsOf } from './traits.js'
+import { readJson } from './read-json.js'
 
 /**
  * A stored text, with the index of its members if it has one.
@@ -26,9 +27,9 @@ export function touchedJson(type: MergeType, text: IndexedText, patch: Json): Js
     const { chunked } = traitsOf(at)
     if (chunked !== undefined && end - start >= LONG_CHARS) {
       index.text ??= { length: end - start }
-      return (index.text.json ??= chunked.reusable(at.fromJson(JSON.parse(text.slice(start, end)))))
+      return (index.text.json ??= chunked.reusable(at.fromJson(readJson(text.slice(start, end)))))
     }
-    if (container === undefined || !isNested(part)) return JSON.parse(text.slice(start, end)) as Json
+    if (container === undefined || !isNested(part)) return readJson(text.slice(start, end))
     const found: [string, Json][] = []
     for (const { key, valueAt, end: valueEnd } of membersOf({ text, container, at: start, index }, Object.keys(part))) {
       if (valueAt === undefined) continue

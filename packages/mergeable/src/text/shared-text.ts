@@ -13,6 +13,7 @@ import { type RunList, runsOf, storedCharsOf, stretchesOf } from './run-list.js'
 import { appendRun, intersectRuns, mergeRuns, subtractRuns, type TextRun } from './runs.js'
 import { StoredRuns } from './stored-runs.js'
 import { checkedText, type TextDraft } from './text.js'
+import { readJson } from '../structure/read-json.js'
 
 type Runs = readonly TextRun[]
 
@@ -77,7 +78,7 @@ function merge(lca: Runs, current: Runs, incoming: Runs): Runs {
   const merged = mergeRuns(plain(lca), plain(current), plain(incoming))
   // Let the result share chunks with `current`, so that the next merge can skip them.
   const delta = isShort ? undefined : CHUNKED.delta(current, merged)
-  return (delta && patched(current, delta, { parse: JSON.parse, maxChars: Infinity })) ?? merged
+  return (delta && patched(current, delta, { parse: readJson, maxChars: Infinity })) ?? merged
 }
 
 function patched(runs: Runs, delta: Json, { parse, maxChars }: PatchLimits): Runs | undefined {

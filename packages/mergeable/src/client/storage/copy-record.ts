@@ -19,6 +19,7 @@ import {
   type Sized,
 } from '../copy/copy-state.js'
 import type { CopyStorage } from '../ports.js'
+import { readJson } from '../../structure/read-json.js'
 
 export const COPY_PREFIX = 'copy/'
 /** A patch that is longer than this is stored as a separate record, called a part. */
@@ -217,14 +218,14 @@ export class CopyFile {
 
 function decodeFormat1(type: MergeType, { base: { text, version }, links: stored, sent }: Format1): CopyState {
   const origin = version === undefined || version === 0 ? {} : { revision: { version }, isUnverified: true }
-  const base = { value: type.fromJson(JSON.parse(text)), size: text.length, version, ...origin }
+  const base = { value: type.fromJson(readJson(text)), size: text.length, version, ...origin }
   const links: Link[] = []
   let before = text
   for (const link of stored) {
     const { txn, isRead, isStale } = link
     const previous = links.at(-1) ?? base
     before = 'delta' in link ? applyDelta(before, link.delta) : link.text
-    const value = sharing(type, previous.value, type.fromJson(JSON.parse(before)))
+    const value = sharing(type, previous.value, type.fromJson(readJson(before)))
     links.push({ ...derived(type, previous, value), txn, isRead, isStale })
   }
   return { base, links, sent }

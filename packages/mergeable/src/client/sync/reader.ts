@@ -15,6 +15,7 @@ import type { Deadline } from '../store/deadline.js'
 import { ORDINARY } from './outcomes.js'
 import { migratedBase } from '../copy/retype.js'
 import type { WorkspaceState } from '../storage/workspace-state.js'
+import { readJson } from '../../structure/read-json.js'
 
 /** The store's value or, if the stored type is incompatible with the copy's type, the name of the stored type. */
 export type Found = Remote | string
@@ -102,7 +103,7 @@ export class Reader {
     const { base } = entry.state
     if ('value' in stored)
       return {
-        value: sharing(entry.type, base.value, entry.type.fromJson(JSON.parse(stored.value))),
+        value: sharing(entry.type, base.value, entry.type.fromJson(readJson(stored.value))),
         size: stored.value.length,
       }
     // Apply the patches to the value as the store's type represents it. That type can lack fields that the copy has not
@@ -142,7 +143,7 @@ function migrated(
   const { base } = entry.state
   // If the stored type has the same fields as the copy's, it is the copy's type, whose views hide the removed fields.
   const migration = { from: { type: withAllFields(type), typeVersion }, to: schemaOf(entry), migrate: entry.migrate }
-  const { value, ...marks } = migratedBase(migration, { value: type.fromJson(JSON.parse(stored.value)) })
+  const { value, ...marks } = migratedBase(migration, { value: type.fromJson(readJson(stored.value)) })
   const storedAs = { type: stored.type, typeVersion }
   return { ...sized(entry.type, sharing(entry.type, base.value, value)), ...marks, storedAs }
 }

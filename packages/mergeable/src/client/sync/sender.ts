@@ -15,6 +15,7 @@ import { originOf, type Reader } from './reader.js'
 import { hasUnstable, settled, supersededInStore } from './rebase.js'
 import { baseOf } from '../copy/retype.js'
 import type { Request, WorkspaceState } from '../storage/workspace-state.js'
+import { readJson } from '../../structure/read-json.js'
 
 /** A working copy whose oldest unmerged edit is to be sent to the store. */
 export interface Outgoing {
@@ -132,7 +133,7 @@ export class Sender {
     const sent = state.links[0]!
     const isReadable = hasTypeOf(edit, entry)
     let { value } = sent
-    if (isReadable && answer.value !== undefined) value = sharing(type, value, type.fromJson(JSON.parse(answer.value)))
+    if (isReadable && answer.value !== undefined) value = sharing(type, value, type.fromJson(readJson(answer.value)))
     else if (isReadable && answer.patch !== undefined) value = applyPatch(type, value, answer.patch)
     const base = { value, size: derived(type, sent, value).size, ...originOf(answer, state.base) }
     const merged: Remote = { ...schemaOf(entry), base, isRestored: false }

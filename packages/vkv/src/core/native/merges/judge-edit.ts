@@ -32,6 +32,7 @@ import {
   wasDeleted,
 } from './judging.js'
 import type { Utf8Text } from './utf8-text.js'
+import { readJson } from '@coppice/mergeable/internal/helpers'
 
 /** The longest name that the union of a key's types can have, in bytes. */
 const MAX_UNION_BYTES = 0xffff
@@ -153,7 +154,7 @@ function judgeValue(context: Context, at: Case, types: Types, ancestor: string):
     type: union,
     ancestor: hasSameFields(client, union) ? ancestor : storedText(union, lca),
     current,
-    patch: JSON.parse(diff(union, lca, convert(client, union, value))) as Json,
+    patch: readJson(diff(union, lca, convert(client, union, value))),
     isFirst: edit.lcaVersion === 0,
     limits: LIMITS,
   })

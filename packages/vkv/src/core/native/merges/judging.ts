@@ -15,6 +15,7 @@ import type { ParsedEdit } from '../../wire/operations/merge-operations.js'
 import type { SentAnswer } from '../../wire/replies/merge-reply.js'
 import type { MergeRegistry } from './registry.js'
 import type { Utf8Text } from './utf8-text.js'
+import { readJson } from '@coppice/mergeable/internal/helpers'
 
 /** An edit together with the state that it is evaluated against. */
 export interface Case {
@@ -124,7 +125,7 @@ export function refusalOf(
 export function parseJson(text: string, message: string): Json {
   if (isTooDeep(text)) throw new MergeError('TOO_LARGE', `a value can be nested at most ${MAX_DEPTH} levels deep`)
   try {
-    return JSON.parse(text) as Json
+    return readJson(text)
   } catch {
     throw new MergeError('INVALID_VALUE', message)
   }
