@@ -20,7 +20,9 @@ export const SYSTEMS = {
 
 async function etcd() {
   // The default of etcd 3.5 would keep 100,000 entries in memory. This is the value that kubeadm sets.
-  const cluster = await startEtcd(3, { detached: true, flags: { 'snapshot-count': 10_000 } })
+  // With the strict check, etcd would refuse to add a member until 5 s after the restart, which is no cost of the copy.
+  const flags = { 'snapshot-count': 10_000, 'strict-reconfig-check': false }
+  const cluster = await startEtcd(3, { detached: true, flags })
   const members = [0, 1, 2]
   const leader = async () => {
     const leads = async (member) => /^etcd_server_is_leader 1/m.test(await cluster.metrics(member))
