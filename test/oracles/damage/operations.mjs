@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { assertSame } from './model.mjs'
 import { withRestored } from './restored.mjs'
 
+const KEY_OVERHEAD_BYTES = 100
+
 const valuesOf = (kvs = []) => kvs.map(({ value }) => atob(value))
 const spanOf = (prefix) => ({ key: btoa(prefix), range_end: btoa(prefix.replace(/\/$/, '0')) })
 
@@ -30,6 +32,12 @@ const READS = {
     assertSame(
       (await collect(kv.range({ prefix }))).map(({ value }) => value),
       values,
+    )
+  },
+  async sizes({ kv, prefix, values }) {
+    assertSame(
+      (await collect(kv.sizes({ prefix }))).map(({ bytes }) => bytes),
+      values.map(({ length }) => length),
     )
   },
   async etcdRange({ etcd, prefix, values }) {
@@ -61,6 +69,12 @@ const COMPARISONS = {
     const txn = keys.reduce((all, key, i) => all.if(key, { value: values[i] }), kv.txn())
     assertSame((await txn.put(`equal/${prefix}`, 'yes').commit()).ok, true)
     model.current.set(`equal/${prefix}`, 'yes')
+  },
+  /** The bytes differ, so the store parses each value. */
+  async jsonCondition({ kv, model, prefix, keys }) {
+    const txn = keys.reduce((all, key) => all.if(key, { valueNot: ['another'] }), kv.json().txn())
+    assertSame((await txn.put(`unequal/${prefix}`, true).commit()).ok, true)
+    model.current.set(`unequal/${prefix}`, 'true')
   },
   async etcdCompare({ etcd, model, prefix, values }) {
     const compare = [
@@ -115,6 +129,15 @@ const OTHER_WRITES = {
       model.current.set(key, JSON.stringify([element, '~a', '~b']))
       assertSame(await kv.get(key), model.current.get(key))
     }
+  },
+  async quota({ kv, quotas, prefix, keys, values }) {
+    const used = [...keys, ...values].join('').length + KEY_OVERHEAD_BYTES * keys.length
+    await quotas.set(prefix, used)
+    assertSame(
+      (await quotas.list()).find((each) => each.prefix === prefix),
+      { prefix, limit: used, used },
+    )
+    await assert.rejects(kv.put(`${prefix}new`, ''), { code: 'NO_SPACE' })
   },
   /** With `ignore_value`, the previous value is written again. */
   async etcdPut({ etcd, keys, values }) {

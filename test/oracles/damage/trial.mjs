@@ -20,7 +20,7 @@ export const FATAL_FILES = ['log', 'snapshot', 'metadata']
 
 /** Whether the result of a logged write depends on values of which no copy is left. */
 export const needsRecovery = (file, restart, operation) =>
-  file === 'lost' && restart === 'replay' && operation === 'etcdCompare'
+  file === 'lost' && restart === 'replay' && ['etcdCompare', 'jsonCondition'].includes(operation)
 
 export class Trial {
   #fixture
@@ -193,6 +193,7 @@ export class Trial {
     return OPERATIONS[name]({
       trial: this,
       kv: this.#db.kv,
+      quotas: this.#db.quotas,
       etcd: (path, body) => callEtcd(gateway, path, body),
       model,
       prefix: `${owner}/`,
