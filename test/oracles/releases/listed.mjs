@@ -401,6 +401,19 @@ export const LISTED = [
       isParsedOnce({ ...step, input: { ...step.input, at: INSTANT } }, newer),
   },
   {
+    name: 'undefined fields for older clients',
+    kind: 'inputs',
+    isIn: only('0.7.0'),
+    isRare: true,
+    reason:
+      "Depending on the other fields, the servers parsed an older client's input, and added a field whose default becomes undefined. They now add only fields that have a value.",
+    matches: ({ step, older, newer }) =>
+      step.older !== undefined &&
+      isParsedOnce(step, older) &&
+      !isDeepStrictEqual(older.value, newer.value) &&
+      isDeepStrictEqual(withoutUndefined(older.value), withoutUndefined(newer.value)),
+  },
+  {
     name: 'verdicts under an idempotency key',
     kind: 'typed',
     isIn: only('0.8.0'),
