@@ -266,6 +266,20 @@ export const LISTED = [
       (isRefused(newer) || (isAccepted(newer) && readsAsGiven(newer))),
   },
   {
+    name: 'lost fields beside an ignored edit',
+    kind: 'typed',
+    isIn: upTo('0.6.0'),
+    isRare: true,
+    reason:
+      'An edit that the schema cannot store also changed parts that the program had not touched. Those now stay, and the edit causes a warning.',
+    matches: ({ older, newer }) =>
+      isAccepted(older) &&
+      changesUneditedPart(older) &&
+      isAccepted(newer) &&
+      !changesUneditedPart(newer) &&
+      newer.note.warnings?.some((message) => message.includes('is stored, but does not read back')),
+  },
+  {
     name: 'lost fields of a new key',
     kind: 'typed',
     isIn: upTo('0.6.0'),
