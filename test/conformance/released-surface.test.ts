@@ -30,6 +30,8 @@ const ADDED = [
   'recognizeAllCopies isOwnMergeError',
   // The client of quotas parses sizes.
   'parseSize',
+  // The import maps of released pages let the client import no other entry points (released-import-maps.test.ts).
+  'drainOf inContext INSPECT Loop summaryOf unlessUnreachable WorkCount saysFormatIsNewer TokenCounts',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

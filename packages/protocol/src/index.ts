@@ -68,12 +68,14 @@ export type { LinkKind } from './codec/control.js'
 export * from './compat/since.js'
 export * from './compat/releases.js'
 export * from './flow-control/free-space.js'
+export { TokenCounts } from './flow-control/token-counts.js'
 export * from './monitoring/no-status.js'
 export * from './monitoring/conditions.js'
 export {
   conditionsInNote,
   NO_LEADER_KNOWN,
   NOT_YET,
+  saysFormatIsNewer,
   saysUnsupported,
   STATE_DIFFERS,
   STORE_NOT_KNOWN,

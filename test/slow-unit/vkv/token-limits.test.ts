@@ -1,6 +1,11 @@
 // The limits on sessions, waiting calls, caches, idempotency keys and watches count for each token.
-import { MAX_IDEMPOTENCY_BYTES, MAX_SESSIONS, MAX_WATCHES, MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
-import { TokenCounts } from '@coppice/protocol/internal/helpers'
+import {
+  MAX_IDEMPOTENCY_BYTES,
+  MAX_SESSIONS,
+  MAX_WATCHES,
+  MAX_WATCHES_PER_CONNECTION,
+  TokenCounts,
+} from '@coppice/protocol'
 import type { Asker } from '@coppice/replica'
 import { encodePut } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'

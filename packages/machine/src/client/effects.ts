@@ -9,8 +9,7 @@ import {
   type Duration,
   type Millis,
 } from '@coppice/protocol'
-import { warnOfOptions, type ClerkLike, type WatchHandle } from '@coppice/clerk/core'
-import { drainOf, inContext } from '@coppice/clerk/internal/helpers'
+import { warnOfOptions, drainOf, inContext, type ClerkLike, type WatchHandle } from '@coppice/clerk/core'
 import { STREAM_EFFECTS } from '../core/context.js'
 import type { Data } from '../core/data/data.js'
 import { TAKE, type Taken } from '../core/work/leases.js'

@@ -3,6 +3,9 @@ import { within, type Index } from '@coppice/protocol'
 import {
   observed,
   warnOfOptions,
+  INSPECT,
+  Loop,
+  summaryOf,
   type CallOptions,
   type ClerkLike,
   type ClientSummary,
@@ -11,7 +14,6 @@ import {
   type Resolution,
   type TimeRange,
 } from '@coppice/clerk/core'
-import { INSPECT, Loop, summaryOf } from '@coppice/clerk/internal/helpers'
 import { Bank, type BankOptions } from './bank/bank.js'
 import { heldResourcesOf, FAREWELL_MS } from './calls/held-resources.js'
 import { Budget, type Options } from './calls/budget.js'

@@ -1,6 +1,5 @@
 // A replica's statistics and current status. Reading them changes nothing.
-import type { Index, LargestHolder, ReplicaStats, TokenUsage } from '@coppice/protocol'
-import { TokenCounts } from '@coppice/protocol/internal/helpers'
+import { TokenCounts, type Index, type LargestHolder, type ReplicaStats, type TokenUsage } from '@coppice/protocol'
 import type { Parts } from '../parts/parts.js'
 import type { Services } from '../services/services.js'
 import type { OperationNames } from '../state/state-machine.js'

@@ -2,8 +2,7 @@
 // client crashes at any step, the next client that finds the expired lock finishes or undoes the transfer. No money is
 // created or lost.
 import { CoppiceError, utf8Of, type Index, type Duration } from '@coppice/protocol'
-import { warnOfOptions, type ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { warnOfOptions, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { BANK_LOCK_PREFIX } from '../../core/store/locks/lock-record.js'
 import { encodeGetMany } from '../../core/wire/queries/queries.js'
 import { decodeManyReply } from '../../core/wire/replies/replies.js'

@@ -9,8 +9,7 @@ import {
   type Epoch,
   type Duration,
 } from '@coppice/protocol'
-import type { ClerkLike, SubmitOptions } from '@coppice/clerk/core'
-import { unlessUnreachable } from '@coppice/clerk/internal/helpers'
+import { unlessUnreachable, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
 import { durationMs } from './duration.js'
 import { invalid, kindOf } from '../values/codecs.js'
 import type { KvPorts } from '../ports.js'

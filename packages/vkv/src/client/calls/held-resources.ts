@@ -1,8 +1,7 @@
 // The resources that a connection holds in the store and releases when it is closed: locks, places in lock queues,
 // sessions and cache leases. On close, the local code that uses a resource is notified first, and the store afterwards.
 import { CoppiceError, Deadline, within, type Millis } from '@coppice/protocol'
-import type { ClerkLike, SubmitOptions } from '@coppice/clerk/core'
-import { unlessUnreachable, WorkCount } from '@coppice/clerk/internal/helpers'
+import { unlessUnreachable, WorkCount, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
 import type { Budget } from './budget.js'
 
 /** The longest time that a graceful close takes. Resources that were not released by then expire by their ttl. */

@@ -14,8 +14,7 @@ import {
   type CoppiceError,
   type Millis,
 } from '@coppice/protocol'
-import { Observable, type ClerkLike } from '@coppice/clerk/core'
-import { inContext } from '@coppice/clerk/internal/helpers'
+import { Observable, inContext, type ClerkLike } from '@coppice/clerk/core'
 import { askForGrace } from '../compat/ask-for-grace.js'
 import type { AbortHandle, KvPorts } from '../ports.js'
 import { checkFunction } from '../values/codecs.js'

@@ -1,7 +1,6 @@
 // The part of `db.drain()` that precedes the close: it waits until the application has stopped using the connection.
 import { Deadline, within } from '@coppice/protocol'
-import type { ClerkLike } from '@coppice/clerk/core'
-import { drainOf, unlessUnreachable } from '@coppice/clerk/internal/helpers'
+import { drainOf, unlessUnreachable, type ClerkLike } from '@coppice/clerk/core'
 import { FAREWELL_MS, heldResourcesOf } from './held-resources.js'
 
 export async function windDown(clerk: ClerkLike): Promise<void> {

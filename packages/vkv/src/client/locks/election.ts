@@ -1,8 +1,7 @@
 // Leader election. The holder of the lock with the election's name is the leader, and the lock carries the leader's
 // value. Candidates wait in the lock's queue.
 import type { AbortSignalLike, Index } from '@coppice/protocol'
-import type { ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { drainOf, type ClerkLike } from '@coppice/clerk/core'
 import type { Options } from '../calls/budget.js'
 import type { HoldState } from '../calls/hold.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'

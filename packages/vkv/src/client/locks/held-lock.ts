@@ -10,8 +10,7 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import { warnOfOptions, observed, type ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { warnOfOptions, observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease, encodeRenew } from '../../core/wire/operations/lock-operations.js'
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { decodeDone } from '../../core/wire/replies/replies.js'

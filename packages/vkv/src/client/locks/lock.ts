@@ -2,8 +2,7 @@
 // change that grants it the lock. The waiter confirms the grant with a renewal, and counts the ttl from just before it
 // sent that renewal.
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
-import { observed, type ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import {
   encodeAcquire,
   encodeLeave,

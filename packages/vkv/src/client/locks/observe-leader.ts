@@ -8,8 +8,7 @@ import {
   type AbortSignalLike,
   type Index,
 } from '@coppice/protocol'
-import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
-import { drainOf, type Loop } from '@coppice/clerk/internal/helpers'
+import { drainOf, type ClerkLike, type WatchHandle, type Loop } from '@coppice/clerk/core'
 import { CHANGE_LOCK_HELD, CHANGE_LOCK_LEFT, CHANGE_LOCK_QUEUED, decodeLockChange } from '../../core/wire/changes.js'
 import { STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
 import { aborted, Budget, pause, type Options } from '../calls/budget.js'

@@ -1,7 +1,6 @@
 // Holds several locks at once. All clients take locks in the byte order of their names, so they cannot deadlock.
 import { Deadline, whenAborted, type AbortSignalLike } from '@coppice/protocol'
-import { observed, type ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { compareBytes } from '../../core/table/compare-bytes.js'
 import { MAX_GUARDS } from '../../core/wire/operation-parts.js'
 import { plainAbort } from '../calls/abort.js'

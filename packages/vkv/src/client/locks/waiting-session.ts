@@ -1,8 +1,7 @@
 // One session that all lock waiters of a client share. The waiters' entries in the lock queues expire with this
 // session, so a thousand waiters need only one keep-alive.
 import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
-import type { ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/operations/lock-operations.js'
 import { plainAbort } from '../calls/abort.js'
 import { tryToFree } from '../calls/held-resources.js'

@@ -2,8 +2,7 @@
 // the result once the watch has passed the newest page, and from then on only whole operations. It therefore always
 // shows the store at one index, and needs no key history.
 import { CoppiceError, copyOf, whenAborted, type Change, type Index } from '@coppice/protocol'
-import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
-import { inContext } from '@coppice/clerk/internal/helpers'
+import { inContext, type ClerkLike, type WatchHandle } from '@coppice/clerk/core'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { plainAbort } from '../calls/abort.js'

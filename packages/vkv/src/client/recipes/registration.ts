@@ -2,8 +2,7 @@
 // written again whenever the session is lost or the key disappears. The session is sticky, so that an ordinary write
 // of the key does not make it permanent.
 import { CoppiceError, copyOf, isPermanent, type Duration, type Index } from '@coppice/protocol'
-import { observed } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { observed, drainOf } from '@coppice/clerk/core'
 import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { encodePut } from '../../core/wire/operations/operations.js'
 import { plainAbort } from '../calls/abort.js'

@@ -1,6 +1,5 @@
 // A weighted semaphore (PROTOCOL 9). Each permit is a lock of its own, which the store grants while there is room.
-import { observed, type ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { MAX_SEMAPHORE_LIMIT } from '../../core/wire/operations/permit-names.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { requestLock, type HeldLock, type LockOptions } from '../locks/lock.js'

@@ -11,8 +11,7 @@ import {
   type Millis,
   type Duration,
 } from '@coppice/protocol'
-import type { ClerkLike } from '@coppice/clerk/core'
-import { drainOf } from '@coppice/clerk/internal/helpers'
+import { drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { END_REVOKED } from '../../core/wire/changes.js'
 import { encodeRange, TABLE_SESSIONS } from '../../core/wire/queries/queries.js'
 import {

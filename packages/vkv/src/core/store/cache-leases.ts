@@ -10,8 +10,7 @@
 //   marks:     key → u53 until        a writer is waiting
 //
 // A holder ID inside a table key takes eight bytes, big-endian. Holders and marks expire through the expiry index.
-import { EMPTY_BYTES, readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
-import { TokenCounts } from '@coppice/protocol/internal/helpers'
+import { EMPTY_BYTES, readU32, readU53, Writer, TokenCounts, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import {
   EXPIRY_HOLDER,

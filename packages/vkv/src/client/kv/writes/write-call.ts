@@ -2,8 +2,7 @@
 // (PROTOCOL 9), and while the group runs a version that does not support the operation (docs/design/versions.md).
 // During the retries, later ordered writes of the connection wait for this write.
 import { WriteSlot, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
-import { CoppiceError, type Millis } from '@coppice/protocol'
-import { saysFormatIsNewer } from '@coppice/protocol/internal/helpers'
+import { CoppiceError, saysFormatIsNewer, type Millis } from '@coppice/protocol'
 import { keysOfMerge, OP_MERGE } from '../../../core/wire/operations/merge-operations.js'
 import { ParsedWrite } from '../../../core/wire/operations/operations.js'
 import { WRITE_BLOCKED } from '../../../core/wire/replies/replies.js'

@@ -17,9 +17,9 @@ import {
   MAX_IDEMPOTENCY_KEYS,
   readU53,
   Writer,
+  TokenCounts,
 } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
-import { TokenCounts } from '@coppice/protocol/internal/helpers'
 import type { Asker } from '@coppice/replica'
 import { EXPIRY_ONCE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
 import { hashKey } from '../../table/hash-index.js'

@@ -3,8 +3,7 @@
 // to exist to any other token. A session or cache that was opened without a token is available to everyone.
 //
 //   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       stored in the sessions' `bound` table
-import { readU53, Writer, type Index, type LimitUse } from '@coppice/protocol'
-import type { TokenCounts } from '@coppice/protocol/internal/helpers'
+import { readU53, Writer, type Index, type LimitUse, type TokenCounts } from '@coppice/protocol'
 import type { Asker } from '@coppice/replica'
 import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'

@@ -12,9 +12,9 @@ import {
   readU53,
   Writer,
   writeU53,
+  TokenCounts,
 } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
-import { TokenCounts } from '@coppice/protocol/internal/helpers'
 import { EXPIRY_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
 import { keysFrom } from '../../table/keys-from.js'
 import type { Table } from '../../table/table.js'

@@ -6,8 +6,7 @@
 //
 // The token, against whose limit the waiter counts, is stored from vkv/12 on. It outlasts the waiter's session.
 // Numbers in keys are big-endian, so that byte order equals numeric order.
-import { readU53, Writer, type Index } from '@coppice/protocol'
-import { TokenCounts } from '@coppice/protocol/internal/helpers'
+import { readU53, Writer, TokenCounts, type Index } from '@coppice/protocol'
 import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'
 
