@@ -230,7 +230,7 @@ export class Cluster {
    */
   newConfigServer(address?: string): ConfigHost {
     const host = this.#makeConfig(`c${this.configs.length + 1}`)
-    if (address !== undefined) host.configure({ address, peers: this.#firstConfigs, wanted: this.plan.wanted })
+    if (address !== undefined) host.configure({ address, peers: this.firstConfigs, wanted: this.plan.wanted })
     host.start()
     return host
   }
@@ -335,7 +335,7 @@ export class Cluster {
       tokens: this.oracle.tokens,
       onEvent: (node, name, fields) => this.#event(node, name, fields),
     })
-    for (const { id } of this.#firstConfigs) this.#makeConfig(id)
+    for (const { id } of this.firstConfigs) this.#makeConfig(id)
     for (let i = 1; i <= plan.wanted + plan.spares + (plan.nonVoting ?? 0); i++) {
       const id = `r${i}`
       const nonVoting = i > plan.wanted + plan.spares
@@ -345,7 +345,7 @@ export class Cluster {
         address: `${id}:7000`,
         ...(plan.zoned ? { zone: ZONES[(i - 1) % ZONES.length]! } : {}),
         ...(nonVoting && { nonVoting }),
-        configServers: this.#firstConfigs,
+        configServers: this.firstConfigs,
         pid: 1,
         startedAt: 0,
         version: 'sim',
@@ -369,7 +369,8 @@ export class Cluster {
     return this.plan.valueFiles === true && !value.includes('7') ? value.padStart(48, 'x') : value
   }
 
-  get #firstConfigs(): { id: NodeId; address: string }[] {
+  /** The config servers on every command line. */
+  get firstConfigs(): { id: NodeId; address: string }[] {
     return Array.from({ length: this.plan.configServers }, (_, i) => ({ id: `c${i + 1}`, address: `c${i + 1}:7000` }))
   }
 
@@ -378,7 +379,7 @@ export class Cluster {
     const options = {
       id,
       address: `${id}:7000`,
-      peers: this.#firstConfigs,
+      peers: this.firstConfigs,
       election: plan.election,
       wanted: plan.wanted,
       params: plan.params,

@@ -199,11 +199,15 @@ function drained(cluster: Cluster): boolean {
   )
 }
 
-function lateStandbys({ oracle, primary, replicas }: Cluster): readonly string[] {
-  const { standbys = [] } = configurationOf(oracle.registers.newest!)
+function lateStandbys({ oracle, primary, replicas, firstConfigs }: Cluster): readonly string[] {
+  const { standbys = [], configServers } = configurationOf(oracle.registers.newest!)
+  // A replica that has yet to learn its cluster trusts only the config servers on its command line (P6). If all of those
+  // have been replaced, an operator must give it a new list.
+  const isListOutdated = !configServers.some(({ id }) => firstConfigs.some((first) => first.id === id))
   const isLate = ({ id, view }: (typeof replicas)[number]): boolean =>
     standbys.includes(id) &&
     view !== undefined &&
+    !(isListOutdated && view.meta.clusterId === '') &&
     (view.meta.standby === undefined || view.commitIndex !== primary?.view?.commitIndex)
   return replicas.filter(isLate).map(({ id }) => id)
 }
