@@ -48,8 +48,12 @@ async function check(cluster, { api, isRunning }) {
   let isChecking = true
   let isFlooded = values['event-quota'] === undefined
   let kills = 0
+  const eventQuota = async () => JSON.parse(await cluster.command('quota', 'ls', '-o', 'json')).quotas[0]
   const repeatChecks = async () => {
     await until('the first refused event', () => isFlooded, PATIENCE_MS)
+    // Events expire, so the quota is full only at times.
+    const isFull = async () => eventQuota().then(({ used, limit }) => used >= limit)
+    if (values['event-quota'] !== undefined) await until('full quota', isFull, PATIENCE_MS)
     for (let round = 1; round === 1 || performance.now() < end; round++) {
       const all = Object.entries(KUBERNETES_CHECKS).map(async ([name, run], i) => {
         await run(api, `round${round}-check${i}`)
@@ -75,8 +79,8 @@ async function check(cluster, { api, isRunning }) {
       () => isChecking,
       () => (isFlooded = true),
     )
-    const [{ used, limit }] = JSON.parse(await cluster.command('quota', 'ls', '-o', 'json')).quotas
-    assert.ok(used >= limit && used < 2 * limit, `events use ${used} of ${limit} bytes`)
+    const { used, limit } = await eventQuota()
+    assert.ok(used < 2 * limit, `events use ${used} of ${limit} bytes`)
     console.log(`${stored} events were stored and ${refused} refused; they use ${used} of ${limit} bytes`)
   }
   const counting = countUnderWatch(api, () => isChecking)
