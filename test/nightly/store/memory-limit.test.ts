@@ -123,6 +123,8 @@ if (process.platform === 'linux')
     test('answers the heaviest form of every request below its limit', async () => {
       const limitBytes = (isSoak ? 2_048 : 768) * MiB
       const { cluster, replica, memory, db } = await startCapped(limitBytes)
+      // The group refuses its first request for a quota, and switches its format. Only `db.quotas` repeats such a request.
+      await db.quotas.delete('')
       let longest = { ms: 0, title: '' }
       const batches = heaviestRequests()
       for (let next = batches.next(); next.done !== true;) {
