@@ -129,15 +129,19 @@ function apply(operation) {
   return decodeWriteReply(out.view())
 }
 
-const wrong = []
-const verdicts = times(pairs, () => {
+// The expected verdicts come first, because any object with a backslash in a name can mislead JSON.parse of Node 24.
+const cases = times(pairs, () => {
   const value = draw(below(4))
   const [stored, compared] = [textOf(value), textOf(value)]
+  return { stored, compared, expected: isEqual(stored, compared) }
+})
+const wrong = []
+const verdicts = cases.map(({ stored, compared, expected }) => {
   apply(encodePut(KEY, stored))
   const condition = encodeCondPut(KEY, compared, undefined)
   condition[1] |= AS_JSON
   const verdict = apply(condition).kind === 'ok'
-  if (verdict !== isEqual(stored, compared)) wrong.push([stored.toString(), compared.toString(), verdict])
+  if (verdict !== expected) wrong.push([stored.toString(), compared.toString(), verdict])
   return Number(verdict)
 })
 const digest = createHash('sha256').update(verdicts.join('')).digest('hex')
