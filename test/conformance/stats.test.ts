@@ -3,6 +3,7 @@ import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@copp
 import type { ServerStats } from '@coppice/monitoring'
 import type { ProcessStatus } from '@coppice/protocol'
 import { afterEach, expect, test } from 'vitest'
+import { completeStatus } from '../kit/embedded.js'
 import { until } from '../kit/index.mjs'
 
 const open: EmbeddedCluster[] = []
@@ -86,7 +87,7 @@ test('the config leader counts a failover once, with its pause', async () => {
 
 test('a replica is ready without a lease while all members answer, and is always live', async () => {
   const cluster = await started({ ...PATIENT, spares: 1 })
-  const { servers, members, primary } = await cluster.status()
+  const { servers, members, primary } = await completeStatus(cluster)
   const get = (id: string, path: string): Promise<Response> =>
     fetch(`http://${servers.find((s) => s.id === id)!.said!.address}${path}`)
   const stateOf = async (id: string, path: string): Promise<number> => (await get(id, path)).status

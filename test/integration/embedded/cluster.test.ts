@@ -5,6 +5,7 @@ import { type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
 import { connect } from '@coppice/vkv'
 import { afterEach, expect, test, vi } from 'vitest'
+import { completeStatus } from '../../kit/embedded.js'
 import { until } from '../../kit/index.mjs'
 import { freshDir } from '../replica-shell/support.js'
 
@@ -44,7 +45,7 @@ test('the default cluster has three replicas, a config server and the whole stor
   expect(await db.kv.get('large')).toBe(large)
   // A busy machine may have cost a member its place for a moment.
   await until('three members', async () => (await cluster.status()).members.length === 3)
-  const status = await cluster.status()
+  const status = await completeStatus(cluster)
   expect(status).toMatchObject({ leader: 'c1', primary: status.members[0] })
   expect([...status.members].sort()).toEqual(['r1', 'r2', 'r3'])
   expect(status.servers.map(({ id, kind, state }) => `${id} ${kind} ${state}`)).toEqual([

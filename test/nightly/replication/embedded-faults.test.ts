@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { CoppiceError, startEmbedded, type EmbeddedCluster, type EmbeddedLogLine } from '@coppice/embedded'
 import { checkHistory, parseHistory } from '@coppice/sim'
 import { expect, test } from 'vitest'
+import { completeStatus } from '../../kit/embedded.js'
 import { pause, rounds, until } from '../../kit/index.mjs'
 import { Load } from '../../process/support/load.js'
 import { PinnedReader } from '../../process/support/pinned-reader.js'
@@ -88,7 +89,7 @@ async function run(seed: number, storage: string): Promise<void> {
     if (level !== 'debug') lines.push(`${performance.now().toFixed(0)} ${server} ${text} ${JSON.stringify(fields)}`)
   }
   const cluster = await startEmbedded({ replicas: 3, spares: 1, configServers: 3, storage, listen: true, onLog })
-  const { servers } = await cluster.status()
+  const { servers } = await completeStatus(cluster)
   const addresses = servers.filter(({ kind }) => kind === 'replica').map(({ said }) => said!.address)
   const readers = addresses.map((address) => new PinnedReader(address))
   const timeout = '60s'
