@@ -282,3 +282,32 @@ test('releasing a lost lock that the store still has shows it as expired to the 
     taken: 'expired',
   })
 })
+
+test('a call that finds the lock busy just as the waiting session opens queues behind the earlier call', async () => {
+  for (let microtasks = 0; microtasks < 20; microtasks++) {
+    const world = new World(1)
+    const held = await world.run(acquireLock(world.client(), world.ports, 'l'))
+    const clerk = world.client()
+    const submit = clerk.submit.bind(clerk)
+    let onOpened!: () => void
+    const opened = new Promise<void>((resolve) => (onOpened = resolve))
+    let requests = 0
+    // The requests are the first attempts of both calls, and then the opening of the session.
+    clerk.submit = async (operation, options) => {
+      const request = ++requests
+      const reply = await submit(operation, { ...options, ordered: true })
+      if (request === 3) onOpened()
+      if (request !== 2) return reply
+      await opened
+      for (let i = 0; i < microtasks; i++) await Promise.resolve()
+      return reply
+    }
+    const served: string[] = []
+    const calls = ['first', 'second'].map((name) =>
+      withLock(clerk, world.ports, 'l', { wait: '1m' }, () => void served.push(name)),
+    )
+    await world.pass(1_000)
+    await world.run(Promise.all([held.release(), ...calls]))
+    expect(served, `after ${microtasks} microtasks`).toEqual(['first', 'second'])
+  }
+})

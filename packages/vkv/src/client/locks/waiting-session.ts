@@ -33,6 +33,8 @@ export class WaitingSession {
   readonly #ports: KvPorts
   #users = 0
   #opening: Promise<Session> | undefined
+  /** The calls of `id` that have not returned yet. */
+  #resuming = 0
   #session: Session | undefined
   #lapsed = plainAbort()
   #cancelLinger: () => void = () => undefined
@@ -59,13 +61,20 @@ export class WaitingSession {
     })
   }
 
-  /** Returns the session's id, and opens the session if needed. */
+  /** Returns the session's id, and opens the session if needed. Callers resume in the order of their calls. */
   async id(budget: Budget, what: string): Promise<Index> {
     if (this.#session?.signal.aborted === true) this.#session = undefined
-    if (this.#session !== undefined) return this.#session.id
-    // All waiters share one attempt, and each has its own deadline.
-    this.#opening ??= this.#open()
-    return (await budget.within(this.#opening, what)).id
+    const session = this.#session
+    if (session !== undefined && this.#resuming === 0) return session.id
+    // All waiters share one attempt, and each has its own deadline. A caller that arrives just after the attempt takes
+    // the same steps as those that have waited for it, or it would get ahead of them in a lock's queue.
+    const opened = session === undefined ? (this.#opening ??= this.#open()) : Promise.resolve(session)
+    this.#resuming++
+    try {
+      return (await budget.within(opened, what)).id
+    } finally {
+      this.#resuming--
+    }
   }
 
   async #open(): Promise<Session> {
