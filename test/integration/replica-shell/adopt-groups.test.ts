@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import type { Liveness } from '@coppice/protocol'
 import { plainConnect } from '@coppice/runtime'
 import { createLogger } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
@@ -9,7 +10,7 @@ import { GroupAdoption } from '../../../packages/replica/src/shell/groups/adopt-
 import { until } from '../../kit/index.mjs'
 import { onCleanup } from './support.js'
 
-const group = (up: string[], members: string[]) => ({ up, down: [], members, wanted: 2 })
+const group = (up: string[], members: string[]) => ({ up, down: [], members, wanted: 2, eligible: [] })
 
 /** r1 was restored from a backup, and registers the group `orders` only after the first look of r2. */
 test.each([
@@ -25,7 +26,7 @@ test.each([
   await once(r1.listen(0, '127.0.0.1'), 'listening')
   onCleanup(() => void r1.close().closeAllConnections())
   const peers = [{ id: 'r1', address: `127.0.0.1:${(r1.address() as AddressInfo).port}` }] as never
-  const later = { main: group(['r1', 'r2'], ['r1', 'r2']), orders: group(['r1'], []) }
+  const later: Liveness['groups'] = { main: group(['r1', 'r2'], ['r1', 'r2']), orders: group(['r1'], []) }
   const hosted = new Map<string, unknown>([['main', {}]])
 
   const adoption = new GroupAdoption('main', {

@@ -1,4 +1,4 @@
-// What a server remembers of the further groups that it hosts.
+// A server stores the settings of each additional group that it hosts in a file.
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
