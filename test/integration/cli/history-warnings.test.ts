@@ -62,6 +62,8 @@ test.each([
   [members, [expect.stringContaining('old values that are only on r1')]],
 ])('host remove warns only if no member holds the history (%j lack it)', async (lacking, expected) => {
   vi.mocked(askServers).mockResolvedValue({ answers: [{ value: livenessWith(lacking) }], failures: [] } as never)
+  const config = { liveness: livenessWith(lacking) }
+  vi.mocked(askHttp).mockResolvedValue({ status: 200, body: JSON.stringify({ config }) } as never)
   expect(await planHostRemoval({} as never, ['r1'])).toMatchObject({ replicas: ['r1'] })
   expect(warnings()).toEqual(expected)
 })

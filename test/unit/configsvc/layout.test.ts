@@ -1,6 +1,7 @@
 // A layout outlasts its hosts (PROTOCOL P10), hosts change their roles (F8), and the leader stays near the members (P5).
 import { foundingRegister } from '@coppice/configsvc'
 import { configurationOf, DEFAULT_PARAMS, STANDBY_PROTOCOL, type ClusterSize } from '@coppice/protocol'
+import { registeredReplicas } from '@coppice/protocol/internal/helpers'
 import { describe, expect, test } from 'vitest'
 import { Network } from './network.js'
 
@@ -120,6 +121,20 @@ test.each([
 })
 
 describe('the config leader', () => {
+  test('lists a lost spare as registered from its election on', () => {
+    const net = hosts(4)
+    net.crash('r4')
+    for (const id of net.configs.keys()) net.crash(id)
+    for (const id of net.configs.keys()) net.restart(id)
+    const view = () => net.leader?.core?.stats.liveness?.groups['main']
+    net.runUntil(() => view() !== undefined)
+    expect(view()!.down).toEqual([])
+    expect(registeredReplicas(view()!).sort()).toEqual([...ALL, 'r4'])
+    net.runFor(5_000)
+    expect(view()).toMatchObject({ up: ALL, down: ['r4'] })
+    expect(view()).not.toHaveProperty('unclassified')
+  })
+
   test('moves to the host of a named member, and stays there', () => {
     const net = hosts()
     const others = ALL.filter((id) => id.slice(1) !== net.leader!.id.slice(1))

@@ -34,6 +34,12 @@ test.each([{ nonVoting: ['r2'] }, { namedStandbys: ['r2'] }])('a standby of %j m
   expect(standbyGroups({ groups })).toEqual([{ group: 'orders', replica: 'r2', hasGroup: true }])
 })
 
+test('a standby has its groups while a new leader has not heard from it', () => {
+  const { groups } = livenessWith({ nonVoting: ['r2'] })
+  const orders = groupOn(['r1'], { unclassified: ['r2'] })
+  expect(standbyGroups({ groups: { ...groups, orders } })).toEqual([{ group: 'orders', replica: 'r2', hasGroup: true }])
+})
+
 test('a spare that lacks a group gets only advice', () => {
   expect(findingsWith(livenessWith({}), { r1: ['main', 'orders'], r2: ['main'] })).toMatchObject([{ isAdvice: true }])
   expect(standbyGroups(livenessWith({}))).toEqual([])

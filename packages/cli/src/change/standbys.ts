@@ -8,6 +8,7 @@ import {
   type GroupName,
   type NodeId,
 } from '@coppice/protocol'
+import { registeredReplicas } from '@coppice/protocol/internal/helpers'
 import { askNamedServer } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'
 import { groupsEver } from '../groups/ask-groups.js'
@@ -49,7 +50,8 @@ export async function groupsAlike(
   const isAlike = (other: GroupLiveness): boolean =>
     sharesStandbys(state, { preferred: other.preferred, standbys: other.namedStandbys }) ||
     (standbys.length > 0 && areSame(state.members, other.members))
-  const runsOnAll = ({ up }: GroupLiveness): boolean => [...members, ...standbys].every((id) => up.includes(id))
+  const runsOnAll = (other: GroupLiveness): boolean =>
+    [...members, ...standbys].every((id) => registeredReplicas(other).includes(id) && !other.down.includes(id))
   return Object.entries(liveness?.groups ?? {})
     .filter(([name, other]) => name !== state.group && isAlike(other) && runsOnAll(other))
     .map(([name]) => name)

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_GROUP, historyHolders, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
-import { sharesHost } from '@coppice/protocol/internal/helpers'
+import { registeredReplicas, sharesHost } from '@coppice/protocol/internal/helpers'
 import { askNamedServer, ExitError, EXIT } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, type Server } from '../base/ask-servers.js'
@@ -11,6 +11,7 @@ import { withAdmin } from '../base/context.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { advising } from '../change/unknown-outcome.js'
+import { groupsEver } from './ask-groups.js'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 /** An election, or the leader's detection of a failure, completes within this time. */
@@ -35,13 +36,16 @@ interface Role extends Server {
  * named server is still running.
  */
 export function planHostRemoval(settings: Settings, names: readonly string[]): Promise<HostRemoval> {
-  return withAdmin({ ...settings, group: DEFAULT_GROUP }, DEFAULT_TIMEOUT_MS, async (admin) => {
+  const ofMain = { ...settings, group: DEFAULT_GROUP }
+  return withAdmin(ofMain, DEFAULT_TIMEOUT_MS, async (admin) => {
     const { state } = await admin.getGroup()
-    const liveness = await livenessOf(settings, state)
-    const groups = Object.entries(liveness.groups).map(([group, { up, down, members }]) => ({
+    const first = await livenessOf(settings, state)
+    // A new leader may not have loaded all groups for that first answer.
+    const { liveness = first } = await groupsEver(ofMain, await admin.getGroup())
+    const groups = Object.entries(liveness.groups).map(([group, view]) => ({
       group,
-      members,
-      ids: [...up, ...down, ...members],
+      members: view.members,
+      ids: registeredReplicas(view),
     }))
     const roles: Role[] = [
       ...state.configServers.map(({ id, address }) => ({ id, address, kind: 'config' as const })),
@@ -67,7 +71,9 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
         `no other member has the data of group ${orphan.group}: restart one of ${orphan.members.join(', ')}, or restore a backup file`,
       )
     for (const [group, view] of Object.entries(liveness.groups)) {
-      const gone = view.down.filter((id) => lost.has(id)).join(', ')
+      const gone = registeredReplicas(view)
+        .filter((id) => lost.has(id))
+        .join(', ')
       if (gone !== '' && view.missingHistory !== undefined && historyHolders(view).length === 0)
         note(
           `warning: no running member holds the whole history of group ${group}; the removal gives up the old values that are only on ${gone}`,

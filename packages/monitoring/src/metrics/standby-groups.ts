@@ -1,5 +1,6 @@
 // F7: which groups the standbys of a cluster should have, according to the config leader. Pure.
 import { DEFAULT_GROUP, type GroupName, type Liveness, type NodeId } from '@coppice/protocol'
+import { registeredReplicas } from '@coppice/protocol/internal/helpers'
 
 type Groups = Pick<Liveness, 'groups'>
 
@@ -11,10 +12,7 @@ export function standbysOfCluster({ groups }: Groups): NodeId[] {
 
 /** One entry for each standby and additional group. Groups that run on dedicated servers are left out. */
 export function standbyGroups({ groups }: Groups): { group: GroupName; replica: NodeId; hasGroup: boolean }[] {
-  const replicasOf = (group: GroupName): NodeId[] => {
-    const { members = [], up = [], down = [] } = groups[group] ?? {}
-    return [...members, ...up, ...down]
-  }
+  const replicasOf = (group: GroupName): NodeId[] => (groups[group] ? registeredReplicas(groups[group]) : [])
   const first = replicasOf(DEFAULT_GROUP)
   return Object.keys(groups)
     .filter((group) => group !== DEFAULT_GROUP && replicasOf(group).some((id) => first.includes(id)))

@@ -15,6 +15,7 @@ export {
 } from '../cluster/size.js'
 export { hostOfAddress, isLoopback } from '../parsing/address.js'
 export { failureTolerance } from '../monitoring/failure-tolerance.js'
+export { registeredReplicas } from '../monitoring/registered-replicas.js'
 export { separatedHosts } from '../monitoring/separated-hosts.js'
 export { withConfirmed } from '../identity/relocation.js'
 export type { TrustSource } from '../monitoring/trust-source.js'

@@ -165,6 +165,8 @@ export interface GroupLiveness extends ServerLiveness {
   readonly namedStandbys?: readonly NodeId[]
   /** The replicas that never become members by themselves. */
   readonly nonVoting?: readonly NodeId[]
+  /** The registered replicas that are neither up nor down yet. Since 0.10.0. */
+  readonly unclassified?: readonly NodeId[]
   /** The replicas that are up, but nearly out of disk space or memory. */
   readonly full?: readonly NodeId[]
   /** The spares that could become members now: they are up and have enough disk space and memory. */

@@ -29,13 +29,15 @@ export function livenessOf(detector: Detector, { servers: slow, probation }: Slo
     !members.includes(id) && probation.until(id) !== Infinity && machineMismatch(detector, members, id) === undefined
   const missingHistory = missingHistoryOf(detector)
   const up = ids.filter((id) => detector.alive(now, id))
+  const down = ids.filter((id) => detector.silent(now, id))
+  const unclassified = ids.filter((id) => !up.includes(id) && !down.includes(id))
   const full = up.filter((id) => spaceShortage(detector, id) !== undefined)
   return {
     members,
     wanted,
     minReplicas: minReplicas(chosen),
     up,
-    down: ids.filter((id) => detector.silent(now, id)),
+    down,
     eligible: healthyServers(chosen, detector, now).filter(isSpare),
     timeoutMs: Math.round(Math.max(chosen.params.failMs, ...members.map((id) => detector.timeoutOf(id)))),
     ...(chosen.timeouts === undefined ? {} : { hasTimeoutBounds: true as const }),
@@ -43,6 +45,7 @@ export function livenessOf(detector: Detector, { servers: slow, probation }: Slo
     ...(preferred && { preferred }),
     ...(standbys && { namedStandbys: standbys }),
     ...(nonVoting && { nonVoting }),
+    ...(unclassified.length === 0 ? {} : { unclassified }),
     ...(full.length === 0 ? {} : { full }),
     ...(slow.length === 0 ? {} : { slow }),
     ...(missingHistory.length === 0 ? {} : { missingHistory }),

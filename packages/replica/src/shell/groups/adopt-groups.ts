@@ -2,6 +2,7 @@
 // group was created, can then replace a member of every group. A standby never stops looking, because a
 // recovery from it would lose a group that was created while its link was down (F7).
 import type { GroupHere, GroupName, GroupSpec, Liveness, ServerEntry } from '@coppice/protocol'
+import { registeredReplicas } from '@coppice/protocol/internal/helpers'
 import { askHttp, clearTimeout, setTimeout, type Connect, type Timer } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
 
@@ -67,9 +68,7 @@ export class GroupAdoption {
     const hosted = this.#ports.hosted()
     const missing = Object.entries(liveness.groups).filter(([group]) => !hosted.includes(group))
     // Groups that run on dedicated servers are not adopted.
-    const shared = missing.filter(([, { up, down, members }]) =>
-      peers.some(({ id }) => [...up, ...down, ...members].includes(id)),
-    )
+    const shared = missing.filter(([, view]) => peers.some(({ id }) => registeredReplicas(view).includes(id)))
     if (this.#isDone && shared.length === 0) return true
     const answers = await Promise.allSettled(peers.map((peer) => this.#additionalGroupsOf(peer)))
     const known = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
