@@ -75,6 +75,30 @@ test('a reconfiguration request moves from a stuck leader to the next one', asyn
   admin.close()
 })
 
+test.each([
+  ['a reconfiguration', (admin: AdminClient) => admin.reconfigure(['r2'], 'change')],
+  ['a removal of a voter', (admin: AdminClient) => admin.changeConfigServers({ add: null, remove: 'c2' }, 'change')],
+])('%s reaches a leader whose address the client was not given', async (_, change) => {
+  const cluster = new FakeCluster()
+  const configServers = ['c1', 'c2', 'c4'].map((id) => ({ id, address: `${id}:1`, storeId: id }))
+  for (const address of ['c1:1', 'c4:1']) {
+    serve(cluster, address, (m) => {
+      if (m.kind === 'getConfig') {
+        const configuration = { ...cluster.configuration, configServers }
+        return { kind: 'config', requestId: m.requestId, leader: 'c4', configuration }
+      }
+      if (m.kind !== 'admin' && m.kind !== 'changeConfigServers') return undefined
+      const result = address === 'c4:1' ? { requestId: m.adminId, ok: true, message: 'done', epoch: 2 } : null
+      return { kind: 'adminAnswer', requestId: m.requestId, leader: 'c4', result }
+    })
+  }
+  for (const address of ['c2:1', 'c3:1']) cluster.network.kill(address)
+  const admin = newAdmin(cluster)
+  expect(await cluster.time.until(change(admin))).toMatchObject({ ok: true })
+  expect(cluster.receivedOf('getConfig')).toHaveLength(1)
+  admin.close()
+})
+
 test('an unanswered reconfiguration request has an unknown outcome', async () => {
   const cluster = new FakeCluster()
   for (const address of cluster.configAddresses) serve(cluster, address, () => undefined)

@@ -488,7 +488,13 @@ export class AdminClient {
       )
       if (silenceByAddress.get(address)?.denied === true) break
       if (this.#addresses.every((each) => silenceByAddress.get(each)?.refused !== undefined)) break
-      at = this.#placeOf(taken?.tryLeader ?? '') ?? (at + 1) % this.#addresses.length
+      const leader = taken?.tryLeader ?? ''
+      // The answer to a change names the leader only by its id, and none of the known addresses may be the leader's.
+      const namesUnknown =
+        'kind' in answer && answer.kind === 'adminAnswer' && leader !== '' && !this.#addressById.has(leader)
+      const hasTriedAll = this.#addresses.every((each) => silenceByAddress.has(each))
+      if (namesUnknown && hasTriedAll && !call.over) await this.#discoverAt(call, address)
+      at = this.#placeOf(leader) ?? (at + 1) % this.#addresses.length
       const round = Math.floor(tries / this.#addresses.length)
       if (tries > 0) await call.pause(backoffMs(round, POLL_BASE_MS, POLL_MAX_MS, random))
     }
@@ -496,6 +502,13 @@ export class AdminClient {
       .map(([address, { description }]) => `config server ${address}: ${description}`)
       .join('; ')
     throw call.failure(message, [...silenceByAddress.values()])
+  }
+
+  /** Learns the other config servers from one of them. The caller's loop repeats this after a failure. */
+  async #discoverAt(call: AdminCall, address: string): Promise<void> {
+    const question: ConfigQuestion = { kind: 'getConfig', requestId: ++this.#requestId, group: this.#options.group }
+    const answer = await call.ask(this.#ports.configDialer, address, question, TIMEOUT_MS, ANY_SERVER)
+    if ('kind' in answer && answer.kind === 'config' && answer.configuration !== null) this.#learn(answer.configuration)
   }
 
   #learn({ configServers, epoch }: Configuration): void {
