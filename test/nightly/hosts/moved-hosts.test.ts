@@ -1,6 +1,6 @@
 // Hosts of `init` and `join` that all get other addresses at the same time, and copies of such hosts.
 import { afterAll, expect, test } from 'vitest'
-import { readMachine } from '../../../packages/server/src/host/machine-file.js'
+import { readMachine, writeMachine } from '../../../packages/server/src/host/machine-file.js'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
 import { untilWhole } from '../../process/support/sized-cluster.js'
@@ -35,9 +35,12 @@ test.runIf(process.platform === 'linux')(
     for (const i of [1, 2]) expect(out).toContain(`no answer: ${at(71, i)}`)
     expect(out).toContain('start all of them with --peers')
     await first.stop()
+    // A host records new voters every few seconds, so it can be stopped before it has recorded them.
+    const recorded = readMachine(first.dataDir)!
+    writeMachine(first.dataDir, { ...recorded, configServers: [recorded.configServer] })
     expect(await first.coppice(['run', '--peers', `c9=${at(72, 1)}`])).toMatchObject({
       code: 2,
-      err: expect.stringContaining('--peers: c9 is not a config server'),
+      err: expect.stringMatching(/--peers: c9 is not a config server; the config servers are c1, c\d, c\d\n/),
     })
 
     const peers = hosts.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(72, i)}`).join()

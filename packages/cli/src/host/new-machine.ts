@@ -1,4 +1,5 @@
 // Builds the description of a new host from its addresses and server ids, and updates it when addresses change.
+import { join } from 'node:path'
 import { dialProblem } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine, MachineServer } from '@coppice/server/internal/host'
@@ -29,8 +30,13 @@ export function movedTo(place: Place, machine: Machine): Machine {
 }
 
 /** Returns the host with new addresses for the config servers. Throws a usage error for an unknown id. */
-export function withPeers(peers: readonly MachineServer[], machine: Machine): Machine {
-  const ids = machine.configServers.map(({ id }) => id)
+export async function withPeers(peers: readonly MachineServer[], machine: Machine, dataDir: string): Promise<Machine> {
+  const listed = machine.configServers
+  const isListed = ({ id }: MachineServer): boolean => listed.some((each) => each.id === id)
+  // The list in machine.json lags behind the replica's, so a host that stopped just after a change may lack a voter.
+  const stored = peers.every(isListed) ? [] : await storedConfigServers(join(dataDir, machine.replica.id))
+  const configServers = [...listed, ...stored.filter((each) => !isListed(each))]
+  const ids = configServers.map(({ id }) => id)
   for (const { id, address } of peers) {
     const problem = ids.includes(id)
       ? dialProblem(address)
@@ -39,8 +45,11 @@ export function withPeers(peers: readonly MachineServer[], machine: Machine): Ma
   }
   // The host's own config server keeps the address that the host has recorded.
   const known = [machine.configServer, ...peers]
-  return {
-    ...machine,
-    configServers: machine.configServers.map((each) => known.find(({ id }) => id === each.id) ?? each),
-  }
+  return { ...machine, configServers: configServers.map((each) => known.find(({ id }) => id === each.id) ?? each) }
+}
+
+async function storedConfigServers(replicaDir: string): Promise<MachineServer[]> {
+  const { readStoppedStore } = await import('@coppice/replica/server')
+  const stored = (await readStoppedStore(replicaDir))?.meta.configServers ?? []
+  return stored.map(({ id, address }) => ({ id, address }))
 }

@@ -44,7 +44,7 @@ Examples:
           `${dataDir} is not the data directory of a host in a cluster; set it up with "coppice init" or "coppice join", or give the host's data directory with --data`,
         )
       const moved = flags.listen === undefined ? known : movedTo(flags.listen, known)
-      const machine = flags.peers === undefined ? moved : withPeers(flags.peers, moved)
+      const machine = flags.peers === undefined ? moved : await withPeers(flags.peers, moved, dataDir)
       const { runOptions, save } = await hostSettingsOf(command, settings, known)
       const whenReady = (): void => {
         const { configServers, configServer, replica } = machine
