@@ -21,7 +21,6 @@ export const SUBJECTS = {
   'packages/dashboard/': ['browsers'],
   'packages/embedded/': ['adapters', 'packaging', 'replication'],
   'packages/etcd-api/': ['kubernetes', 'migration', 'standbys', 'store'],
-  'packages/lookout/': OLD_RELEASES,
   'packages/monitoring/': ['backups', 'command', 'hosts'],
   'packages/machine/': [...OLD_RELEASES, 'machines'],
   'packages/mergeable/': ['browsers', 'simulation', 'store'],

@@ -47,4 +47,4 @@ export const SINCE_TOKEN_LIMITS = 12
 export const SINCE_JSON = 12
 
 /** The newest version that this program has. */
-export const NEWEST_VERSION = 12
+export const NEWEST_VERSION = 13

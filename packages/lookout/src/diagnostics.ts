@@ -1,2 +1,0 @@
-// The released name of `@coppice/monitoring/diagnostics`.
-export * from '@coppice/monitoring/diagnostics'

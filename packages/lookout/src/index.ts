@@ -1,2 +1,0 @@
-// The released name of `@coppice/monitoring`.
-export * from '@coppice/monitoring'
