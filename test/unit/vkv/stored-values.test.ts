@@ -9,6 +9,8 @@ import { expect, test, vi } from 'vitest'
 import { placesOf } from '../../../packages/replica/src/core/journal/values/block-values.js'
 import { ValueOrders } from '../../../packages/vkv/src/core/store/value-orders.js'
 import { markJsonConditions } from '../../../packages/vkv/src/core/wire/operations/json-conditions.js'
+import { FLAG_PATTERN } from '../../../packages/vkv/src/core/wire/operations/operations.js'
+import { VALUE_LIKE } from '../../../packages/vkv/src/core/wire/operations/txn-operations.js'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../seeded-fast-check.js'
 import { JournaledMachine } from './journaled-machine.js'
@@ -22,6 +24,13 @@ const key = fc.constantFrom(...KEYS)
 const value = fc.constantFrom(...VALUES)
 
 const pattern = fc.option(fc.constantFrom(bytes('v\0v\0'), bytes('w\0\0')), { nil: undefined, freq: 2 })
+
+/** With a pattern, this is an operation of an old log. */
+function condPut(key: Uint8Array, next: Uint8Array, like: Uint8Array | undefined): Uint8Array {
+  const operation = kv.encodeCondPut(key, like ?? next, next)
+  if (like !== undefined) operation[1]! |= FLAG_PATTERN
+  return operation
+}
 
 const merge = (member: string, keys = [bytes('m')]) =>
   wire.encodeMerge(
@@ -41,7 +50,9 @@ const txn = fc
   .tuple(key, key, value, fc.nat(12), fc.constantFrom(wire.VALUE_EQUAL, wire.VALUE_NOT_EQUAL), pattern)
   .map(([key, other, value, length, relation, pattern]) => {
     const gets = [key, other].map((each) => ({ kind: wire.STEP_GET, key: each }) as const)
-    const comparisons = Array.from({ length }, () => ({ relation, key, value, pattern })) as wire.Comparison[]
+    const like = relation + VALUE_LIKE - wire.VALUE_EQUAL
+    const comparison = pattern === undefined ? { relation, key, value } : { relation: like, key, value: pattern }
+    const comparisons = Array.from({ length }, () => comparison) as wire.Comparison[]
     return wire.encodeTxn({
       guards: [],
       comparisons,
@@ -79,7 +90,7 @@ const put = fc.record({ key, value, lease: fc.constant(0n), prevKv: fc.boolean()
 const operation = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(key, value).map((each) => kv.encodePut(...each)) },
   fc.tuple(key, value, value).map((each) => kv.encodeCondPut(...each)),
-  fc.tuple(key, value, pattern).map(([each, next, like]) => kv.encodeCondPut(each, next, next, [], {}, like)),
+  fc.tuple(key, value, pattern).map(([each, next, like]) => condPut(each, next, like)),
   key.map((each) => kv.encodeDelete(each)),
   key.map((each) => wire.encodeIncrement(each, 1)),
   txn,

@@ -1,13 +1,25 @@
-// The patterns by which the store compares a value that omits generated defaults, for clients of 0.8.0 and old logs.
+// The patterns by which the store compares a value that omits generated defaults, when it replays a log of 0.8.0.
 import { expect, test } from 'vitest'
-import { markedJson, markedPaths } from '../../../packages/vkv/src/client/compat/typed/marked-json.js'
-import { differencesOf } from '../../../packages/vkv/src/client/values/same-value.js'
-import { fieldOf, isObject } from '../../../packages/vkv/src/client/values/value-paths.js'
-import { matchesPattern } from '../../../packages/vkv/src/core/native/compat/value-pattern.js'
+import { matchesPattern } from '../../../packages/vkv/src/core/native/replay/value-pattern.js'
 import fc from '../seeded-fast-check.js'
 import { bytes } from './machine-help.js'
 
-/** Returns the pattern that a client of 0.8.0 sends for `given`, whose generated parts are those of `filled`. */
+const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null
+const fieldOf = (object: Record<string, unknown>, name: string) =>
+  Object.hasOwn(object, name) ? object[name] : undefined
+
+/** Returns the text that 0.8.0 stored for `filled`: each part that differs from `given` has a space on both sides. */
+function markedJson(filled: unknown, given: unknown): string {
+  if (filled === given) return JSON.stringify(given)
+  if (!isObject(filled) || !isObject(given)) return ` ${JSON.stringify(filled)} `
+  const isArray = Array.isArray(filled)
+  const parts = Object.entries(filled).map(
+    ([name, part]) => (isArray ? '' : `${JSON.stringify(name)}:`) + markedJson(part, fieldOf(given, name)),
+  )
+  return isArray ? `[${parts.join()}]` : `{${parts.join()}}`
+}
+
+/** Returns the pattern that 0.8.0 logged for `given`, whose generated parts are those of `filled`. */
 function patternOf(filled: unknown, given: unknown, head = ''): string {
   if (filled === given) return head + JSON.stringify(given)
   if (!isObject(filled) || !isObject(given))
@@ -41,7 +53,6 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
     expect(JSON.parse(stored(given, generated))).toEqual(make(given, generated))
     expect(matchesPattern(bytes(JSON.stringify(make(given))), pattern)).toBe(true)
     expect(matches(stored(given, generated))).toBe(true)
-    expect(markedPaths(`${stored(given, generated)} `)).toEqual(differencesOf(make(given, generated), unfilled(given)))
     expect(matches(stored(other, generated))).toBe(isEqual)
     expect(matches(JSON.stringify(make(given, generated)))).toBe(false)
     const unmarked = bytes(JSON.stringify(make(given, generated)))

@@ -2,7 +2,7 @@
 // by the log's time like any other session, and its keys are deleted in the same log entry.
 import { MAX_SESSIONS, writeU53, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
-import { enableEtcd } from '../store/etcd-migration.js'
+import { enableEtcd } from '../store/migrations/etcd-migration.js'
 import { endSession } from '../store/expiry.js'
 import type { KeyStore } from '../store/key-store.js'
 import { END_CLOSED } from '../wire/changes.js'

@@ -1,6 +1,5 @@
 // Reads watch events from the journal. A record holds the key's state before and after the change, so the events are
-// read in sequence, however old they are. Watches get them through a view. The query serves what a view cannot, and
-// the gateways of earlier releases.
+// read in sequence, however old they are. Watches get them through a view. The query serves what a view cannot.
 import {
   CHANGE_HEADER_BYTES,
   changeIndex,

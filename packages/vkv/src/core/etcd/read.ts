@@ -2,7 +2,7 @@
 // state, they read the etcd metadata from the ordinary keys and sessions in which earlier releases stored it.
 import { MAX_ETCD_WRITE_REPLY_BYTES, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { Job, QueryCaller } from '@coppice/replica'
-import { legacyLeases } from '../store/compat/etcd-legacy.js'
+import { legacyLeases } from '../store/migrations/etcd-legacy.js'
 import type { KeyStore } from '../store/key-store.js'
 import { BOUND_KEY } from '../store/lifetimes/session-table.js'
 import { writeInt64 } from '../wire/etcd/int64.js'

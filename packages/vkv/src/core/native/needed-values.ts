@@ -20,7 +20,7 @@ import {
   VALUE_NOT_LIKE,
 } from '../wire/operations/txn-operations.js'
 import { firstFailed } from './apply-txn.js'
-import { longestMatch } from './compat/value-pattern.js'
+import { longestMatch } from './replay/value-pattern.js'
 import { MAX_PARSED_BYTES } from './json/json-comparer.js'
 
 /** A merge reaches its limit of work before it has read more than this. */

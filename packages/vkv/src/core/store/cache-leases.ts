@@ -104,11 +104,6 @@ export class CacheLeases {
     return this.interests.count === 0 && this.marks.count === 0
   }
 
-  /** Whether all caches together have reached the limits of one token. */
-  get isCrowded(): boolean {
-    return this.holders.count >= MAX_HOLDERS || this.interests.count >= MAX_LEASES
-  }
-
   /** Counts the caches and their leases, after a snapshot has been loaded. */
   loaded(): void {
     const bounds = new Uint8Array(2 * ID_BYTES)

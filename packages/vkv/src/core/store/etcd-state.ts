@@ -11,7 +11,7 @@ import { writeOrdered } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
 import { getInt64, setInt64 } from '../wire/etcd/int64.js'
 import type { KeyMeta, Revision } from '../wire/etcd/model.js'
-import { applySideRecord, legacyRecordOf, legacyCompaction, sideKeyOf } from './compat/etcd-legacy.js'
+import { applySideRecord, legacyRecordOf, legacyCompaction, sideKeyOf } from './migrations/etcd-legacy.js'
 import type { Lifetimes } from './lifetimes/lifetimes.js'
 
 const SETTINGS_KEY = Uint8Array.of(0)

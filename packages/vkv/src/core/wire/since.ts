@@ -1,6 +1,6 @@
 // The state machine version that introduced each feature, as a number: 6 stands for vkv/6.
 
-/** Everything that 0.1.0 has. */
+/** The version of a log that has no switch. */
 export const SINCE_FIRST = 3
 export const SINCE_MERGES = 4
 export const SINCE_DELETED_RANGES = 5

@@ -11,7 +11,7 @@ import type { ParsedEdit, ParsedMerge } from '../../wire/operations/merge-operat
 import { type SentAnswer, writeAnswers } from '../../wire/replies/merge-reply.js'
 import { WRITE_BLOCKED, WRITE_FENCED } from '../../wire/replies/replies.js'
 import { judgeEdit } from './judge-edit.js'
-import { judgeLegacy } from '../compat/judge-legacy.js'
+import { judgeLegacy } from '../replay/judge-legacy.js'
 import { type Accepted, answering, type Case, type Context, type Verdict } from './judging.js'
 import type { MergeRegistry } from './registry.js'
 import { TextCache } from './text-cache.js'

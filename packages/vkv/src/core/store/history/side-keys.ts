@@ -5,7 +5,7 @@ import type { Journal, Position } from '@coppice/replica'
 import { Table } from '../../table/table.js'
 import { compareKeys, type KeyMeta } from '../../wire/etcd/model.js'
 import { RESERVED_START } from '../../wire/etcd/reserved-keys.js'
-import { applySideRecord, legacyRecordOf, sideKeyOf } from '../compat/etcd-legacy.js'
+import { applySideRecord, legacyRecordOf, sideKeyOf } from '../migrations/etcd-legacy.js'
 import { readMeta, writeMeta } from '../etcd-state.js'
 import type { Keys } from './key-state.js'
 

@@ -20,7 +20,7 @@ import { keysFrom } from '../../table/keys-from.js'
 import type { Table } from '../../table/table.js'
 import type { ParsedOperation } from '../../wire/operations/operations.js'
 import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../../wire/replies/replies.js'
-import { OP_KEEP_ALIVE, OP_OPEN_STICKY_SESSION } from '../../wire/operations/session-operations.js'
+import { OP_OPEN_STICKY_SESSION } from '../../wire/operations/session-operations.js'
 import type { Grace, Holder } from '../grace.js'
 import { Owners } from './owners.js'
 
@@ -201,13 +201,6 @@ export class SessionTable {
   /** Whether the session's keys stay bound to it when a write names no lifetime (vkv/9). */
   isSticky(id: Index): boolean {
     return id !== 0 && this.#findSticky(id) !== 0
-  }
-
-  /** Whether the operation opens or renews a sticky session. */
-  usesSticky(op: ParsedOperation, b: Uint8Array): boolean {
-    if (op.kind !== OP_KEEP_ALIVE) return op.kind === OP_OPEN_STICKY_SESSION
-    for (let i = 0; i < op.ids; i++) if (this.isSticky(readU53(b, op.idsAt + 8 * i))) return true
-    return false
   }
 
   /** Returns whether the session exists and the current caller may use it. */

@@ -18,8 +18,6 @@ export class AbandonedLocks {
   count = 0
   /** The number of abandoned locks that may be forgotten. */
   #forgettable = 0
-  /** Whether the limit has been exceeded again since the last `takeOverflow`. */
-  #hasOverflowed = false
   readonly #table: Table
 
   constructor(table: Table) {
@@ -28,12 +26,6 @@ export class AbandonedLocks {
 
   get areTooMany(): boolean {
     return this.#forgettable > MAX_ABANDONED_LOCKS
-  }
-
-  takeOverflow(): boolean {
-    const hasOverflowed = this.#hasOverflowed
-    this.#hasOverflowed = false
-    return hasOverflowed
   }
 
   /** Must be called for every change of a lock's record. */
@@ -76,9 +68,7 @@ export class AbandonedLocks {
 
   #add(name: Uint8Array, change: 1 | -1): void {
     this.count += change
-    if (!mayForget(name)) return
-    this.#forgettable += change
-    this.#hasOverflowed = this.areTooMany
+    if (mayForget(name)) this.#forgettable += change
   }
 }
 

@@ -5,7 +5,7 @@
 // grant with a renewal. A lock that was granted to a crashed waiter therefore soon passes to the next waiter.
 //
 // A semaphore's permit is a lock that is granted only while the semaphore has room (permits.ts). Its waiters share the
-// queue of the lock NAME/queue with clients of 0.5.0, which wait for that lock itself, so neither kind starves.
+// queue of the lock NAME/queue with the waiters for that lock itself, which the logs of 0.5.0 contain.
 import { EMPTY_BYTES as EMPTY, Writer, type Index, type LimitUse, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
@@ -283,8 +283,8 @@ export class LockTable {
 
   /** Confirms or extends the hold of a permit, and returns its final fencing token. */
   #holdPermit(name: Uint8Array, lock: LockRecord, op: ParsedOperation, b: Uint8Array): Index {
-    // Permits that were granted in one entry get distinct tokens here. But a client of 0.5.0 that waits for room counts
-    // only the tokens below its own, so the token must stay while there is such a client.
+    // Permits that were granted in one entry get distinct tokens here. In the logs of 0.5.0, a client that waits for
+    // room counts only the tokens below its own, so the token stays while there is such a waiter.
     const fence = lock.granted && this.#weights.fits(name, true) ? this.#index : lock.fence
     this.#hold(name, { ...lock, fence }, op, b, this.#now + op.ttlMs)
     this.#admit(name)

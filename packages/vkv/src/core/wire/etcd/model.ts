@@ -56,8 +56,8 @@ export interface RangeRequest extends KeyRange {
   /** Only the gateway reads it, so it is not encoded. */
   readonly serializable?: boolean | undefined
   /**
-   * A `ListForm`. With one, a query visits a bounded number of keys, and its sender continues in pages. Operations and
-   * earlier releases ignore it.
+   * A `ListForm`. With one, a query visits a bounded number of keys, and its sender continues in pages. Operations
+   * ignore it.
    */
   readonly form?: number | undefined
 }

@@ -59,8 +59,8 @@ export type EtcdRequest =
   /** `form` is encoded as that of every range. */
   | { readonly kind: typeof QUERY_ETCD_TXN; readonly txn: TxnRequest; readonly form?: number | undefined }
   /**
-   * Reads as many keys of a range as fit into one reply, in key order unless it `isSortedInPages`. With `compare`, which
-   * releases before 0.8.0 reject, it compares the page's keys instead: u8 all hold · u8 there are any · [next key].
+   * Reads as many keys of a range as fit into one reply, in key order unless it `isSortedInPages`. With `compare`, it
+   * compares the page's keys instead: u8 all hold · u8 there are any · [next key].
    */
   | { readonly kind: typeof QUERY_ETCD_PAGE; readonly range: RangeRequest; readonly compare?: Compare }
   | { readonly kind: typeof QUERY_ETCD_EVENTS; readonly events: EventsQuery }

@@ -56,7 +56,7 @@ const FLAG_TTL = 8
 const FLAG_SESSION = 16
 const FLAG_KEEP = 32
 /** The expected value is a pattern (value-pattern.ts). */
-const FLAG_PATTERN = 64
+export const FLAG_PATTERN = 64
 /** How the expected value is compared, if not by its bytes. At most one of these may be set. */
 const COMPARISON_FLAGS = FLAG_PATTERN | AS_JSON
 
@@ -107,8 +107,7 @@ export function encodeDelete(key: Uint8Array, conditions: WriteConditions = {}):
 }
 
 /**
- * Encodes a compare-and-swap. An undefined `expected` requires a missing key, and an undefined `next` deletes it. A
- * `pattern` takes the place of `expected`.
+ * Encodes a compare-and-swap. An undefined `expected` requires a missing key, and an undefined `next` deletes it.
  * @internal
  */
 export function encodeCondPut(
@@ -117,11 +116,8 @@ export function encodeCondPut(
   next: Uint8Array | undefined,
   guards?: readonly Guard[],
   lifetime?: Lifetime,
-  pattern?: Uint8Array,
 ): Uint8Array {
-  const operation = encodeWrite(OP_COND_PUT, key, { guards }, pattern ?? expected, next, lifetime)
-  if (pattern !== undefined) operation[1]! |= FLAG_PATTERN
-  return operation
+  return encodeWrite(OP_COND_PUT, key, { guards }, expected, next, lifetime)
 }
 
 function encodeWrite(
@@ -358,7 +354,7 @@ export class ParsedOperation extends ParsedWrite {
   protected override parseKnownAs(b: Uint8Array, end: number): string | undefined {
     const { onceStart, onceEnd } = this
     const ofKnown = this.parse(b, this.knownStart, this.knownEnd)
-    // A replica of an earlier release cannot parse a newer operation in either place.
+    // The group must have the versions of both operations.
     const sinceOfKnown = this.since
     const problem = ofKnown ?? super.parseKnownAs(b, end)
     this.onceStart = onceStart

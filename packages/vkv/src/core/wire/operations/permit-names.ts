@@ -1,4 +1,4 @@
-// The names of a semaphore's locks (PROTOCOL 9). Clients of 0.5.0 use the same names, so they must not change.
+// The names of a semaphore's locks (PROTOCOL 9). Stored locks have these names, so they must not change.
 //
 //   NAME/permit/WEIGHT-of-LIMIT-RANDOM    one for each permit
 //   NAME/queue                            its waiters are those of the semaphore

@@ -82,8 +82,6 @@ export type Comparison =
       readonly key: Uint8Array
       readonly relation: typeof VALUE_EQUAL | typeof VALUE_NOT_EQUAL
       readonly value: Uint8Array
-      /** If present, it is sent in place of `value`, as a client of 0.8.0 does. */
-      readonly pattern?: Uint8Array | undefined
     }
   | {
       /** The lower bound of the range, which may be empty. */
@@ -135,8 +133,7 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
   for (const guard of guards) writeGuard(w, guard)
   writeU16(w, comparisons.length)
   for (const comparison of comparisons) {
-    const pattern = 'pattern' in comparison ? comparison.pattern : undefined
-    w.u8(comparison.relation + (pattern ? VALUE_LIKE - VALUE_EQUAL : 0))
+    w.u8(comparison.relation)
     writeKey(w, comparison.key)
     if (comparison.relation === RANGE_UNCHANGED) {
       writeKey(w, comparison.end)
@@ -144,7 +141,7 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
       w.u53(comparison.since)
       w.u32(comparison.keys)
     } else if ('version' in comparison) w.u53(comparison.version)
-    else if ('value' in comparison) w.bytes(pattern ?? comparison.value)
+    else if ('value' in comparison) w.bytes(comparison.value)
   }
   for (const steps of [success, failure]) {
     writeU16(w, steps.length)

@@ -5,7 +5,7 @@
 //   rangeAt:            page of u16 n · key · old state
 //   changed:            page of u16 n · key · old state · current state
 //   versions:           page of u53 index · u53 its time · state from then on                 newest first
-//   indexAgo:           u53 earliest possible index · [u53 latest possible · u53 latest likely]     the latter since 0.8.0
+//   indexAgo:           u53 earliest possible index · [u53 latest possible · u53 latest likely]
 //   page:               u53 log time · u32 n · n × … · u8 more · [key to continue after …]
 //   state:              u8 kind · [u53 version · u32 n · value · [u53 expiry · u53 session · u8 alive | u32 typeVersion · u16 n · type]]
 import { copyOf, DecodeError, Reader, type Index, type Millis } from '@coppice/protocol'

@@ -1,5 +1,5 @@
-// Evaluates one edit of a merge by the rules of vkv/4 to vkv/6. This code replays old log entries, and serves groups
-// that have members of an older release. Its results, including its error messages, must therefore never change.
+// Evaluates one edit of a merge by the rules of vkv/4 to vkv/6. This code replays old log entries, so its results,
+// including its error messages, must never change.
 import { applyDelta, deltaOf, spend, storedText, type Json, type MergeType } from '@coppice/mergeable/core'
 import { LEGACY_MAX_MERGED_BYTES } from '../../wire/operations/merge-operations.js'
 import {

@@ -1,5 +1,5 @@
-// Compares a JSON value with a pattern (vkv/11). A client of 0.8.0 sends one for a compared value that omits a generated
-// default, and logs contain them. Later clients evaluate such a condition themselves.
+// Compares a JSON value with a pattern (vkv/11). The logs of 0.8.0 contain one for each compared value that omitted a
+// generated default.
 //
 //   pattern:  text · { u8 0 · head · u8 0 · text }
 //
