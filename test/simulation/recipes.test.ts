@@ -27,13 +27,12 @@ async function persist<T>(sleep: Sleep, call: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Reports each answered request for a permit. With `isOld`, the client counts permits itself, like one of 0.5.0. */
-function interceptPermits({ clerk }: Db, isOld: boolean, onAnswer: () => void): void {
+/** Reports each answered request for a permit. */
+function interceptPermits({ clerk }: Db, onAnswer: () => void): void {
   const submit = clerk.submit.bind(clerk)
-  const refusal = new CoppiceError('unknown operation', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
   clerk.submit = (operation, options) => {
     if (operation[0] !== OP_ACQUIRE_PERMIT) return submit(operation, options)
-    return isOld ? Promise.reject(refusal) : submit(operation, options).then((reply) => (onAnswer(), reply))
+    return submit(operation, options).then((reply) => (onAnswer(), reply))
   }
 }
 
@@ -210,7 +209,7 @@ test('the permits of a semaphore never exceed its limit, by the holders or by th
         const holders = new Map<number, { weight: number; permit: HeldLock }>()
         for (let i = 0; i < 6; i++) {
           const body: Parameters<typeof client>[0] = async (db, sleep, pause) => {
-            interceptPermits(db, i % 2 === 1 && seed % 2 === 1, () => answered++)
+            interceptPermits(db, () => answered++)
             const semaphore = db.semaphore('pool', { limit: LIMIT })
             while (!isOver()) {
               const use = { weight: random.pick([1, 1, 2, LIMIT]), versions: [] as number[] }
@@ -238,7 +237,7 @@ test('the permits of a semaphore never exceed its limit, by the holders or by th
           client(body, i < 2 ? () => holders.delete(i) : undefined)
         }
       },
-      seed % 4 === 0 ? {} : NEWEST_STORE,
+      NEWEST_STORE,
     )
     for (const at of uses.flatMap(({ versions }) => versions))
       expect(sum(uses.filter(({ versions }) => versions[0]! <= at && at <= versions.at(-1)!))).toBeLessThanOrEqual(

@@ -38,16 +38,9 @@ test.each([
   )
 })
 
-test.each(['rollback-beside-a-spare-that-is-too-old', 'rollback-under-an-old-config-leader'])(
-  'a rolled-back member that its group cannot do without is rebuilt: %s',
-  async (name) => {
-    await expectSituation(
-      OLD_ROLLBACK_SCENARIOS.find((each) => each.name === name)!,
-      1,
-      [/versionSwitched/, /tooFewServers/, /transferDone/],
-    )
-  },
-)
+test('a rolled-back member is rebuilt if the only spare is too old to replace it', async () => {
+  await expectSituation(OLD_ROLLBACK_SCENARIOS[0]!, 1, [/versionSwitched/, /tooFewServers/, /transferDone/])
+})
 
 const THIN_PRIMARY = /sick primary .*bandwidth/
 const THIN_BACKUP = /sick backup .*bandwidth/

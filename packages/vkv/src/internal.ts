@@ -13,6 +13,7 @@ export {
   OP_COND_PUT,
   OP_PUT,
   ParsedOperation,
+  FLAG_PATTERN,
 } from './core/wire/operations/operations.js'
 export {
   OP_END_SESSION,

@@ -4,6 +4,6 @@ import { rounds } from '../../kit/index.mjs'
 import { runCleanSeed } from '../../simulation/clean-run.js'
 
 test.each(Array.from({ length: rounds(20, 1_000) }, (_, i) => i + 3))('seed %i holds every invariant', async (seed) => {
-  const coverage = await runCleanSeed(seed, { programs: 'mixed', oldRelease: 'previous', valueFiles: true })
+  const coverage = await runCleanSeed(seed, { programs: 'mixed', valueFiles: true })
   expect(coverage.versionSwitches).toBeGreaterThan(0)
 })

@@ -1,7 +1,7 @@
 // Mutants of the client cache (PROTOCOL 9).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const CACHE_MUTANTS: readonly MutantDefinition[] = [
+export const CACHE_MUTANTS: readonly Mutant[] = [
   {
     name: 'write beside a lease',
     rule: 'PROTOCOL 9',

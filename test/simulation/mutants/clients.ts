@@ -1,8 +1,8 @@
 // Mutants of the KV store's clients: what a connection releases when it is closed, and how updates of one key are
 // ordered.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
+export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     // In this mutant, a holder that closes its connection gracefully does not release its lock, so other clients must
     // wait for the lock's ttl.

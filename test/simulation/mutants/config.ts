@@ -1,9 +1,9 @@
 // Mutants of the config service (PROTOCOL 1–3).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
 
-export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
+export const CONFIG_MUTANTS: readonly Mutant[] = [
   {
     name: 'grant without confirm',
     rule: 'L2, P4',

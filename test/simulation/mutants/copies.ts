@@ -1,7 +1,7 @@
 // Mutants of the rules for moved and copied stores (PROTOCOL M1 to M8, P5).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const COPY_MUTANTS: readonly MutantDefinition[] = [
+export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a ping round lets a rolled-back member serve reads',
     rule: 'M7',

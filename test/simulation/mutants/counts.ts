@@ -1,9 +1,9 @@
 // Mutants of increments and of writes that keep a ttl.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const SCENARIO = 'numbers-are-added-to'
 
-export const COUNT_MUTANTS: readonly MutantDefinition[] = [
+export const COUNT_MUTANTS: readonly Mutant[] = [
   {
     name: 'repeated increment is done again',
     rule: 'PROTOCOL 9 idempotencyKey',

@@ -1,7 +1,7 @@
 // Mutants of a group's automatic handling of full and slow disks.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const DISK_MUTANTS: readonly MutantDefinition[] = [
+export const DISK_MUTANTS: readonly Mutant[] = [
   {
     name: 'full primary keeps the lead',
     rule: 'PROTOCOL 2',
@@ -36,7 +36,7 @@ export const DISK_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'replica/dist/core/parts/writes/operations.js',
-        find: 'return (rules.needsNoRoom ?? rules.allowedWhenFull)?.call(rules, buffer, start, end) === true;',
+        find: 'return this.#s.rules.allowedWhenFull?.(buffer, start, end) === true;',
         replace: 'return false;',
       },
     ],

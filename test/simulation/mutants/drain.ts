@@ -1,9 +1,9 @@
 // Mutants of planned changes (PROTOCOL 2.2).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'replica/dist/core'
 
-export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
+export const DRAIN_MUTANTS: readonly Mutant[] = [
   {
     // In this mutant, the primary reports that it has drained its epoch, but continues to admit writes.
     name: 'drained primary admits',

@@ -1,12 +1,12 @@
 // Mutants of the etcd operations.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-function mutant(name: string, file: string, find: string, replace: string): MutantDefinition {
+function mutant(name: string, file: string, find: string, replace: string): Mutant {
   const edits = [{ file: `vkv/dist/core/${file}.js`, find, replace }]
   return { name, rule: 'PROTOCOL 9 etcd', edits, scenario: 'etcd-clients-through-failovers', seeds: 1 }
 }
 
-export const ETCD_MUTANTS: readonly MutantDefinition[] = [
+export const ETCD_MUTANTS: readonly Mutant[] = [
   mutant('a step does not see the writes before it', 'etcd/txn', 'draft?.mayHaveChanged(span) === true', 'false'),
   mutant('the count of a past range is the current one', 'etcd/past-view', ' + search.surplus', ''),
   mutant('a deleted key keeps its version', 'store/etcd-state', 'this.#revisions.remove(row, index);', ';'),

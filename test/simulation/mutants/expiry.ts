@@ -1,7 +1,7 @@
 // Mutants of expiry by the log's time (PROTOCOL 6, expiry by log position; the sessions and idempotency keys of vKV).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const ENDING_MUTANTS: readonly MutantDefinition[] = [
+export const ENDING_MUTANTS: readonly Mutant[] = [
   {
     // In this mutant, expiry is not driven by the log. Each replica uses its own clock instead.
     name: "ends by the replica's own clock",

@@ -1,5 +1,5 @@
 // Mutants of the rule for expiry (PROTOCOL 6, rules G1 to G3).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const GRACE = 'vkv/dist/core/store/grace.js'
 const TIMES = 'vkv/dist/core/store/trouble-times.js'
@@ -12,7 +12,7 @@ const SUSPENDED = 'suspended-holders-wait-to-connect'
 const SHORT = 'dead-holders-after-short-trouble'
 const ENDLESS = 'dead-holders-in-endless-trouble'
 
-export const GRACE_MUTANTS: readonly MutantDefinition[] = [
+export const GRACE_MUTANTS: readonly Mutant[] = [
   mutant('a stall is no trouble', 'G1', OUTAGES, TROUBLE, "this.#note('stall', this.stalledMs);", ';'),
   mutant(
     'an idle primary does not probe',

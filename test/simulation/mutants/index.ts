@@ -3,7 +3,7 @@ import { CACHE_MUTANTS } from './caches.js'
 import { CLIENT_MUTANTS } from './clients.js'
 import { CONFIG_MUTANTS } from './config.js'
 import { MERGE_MUTANTS } from './merges.js'
-import { type MutantDefinition, PAXOS_MUTANTS } from '@coppice/sim/internal/kit'
+import { type Mutant, PAXOS_MUTANTS } from '@coppice/sim/internal/kit'
 import { ORDER_MUTANTS } from './order.js'
 import { OVERLOAD_MUTANTS } from './overload.js'
 import { PAUSE_MUTANTS } from './pauses.js'
@@ -43,7 +43,7 @@ import { COPY_MUTANTS } from './copies.js'
 import { MAJORITY_MUTANTS } from './majority.js'
 
 /** Each mutant disables one rule of the protocol. */
-export const MUTANTS: readonly MutantDefinition[] = [
+export const MUTANTS: readonly Mutant[] = [
   ...REPLICA_MUTANTS,
   ...CONFIG_MUTANTS,
   ...DRAIN_MUTANTS,

@@ -1,15 +1,15 @@
 // Mutants of the journal: when it is durable, where it continues after a restart, and how it reaches a new member.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const CRASHES = 'journal-is-torn-by-crashes'
 const TRANSFER = 'journal-arrives-with-a-snapshot'
 
-function mutant(name: string, scenario: string, file: string, find: string, replace: string): MutantDefinition {
+function mutant(name: string, scenario: string, file: string, find: string, replace: string): Mutant {
   const edits = [{ file: `replica/dist/core/${file}.js`, find, replace }]
   return { name, rule: 'PROTOCOL 7 journal', edits, scenario, seeds: 2 }
 }
 
-export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
+export const JOURNAL_MUTANTS: readonly Mutant[] = [
   mutant(
     'a snapshot does not wait for its journal',
     CRASHES,
@@ -160,7 +160,7 @@ export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
     "op: 'drop', below: 0",
   ),
   mutant(
-    'an older program receives no changes',
+    'a spare without journal files receives no changes',
     'older-program-receives-the-history',
     'storage/snapshot/snapshot-loader',
     'return this.#changes.add(piece);',

@@ -1,9 +1,9 @@
 // Mutants of the lag rule and of its allowances for load (PROTOCOL 2.8, S4 and S7).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
 
-export const LAG_MUTANTS: readonly MutantDefinition[] = [
+export const LAG_MUTANTS: readonly Mutant[] = [
   mutant(
     'a cured member is removed all the same',
     'S4',

@@ -1,7 +1,7 @@
 // Mutants of learning (PROTOCOL 2.2).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const LEARN_MUTANTS: readonly MutantDefinition[] = [
+export const LEARN_MUTANTS: readonly Mutant[] = [
   {
     // In this mutant, a replica that is copying the state keeps asking its first source, although that source is dead
     // and the config leader has named another.

@@ -1,5 +1,5 @@
 // Mutants of locks (PROTOCOL 9).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const HOLD = 'vkv/dist/client/calls/hold.js'
 const HELD_LOCK = 'vkv/dist/client/locks/held-lock.js'
@@ -11,7 +11,7 @@ const SLEEPLESS = {
   replace: 'new Hold(((c, ms) => ({ clock: { ...c, latest: () => c.now() + ms } }))(clerk.clock, clerk.clock.doubtMs),',
 }
 
-export const LOCK_MUTANTS: readonly MutantDefinition[] = [
+export const LOCK_MUTANTS: readonly Mutant[] = [
   mutant('suspended holder is valid', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'this.#hold.valid', "this.state !== 'ended'"),
   mutant(
     'suspension aborts no signal',

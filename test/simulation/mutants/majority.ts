@@ -1,7 +1,7 @@
 // Mutants of the rules by which a majority serves, and writes that it lacks are kept (PROTOCOL 2, M2, M6, M4, M9, M10, P9).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
+export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'two histories number their epochs alike',
     rule: '2.1',

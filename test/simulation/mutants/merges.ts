@@ -1,9 +1,9 @@
 // Mutants of merges in the store.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const SCENARIO = 'copies-merge'
 
-export const MERGE_MUTANTS: readonly MutantDefinition[] = [
+export const MERGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'repeated merge is done again',
     rule: 'PROTOCOL 9 idempotencyKey',

@@ -1,10 +1,10 @@
 // Mutants of the rules that keep streams and writes in order (O1 to O4).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const STREAMS = 'protocol/dist/codec/streams.js'
 const BARRIER = 'replica/dist/core/parts/writes/write-order.js'
 
-export const ORDER_MUTANTS: readonly MutantDefinition[] = [
+export const ORDER_MUTANTS: readonly Mutant[] = [
   {
     name: 'small change overtakes a large one',
     rule: 'O1',
@@ -70,15 +70,6 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
         find: 'return sameJson(',
         replace: 'return false && sameJson(',
       },
-    ],
-    scenario: 'write-follows-a-condition-on-json',
-    seeds: 1,
-  },
-  {
-    name: 'write passes the closed gate',
-    rule: 'O4',
-    edits: [
-      { file: 'clerk/dist/client/writes/sessions.js', find: 'isOrdered && this.#gate.isClosed', replace: 'false' },
     ],
     scenario: 'write-follows-a-condition-on-json',
     seeds: 1,

@@ -1,5 +1,5 @@
 // Mutants of the handling of overload (PROTOCOL 5 R9). They violate only the progress invariants.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const INBOX = 'replica/dist/core/parts/inbox/inbox.js'
 const WINDOW = 'replica/dist/core/parts/inbox/write-window.js'
@@ -10,11 +10,11 @@ const ERRATIC = 'burst-on-erratic-disks'
 const ADMITTED = 'renewal-arrives-behind-admitted-writes'
 const BURST = 'burst-of-expensive-writes'
 
-function mutant(name: string, scenario: string, file: string, find: string, replace: string): MutantDefinition {
+function mutant(name: string, scenario: string, file: string, find: string, replace: string): Mutant {
   return { name, rule: 'R9', edits: [{ file, find, replace }], scenario, seeds: 1 }
 }
 
-export const OVERLOAD_MUTANTS: readonly MutantDefinition[] = [
+export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   mutant('primary admits a whole burst', BURST, WINDOW, 'this.latency.space(now, inFlight)', '50_000'),
   mutant(
     'clients do not take turns',

@@ -1,9 +1,9 @@
 // Mutants of the KV store's history of earlier versions.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const SCENARIO = 'past-is-read'
 
-export const PAST_MUTANTS: readonly MutantDefinition[] = [
+export const PAST_MUTANTS: readonly Mutant[] = [
   {
     name: 'the newest record of a key tells the past, not the oldest',
     rule: 'PROTOCOL 9 history',

@@ -1,10 +1,10 @@
 // Mutants of the rules that keep the pause after a server's exit short, and copies out of the way of commits.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const PACE = 'replica/dist/core/parts/transfer/copy-pace.js'
 const BULK = 'replica/dist/core/services/bulk-pace.js'
 
-export const PAUSE_MUTANTS: readonly MutantDefinition[] = [
+export const PAUSE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a lease outlasts several reports during rare writes',
     rule: 'L1',

@@ -1,9 +1,9 @@
 // Mutants of probation (PROTOCOL 2.8, S5).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
 
-export const PROBATION_MUTANTS: readonly MutantDefinition[] = [
+export const PROBATION_MUTANTS: readonly Mutant[] = [
   mutant(
     'a spare waits although a place is vacant',
     'S5',

@@ -1,11 +1,11 @@
 // Mutants of quiescent groups (PROTOCOL 2).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const GROUP = 'configsvc/dist/core/group'
 const REPORT = 'replica/dist/core/parts/health/report.js'
 const LIVENESS = 'configsvc/dist/core/liveness'
 
-export const QUIESCENCE_MUTANTS: readonly MutantDefinition[] = [
+export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a process does not prove the liveness of its quiescent groups',
     rule: 'PROTOCOL 2',

@@ -1,10 +1,10 @@
 // Mutants of the rules for clients with one connection (PROTOCOL 6, rules K2 and K3).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const POLICY = 'clerk/dist/client/routing/connection.js'
 const FORWARDER = 'replica/dist/core/parts/quiet-clerks/forwarder.js'
 
-export const QUIET_MUTANTS: readonly MutantDefinition[] = [
+export const QUIET_MUTANTS: readonly Mutant[] = [
   {
     name: 'quiet clerk stays at a home that is cut off',
     rule: 'K2',
@@ -44,7 +44,7 @@ export const QUIET_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'member forwards no renewals',
     rule: 'K3',
-    edits: [{ file: FORWARDER, find: 'this.#older.has(id)', replace: 'true' }],
+    edits: [{ file: FORWARDER, find: 'role.drain?.target === options.id', replace: 'true' }],
     scenario: 'quiet-clients-survive-failures',
     seeds: 1,
   },

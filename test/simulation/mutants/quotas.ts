@@ -1,11 +1,11 @@
 // Mutants of the quotas of prefixes.
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const ADMISSION = 'replica/dist/core/parts/writes/operations.js'
-const ofQuotas = (name: string, file: string, find: string, replace: string): MutantDefinition =>
+const ofQuotas = (name: string, file: string, find: string, replace: string): Mutant =>
   mutant(name, 'PROTOCOL 5 R4', 'quotas-are-filled', file, find, replace)
 
-export const QUOTA_MUTANTS: readonly MutantDefinition[] = [
+export const QUOTA_MUTANTS: readonly Mutant[] = [
   ofQuotas('admission ignores quotas', ADMISSION, 'overQuota = s.state.quotaRefusal(buffer, at + 4, next, asker);', ''),
   ofQuotas(
     'a quota refuses the rest of a message',

@@ -1,10 +1,10 @@
 // Mutants of the rule that the primary can be dialed (PROTOCOL 2.8, S8).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
 const SCENARIO = 'peers-cannot-dial-the-primary'
 
-export const REACHABILITY_MUTANTS: readonly MutantDefinition[] = [
+export const REACHABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'a config leader that cannot be dialed stays',
     'S8',

@@ -1,9 +1,9 @@
 // Mutants of the replica core and the clerk (PROTOCOL 2.7, 4, 5, 6).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'replica/dist/core'
 
-export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
+export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     // In this mutant, a backup acknowledges a record as soon as it has appended the record, before the record is
     // durable.

@@ -1,7 +1,7 @@
 // Mutants of the snapshots that keep a restart short (PROTOCOL 7).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-function mutant(name: string, scenario: string, file: string, find: string, replace: string): MutantDefinition {
+function mutant(name: string, scenario: string, file: string, find: string, replace: string): Mutant {
   return {
     name,
     rule: 'PROTOCOL 7',
@@ -11,7 +11,7 @@ function mutant(name: string, scenario: string, file: string, find: string, repl
   }
 }
 
-export const RESTART_MUTANTS: readonly MutantDefinition[] = [
+export const RESTART_MUTANTS: readonly Mutant[] = [
   mutant(
     'an idle group takes no snapshot',
     'idle-group-takes-one-snapshot',

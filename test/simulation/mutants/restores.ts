@@ -1,7 +1,7 @@
 // Mutants of restores and recoveries (PROTOCOL P7, P8).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const RESTORE_MUTANTS: readonly MutantDefinition[] = [
+export const RESTORE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a restore is known to the leader alone',
     rule: 'PROTOCOL P7',

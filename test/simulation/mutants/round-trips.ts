@@ -1,10 +1,10 @@
 // Mutants of the rules by which a write costs one round trip, and few messages (PROTOCOL R12, C1, C3).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const WRITES = 'replica/dist/core/parts/writes'
 const PACING = `${WRITES}/pacing.js`
 
-export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
+export const ROUND_TRIP_MUTANTS: readonly Mutant[] = [
   mutant(
     'a record waits for the network',
     'R12',

@@ -1,9 +1,9 @@
 // Mutants of the rules that keep read leases from prolonging a failover (PROTOCOL 3).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
 
-export const SHORT_LEASE_MUTANTS: readonly MutantDefinition[] = [
+export const SHORT_LEASE_MUTANTS: readonly Mutant[] = [
   mutant(
     'a member that serves no reads holds a lease',
     'L1',

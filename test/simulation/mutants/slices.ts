@@ -1,13 +1,13 @@
 // Mutants of the slicing of long work.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-function mutant(name: string, file: string, find: string, replace: string, scenario: string): MutantDefinition {
+function mutant(name: string, file: string, find: string, replace: string, scenario: string): Mutant {
   return { name, rule: 'R10', edits: [{ file: `replica/dist/core/${file}.js`, find, replace }], scenario, seeds: 1 }
 }
 
 const NO_FAILOVER = 'long-deletes-cause-no-failover'
 
-export const SLICE_MUTANTS: readonly MutantDefinition[] = [
+export const SLICE_MUTANTS: readonly Mutant[] = [
   mutant(
     'long work is done in one step',
     'services/due-entries',

@@ -1,10 +1,10 @@
 // Mutants of preferred members, and of the standbys that an operator has asked for (PROTOCOL P9, 2.9).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const GROUP = 'configsvc/dist/core/group'
 const PARTS = 'replica/dist/core/parts'
 
-export const STANDBY_MUTANTS: readonly MutantDefinition[] = [
+export const STANDBY_MUTANTS: readonly Mutant[] = [
   mutant(
     'a group does not return to the members that an operator has named',
     'P9',

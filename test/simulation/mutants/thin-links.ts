@@ -1,9 +1,9 @@
 // Mutants of the rules that let records and copies cross thin links (PROTOCOL R6).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
 
-export const THIN_LINK_MUTANTS: readonly MutantDefinition[] = [
+export const THIN_LINK_MUTANTS: readonly Mutant[] = [
   mutant(
     'a learner is ready after a round of any length',
     'R6',

@@ -1,9 +1,9 @@
 // Mutants of the timeouts, and of the rules that keep a failover prompt (PROTOCOL 2.8, S1 to S3, S6 and P5).
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'configsvc/dist/core'
 
-export const TIMEOUT_MUTANTS: readonly MutantDefinition[] = [
+export const TIMEOUT_MUTANTS: readonly Mutant[] = [
   {
     name: 'timeouts are fixed',
     rule: 'S1',

@@ -1,7 +1,7 @@
 // Mutants of the log's time while there is no primary (PROTOCOL 6), and of true time (PROTOCOL 3).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
-export const TIME_MUTANTS: readonly MutantDefinition[] = [
+export const TIME_MUTANTS: readonly Mutant[] = [
   {
     name: 'time stands still without a primary',
     rule: 'PROTOCOL 6',

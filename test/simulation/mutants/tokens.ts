@@ -1,12 +1,12 @@
 // Mutants of access tokens (PROTOCOL 10), in which a server keeps serving a revoked token.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const CORE = 'replica/dist/core'
 const CUT_OFF = 'token-is-revoked-behind-those-cut-off'
 const LATE_REVOCATION = 'token-is-revoked-and-a-backup-hears-late'
 
 /** Each mutant disables one rule of access tokens. */
-export const TOKEN_MUTANTS: readonly MutantDefinition[] = [
+export const TOKEN_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale reads with a token rest on nothing',
     rule: 'PROTOCOL 10, reads',

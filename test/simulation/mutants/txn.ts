@@ -1,11 +1,11 @@
 // Mutants of the atomicity of transactions (PROTOCOL 6, 9).
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const FILE = 'vkv/dist/core/native/apply-txn.js'
 const WRITE = 'return writeKeys(txn.stepsOf(branch, new StepCursor()), index, b, store, changes);'
 const SCENARIO = 'moves-between-keys'
 
-export const TXN_MUTANTS: readonly MutantDefinition[] = [
+export const TXN_MUTANTS: readonly Mutant[] = [
   {
     name: 'transaction compares nothing',
     rule: 'PROTOCOL 9',

@@ -1,21 +1,16 @@
 // Mutants of the value files: when values are durable, that they are verified, and which of them are kept.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const STORE = 'journal/values/value-store'
 const REPAIR = 'values-are-repaired'
 const COLD = 'values-of-a-reply-are-cold'
 const HISTORY = 'journal-arrives-with-a-snapshot-with-values'
 
-function mutant(
-  rule: string,
-  name: string,
-  scenario: string,
-  [file, find, replace]: [string, string, string],
-): MutantDefinition {
+function mutant(rule: string, name: string, scenario: string, [file, find, replace]: [string, string, string]): Mutant {
   return { name, rule, edits: [{ file: `replica/dist/core/${file}.js`, find, replace }], scenario, seeds: 3 }
 }
 
-export const VALUE_MUTANTS: readonly MutantDefinition[] = [
+export const VALUE_MUTANTS: readonly Mutant[] = [
   mutant('V1', 'the open block of a snapshot lacks its previous values', 'values-wait-for-a-full-disk', [
     'journal/journal-io',
     'open?.stored?.holes ?? []',
@@ -123,11 +118,6 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'Math.max(last.length, address + length - last.address)',
     'last.length',
   ]),
-  mutant('V3', 'the blocks of older peers are not searched', 'values-are-intact-only-at-older-members', [
-    'parts/history/block-fetcher',
-    'older.length > 0',
-    'false',
-  ]),
   mutant('V3', 'each lost value waits for a spare that is down', 'values-are-lost-while-a-spare-is-down', [
     'parts/history/block-fetcher',
     '=> this.#silent.has(id)',
@@ -201,8 +191,8 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
   ]),
   mutant('V7', 'a lost value ends a transfer', 'values-are-lost-before-a-failover', [
     'parts/transfer/outgoing-values',
-    'wireVersion < MISSING_VALUES_PROTOCOL',
-    'true',
+    'if (missing.length === 0)',
+    'if (missing.length > 0) return then(undefined); else',
   ]),
   mutant('V7', 'a lost value arrives as zeros', 'values-are-lost-before-a-failover', [
     'storage/snapshot/chunk-packer',

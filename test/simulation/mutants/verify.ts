@@ -1,10 +1,10 @@
 // A mutant that computes a member's state hash at the wrong log index (I9). Operators compare these hashes between
 // members. Separate tests of the tables check that the hash is correct under concurrent changes.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 const SCENARIO = 'verified-while-written'
 
-export const VERIFY_MUTANTS: readonly MutantDefinition[] = [
+export const VERIFY_MUTANTS: readonly Mutant[] = [
   {
     name: 'hash is taken wherever a member is',
     rule: 'I9',

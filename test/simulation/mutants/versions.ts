@@ -1,42 +1,34 @@
 // Mutants of a change of the group's version.
-import { mutant, type MutantDefinition } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
 
 const SCENARIO = 'rolling-upgrade'
 
-export const VERSION_MUTANTS: readonly MutantDefinition[] = [
+export const VERSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'an old spare receives a switch that it cannot read',
     rule: 'D1',
     edits: [
       {
         file: 'replica/dist/core/parts/transfer/source.js',
-        find: 'isTooOldFor(s.versions.current, from.version)',
+        find: '!previousReads(s.versions.current)',
         replace: 'false',
       },
     ],
     scenario: 'old-spare-joins-during-a-switch',
     seeds: 1,
   },
-  mutant(
-    'the named members are stored beside an old voter',
-    'P1, P9',
-    'members-are-named-beside-an-old-voter',
-    'configsvc/dist/core/group/preference.js',
-    '? next : unnamed',
-    '? next : next',
-  ),
-  // Unlike the first release, the previous one answers the primary's question, but names fewer versions.
+  // The previous release answers the primary's question, but names fewer versions.
   mutant(
     'one upgraded backup is enough for a switch',
     'D1',
-    'rolling-upgrade-from-the-previous-release',
+    'rolling-upgrade-with-value-files',
     'replica/dist/core/state/versions.js',
     'all.every((names) => names.includes(name))',
     'all.some((names) => names.includes(name))',
   ),
   {
     // In this mutant, the primary switches the version without waiting for members that have not confirmed the new
-    // version. Members with older programs never confirm it.
+    // version.
     name: 'version changes before all have it',
     rule: 'D1',
     edits: [

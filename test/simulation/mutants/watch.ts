@@ -1,8 +1,8 @@
 // Mutants of watches: which changes are sent, what a checkpoint carries, and how a watcher resumes.
-import type { MutantDefinition } from '@coppice/sim/internal/kit'
+import type { Mutant } from '@coppice/sim/internal/kit'
 
 /** Each mutant disables one rule of watches. */
-export const WATCH_MUTANTS: readonly MutantDefinition[] = [
+export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'changes above the commit index leave',
     rule: 'I7',

@@ -110,7 +110,7 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
       await client.puts('x', 3)
       s.crash(first!, second!, spare!, s.leader)
       restore()
-      // As on an earlier release, no stored commit index gives the old image away (M9).
+      // No stored commit index gives the old image away (M9).
       for (const host of [first!, spare!]) {
         host.store.commitIndex = 0
         host.forgetTime()

@@ -36,7 +36,7 @@ async function expectFenced(s: Script, host: ReplicaHost): Promise<void> {
   expect((await s.until(() => !host.alive, DECIDED_MS)) && host.store.end === end, 'the writes are kept and reported')
 }
 
-/** Makes the config leader as blind as one of an earlier release, or one that no longer lists the epoch. */
+/** Makes the config leader as blind as one that no longer lists the epoch. */
 function hideCommits(s: Script): void {
   s.lose((_from, _to, message) => {
     if (message.kind === 'report') delete message.committedIn

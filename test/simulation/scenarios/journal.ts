@@ -114,7 +114,7 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     },
     LARGE_PLAN,
   ),
-  // A release up to 0.9.0 discards the values after the snapshot, so one must follow the copy in spite of the crash.
+  // A snapshot must follow the copy in spite of the crash.
   scripted(
     'copy-of-the-history-is-followed-by-a-crash',
     async (s) => {
@@ -258,7 +258,7 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     { ...PLAN, sliceWork: 10_000 },
   ),
   scripted('journal-arrives-with-a-snapshot', moveToSpare, { ...PLAN, spares: 1 }),
-  // Like an older program, the spare has no journal files, so it receives the history within the snapshot.
+  // The spare has no journal files, so it receives the history within the snapshot.
   scripted(
     'older-program-receives-the-history',
     async (s) => {

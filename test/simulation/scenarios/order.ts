@@ -1,7 +1,7 @@
 // Directed scenarios about the order of streams and of writes (rules O1 to O4).
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
 import { Db, encodeCondPut, type Kv } from '@coppice/vkv/core'
-import { MAX_PARSED_BYTES } from '@coppice/vkv/internal'
+import { FLAG_PATTERN, MAX_PARSED_BYTES } from '@coppice/vkv/internal'
 import {
   type Begun,
   check,
@@ -93,7 +93,7 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000 },
   ),
-  // These are the operations of a typed view whose conditions omit a generated id. Each depends on the one before it.
+  // These are operations of an old log, whose conditions omit a generated id. Each depends on the one before it.
   scripted(
     'write-follows-a-condition-without-its-default',
     async (s) => {
@@ -101,12 +101,13 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
       const { kv } = dbOf(s, writer)
       const bytes = (text: string): Uint8Array => s.c.text.encode(text)
       const job = (n: number): string => JSON.stringify({ n, id: `id-${n}` })
-      const step = (n: number) =>
-        writer.clerk.submit(
-          encodeCondPut(bytes('o'), undefined, bytes(job(n + 1)), [], {}, bytes(`{"n":${n}\0,"id":\0}`)),
-        )
+      const step = (n: number) => {
+        const operation = encodeCondPut(bytes('o'), bytes(`{"n":${n}\0,"id":\0}`), bytes(job(n + 1)))
+        operation[1]! |= FLAG_PATTERN
+        return writer.clerk.submit(operation)
+      }
       await kv.put('o', job(0))
-      // The first attempt makes the group switch to vkv/11.
+      // The group must first switch its version.
       while ((await step(0).catch(outcomeOf)) === 'not-applied') await writer.host.sleep(50)
       const steps = Promise.all([1, 2, 1].map(step))
       await s.sleep(1)
@@ -122,7 +123,6 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
   chainsOfConditions('write-follows-a-condition-that-the-client-evaluates', (kv) =>
     kv.typed({ parse: Object }, { exact: true }),
   ),
-  // The first of these conditions makes the group switch to vkv/12.
   chainsOfConditions('write-follows-a-condition-on-json', (kv) => kv.json()),
   // The stored value is too large for the store to compare, so the client must repeat the write.
   scripted(

@@ -48,7 +48,7 @@ export const RESTORE_SCENARIOS: readonly Scenario[] = [
       () => c.requestReconfiguration(c.replicas.slice(0, -1)),
     ),
   ),
-  // The old primary has an entry that no other replica received. As with earlier releases, it has stored no commit index,
+  // The old primary has an entry that no other replica received. It has stored no commit index,
   // and its source sends no lineage. It therefore truncates all entries of its last epoch before copying the log again.
   scripted('former-primary-cuts-committed-entries-to-catch-up', async (s) => {
     const old = s.members[0]!

@@ -216,27 +216,6 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
     },
     { ...PLAN, wanted: 1 },
   ),
-  // The backups speak the wire version of 0.6.0, and so send only whole blocks. At first they have none.
-  scripted(
-    'values-are-intact-only-at-older-members',
-    async (s) => {
-      const client = await writeColdValues(s)
-      const [primary, ...backups] = s.members as [ReplicaHost, ...ReplicaHost[]]
-      const { speaks } = primary
-      for (const backup of backups) backup.speaks = 11
-      const heal = s.lose(
-        (from, to, m) => m.kind === 'fetchSnapshot' && m.block?.key === undefined && refuse(s, from, to, m),
-      )
-      damage(s, primary, 'a')
-      const refusal = await takeAll(client).then(String, (error: Error) => error.message)
-      check(/: upgrade r\d, r\d/.test(refusal), 'I10', () => `the operation ends with: ${refusal}`)
-      heal()
-      check(await s.until(() => s.c.events.has('valuesRepaired'), 25_000), 'I10', () => 'the value stays lost')
-      await takeAll(client)
-      for (const backup of backups) backup.speaks = speaks
-    },
-    PLAN,
-  ),
   scripted(
     'values-are-lost-while-a-spare-is-down',
     async (s) => {

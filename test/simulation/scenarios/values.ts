@@ -193,7 +193,7 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
     },
     { ...PLAN, spares: 1 },
   ),
-  // A member of an earlier release is upgraded, and crashes at ever later moments of its conversion.
+  // A member gets value files, and crashes at ever later moments of its conversion.
   scripted(
     'values-are-converted',
     async (s) => {

@@ -5,13 +5,8 @@ const PLAN = { programs: 'oldAtFirst', healMs: 40_000 } as const
 
 export const VERSION_SCENARIOS: readonly Scenario[] = [
   scripted('rolling-upgrade', rollingUpgrade, PLAN),
-  scripted('members-are-named-beside-an-old-voter', nameMembers, { ...PLAN, spares: 1 }),
-  scripted('old-spare-joins-during-a-switch', joinDuringSwitch, { ...PLAN, oldRelease: 'previous', spares: 1 }),
-  scripted('rolling-upgrade-from-the-previous-release', rollingUpgrade, {
-    ...PLAN,
-    oldRelease: 'previous',
-    valueFiles: true,
-  }),
+  scripted('old-spare-joins-during-a-switch', joinDuringSwitch, { ...PLAN, spares: 1 }),
+  scripted('rolling-upgrade-with-value-files', rollingUpgrade, { ...PLAN, valueFiles: true }),
 ]
 
 /**
@@ -23,7 +18,7 @@ async function rollingUpgrade(s: Script): Promise<void> {
   const { ledger } = s.c.oracle
   await client.puts('x', 3)
   // Members of the previous release first switch to the newest version that they have.
-  const before = s.c.plan.oldRelease === 'previous' ? 1 : 0
+  const before = 1
   check(await s.until(() => ledger.switches === before, 5_000), 'I10', () => 'the old members keep their first version')
   for (const host of s.c.configs) await restart(s, host)
   const members = [...s.members]
@@ -68,20 +63,6 @@ async function joinDuringSwitch(s: Script): Promise<void> {
   check(await s.until(() => requests > before, 3_000), 'I10', () => 'the spare does not ask after the switch')
   await s.sleep(1_000)
   check(spare.alive && !s.members.includes(spare), 'D1', () => 'the old spare has stopped or joined')
-}
-
-/** An operator names the members while the leader and one other voter have been upgraded from the first release. */
-async function nameMembers(s: Script): Promise<void> {
-  const [old, ...upgraded] = s.c.configs
-  for (const host of upgraded) await restart(s, host)
-  if (s.c.leader === old) {
-    old!.pause(4_000)
-    await s.sleep(5_000)
-  }
-  const spare = s.c.replicas.find((replica) => !s.members.includes(replica))!
-  s.c.requestReconfiguration([...s.members.slice(0, 2), spare])
-  check(await s.until(() => s.members.includes(spare), 8_000), 'I10', () => 'the named spare does not join')
-  await s.sleep(500)
 }
 
 /** Restarts a server, which upgrades it, and waits until the group is whole again. */

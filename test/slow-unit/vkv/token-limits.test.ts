@@ -59,7 +59,7 @@ test('a token at its limit stops no other, until all together have twice as much
 test('sessions that a token has leaked before the switch count only against that token afterwards', () => {
   const m = machineAt('vkv/11')
   const open = (asker?: Asker): boolean => wire.decodeOpenReply(m.apply(OPEN_SESSION, asker)) !== undefined
-  expect([fill(() => open(A)), open(B), m.machine.takeWantedVersion()]).toEqual([MAX_SESSIONS, false, 'vkv/12'])
+  expect([fill(() => open(A)), open(B)]).toEqual([MAX_SESSIONS, false])
   m.machine.use('vkv/12')
   expect([open(A), open(B), open()]).toEqual([false, true, true])
   const holder = { token: A.serial, used: MAX_SESSIONS }
@@ -77,11 +77,10 @@ test('each token has its own limit of waiting calls', () => {
   expect([fill(() => wait(A)), wait(B)]).toEqual([MAX_WAITERS, true])
 })
 
-test('caches ask for the switch only when their limit is reached, and then count for each token', () => {
+test('caches share one limit before vkv/12, and then count for each token', () => {
   const m = machineAt('vkv/11')
   const open = (asker: Asker): boolean => Boolean(wire.decodeCacheOpened(m.apply(OPEN_CACHE, asker)))
-  expect([open(A), m.machine.takeWantedVersion()]).toEqual([true, undefined])
-  expect([fill(() => open(A)), open(B), m.machine.takeWantedVersion()]).toEqual([9_999, false, 'vkv/12'])
+  expect([fill(() => open(A)), open(B)]).toEqual([10_000, false])
   m.machine.use('vkv/12')
   expect([A, B, C].map((asker) => fill(() => open(asker)))).toEqual([0, 10_000, 0])
 })
@@ -113,20 +112,6 @@ test('each token has its own limit of watches', () => {
   expect(got).toEqual([MAX_WATCHES - 1, MAX_WATCHES, 0])
   watches.delete(first)
   expect([2, 1].map((token) => watches.add(next(token), token))).toEqual([false, true])
-})
-
-test('only a session or a keyed write of a token asks for vkv/12', () => {
-  const put = encodePut(bytes('k'), bytes('v'))
-  const keyed = encodeOnce({ key: bytes('id'), keepMs: 9 }, put)
-  const asks = (operation: Uint8Array, asker?: Asker): boolean => {
-    const m = machineAt('vkv/11')
-    m.apply(operation, asker)
-    return m.machine.takeWantedVersion() === 'vkv/12'
-  }
-  const grant = etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds: 9 })
-  const lock = wire.encodeAcquire(bytes('l'), bytes('me'), 1_000, 0)
-  expect([OPEN_SESSION, keyed].flatMap((each) => [asks(each, A), asks(each)])).toEqual([true, false, true, false])
-  expect([put, lock, grant, OPEN_CACHE].filter((each) => asks(each, A))).toEqual([])
 })
 
 /** `id` is that of an earlier session or cache. */

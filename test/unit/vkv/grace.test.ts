@@ -150,20 +150,6 @@ test('the remaining time of an etcd lease includes its postponement', () => {
   expect(etcd.readLeaseInfo(etcd.decodeEtcdReply(reply).body).remainingMs).toBe(9_999)
 })
 
-test('etcd leases and an empty keep-alive ask for vkv/11, and plain locks and sessions do so only at vkv/10', () => {
-  const wanted = (use: (driven: DrivenMachine) => unknown, version = 'vkv/7'): string[] => {
-    const driven = store(version)
-    use(driven)
-    return [1, 2, 3, 4].flatMap(() => driven.machine.takeWantedVersion() ?? [])
-  }
-  expect(wanted((driven) => HOLDERS.lease(driven, 10_000))).toEqual(['vkv/9', 'vkv/10', 'vkv/11'])
-  expect(wanted((driven) => driven.apply(encodeKeepAlive([])))).toEqual(['vkv/10', 'vkv/11'])
-  for (const kind of ['lock', 'session'] as const) {
-    const use = (each: DrivenMachine) => HOLDERS[kind](each, 10_000)(each)
-    expect([wanted(use), wanted(use, 'vkv/10')]).toEqual([[], ['vkv/11']])
-  }
-})
-
 test.each(
   KINDS.flatMap((kind) => [
     { kind, short: 'delay', from: 1, to: 1, end: 11 } as const,

@@ -103,7 +103,6 @@ test.each<[string, (group: Group) => Name | undefined]>([
 test('all tokens share the keys of an expired token, and those from before the switch', () => {
   const group = new Group('vkv/11')
   group.put('billing', 'billing/1', 'early')
-  expect(group.m.machine.takeWantedVersion()).toBe('vkv/12')
   group.m.machine.use('vkv/12')
   group.replace('billing', 1_000)
   group.put('billing', 'billing/2', 'late')

@@ -146,7 +146,7 @@ export class JournaledMachine {
   #load(): void {
     const machine = (this.machine = new KvMachine(nodeBytes, [], this.#historyBytes))
     const options = { disk: this.disk.values, minBytes: 32, cacheBytes: 1_000, startBytes: 100, bufferBytes: 200 }
-    const values = this.#hasValueFiles ? new ValueStore(options, nodeBytes, false) : undefined
+    const values = this.#hasValueFiles ? new ValueStore(options, nodeBytes) : undefined
     this.disk.values.truncate(this.#snapshot?.header.values?.end ?? 0)
     values?.open()
     values?.job.begin('entry', this.#out)

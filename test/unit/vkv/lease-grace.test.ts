@@ -84,9 +84,9 @@ test('a lease that is renewed in the first half of its TTL causes no ticks', () 
   expect(driven.index - before).toBe(10)
 })
 
-test('a lease asks for vkv/9, and is extended only after the switch', () => {
+test('a lease is extended only after the switch to vkv/9', () => {
   const [held, switched] = [withLease(10, 'vkv/8'), withLease(10, 'vkv/8')]
-  switched.machine.use(switched.machine.takeWantedVersion()!, ++switched.index)
+  switched.machine.use('vkv/9', ++switched.index)
   for (const driven of [held, switched]) outage(driven, 1_000, 20_000)
   expect([lastSecond(held), lastSecond(switched)]).toEqual([20, 30])
 })

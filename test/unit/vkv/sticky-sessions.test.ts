@@ -4,7 +4,6 @@ import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.js'
 import { encodePut } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import {
   encodeEndSession,
-  encodeKeepAlive,
   encodeOpenSession,
 } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { bytes, DrivenMachine } from './machine-help.js'
@@ -31,12 +30,4 @@ test.each([
     driven.passTo(60_001)
     expect(driven.machine.counts.keys).toBe(0)
   }
-})
-
-test('opening or renewing a sticky session asks for vkv/10 and vkv/11, and can do with vkv/9', () => {
-  expect(new DrivenMachine().machine.versionsFor(OPEN, 0, OPEN.length)).toEqual(['vkv/9', 'vkv/10', 'vkv/11'])
-  const driven = registered('vkv/9')
-  expect([1, 2, 3].map(() => driven.machine.takeWantedVersion())).toEqual(['vkv/10', 'vkv/11', undefined])
-  driven.apply(encodeKeepAlive([1]))
-  expect(driven.machine.takeWantedVersion()).toBe('vkv/10')
 })
