@@ -1,7 +1,7 @@
 // When the clerk reports a permanent error to long-lived things, and how it reads the refusals of servers.
-import { NEWEST_PROTOCOL, NOT_YET, type CoppiceError, type RefusedMessage } from '@coppice/protocol'
+import { NEWEST_PROTOCOL, OLDEST_PROTOCOL, type CoppiceError, type RefusedMessage } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { withCurrentReason } from '../../../packages/clerk/src/client/routing/refusal.js'
+import { withRemedy } from '../../../packages/clerk/src/client/routing/refusal.js'
 import { bytesOf, errorOf, FakeCluster } from './support/fake-cluster.js'
 
 async function connected() {
@@ -60,17 +60,9 @@ test('a timeout is reported as overload only after a refusal for load', async ()
   expect((await cluster.time.until(errorOf(clerk.submit(bytesOf('b'))))).code).toBe('OVERLOADED')
 })
 
-test.each([
-  `increment${NOT_YET}the store uses data format vkv/3, but this operation needs vkv/6`,
-  'unknown operation 90',
-  'unknown query 9',
-  'put has unknown flags 32',
-  'txn: unknown step 5',
-  'txn: unknown relation 9',
-  'operation 90 takes no idempotency key',
-  'txn has at least 1025 comparisons and steps, above the limit of 1024',
-])('the refusal %j means unsupported only if a released server sent it', (message) => {
-  const refused = { kind: 'refused', reason: 'invalid', message } as RefusedMessage
-  expect(withCurrentReason(refused, 7).reason).toBe('unsupported')
-  expect(withCurrentReason(refused, NEWEST_PROTOCOL).reason).toBe('invalid')
+test('an operation that a server of the previous release rejects gets the advice to upgrade the servers', () => {
+  const refused = { kind: 'refused', reason: 'invalid', message: 'unknown operation 91' } as RefusedMessage
+  expect(withRemedy(refused, OLDEST_PROTOCOL).message).toMatch(/^unknown operation 91 .*upgrade the servers first/)
+  expect(withRemedy(refused, NEWEST_PROTOCOL)).toBe(refused)
+  expect(withRemedy({ ...refused, reason: 'noSpace' }, OLDEST_PROTOCOL).message).toBe('unknown operation 91')
 })

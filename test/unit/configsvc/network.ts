@@ -20,7 +20,6 @@ import type {
   FromConfigServer,
   NodeId,
   Params,
-  Release,
   ReplicaToConfig,
   ToConfigServer,
 } from '@coppice/protocol'
@@ -56,7 +55,6 @@ export interface NetworkOptions {
   params?: Partial<Params>
   election?: Partial<ElectionParams>
   skew?: boolean
-  holdVersion?: Release
 }
 
 const MESSAGE_MS = 1
@@ -131,7 +129,6 @@ export class Network {
         wanted: this.#options.wanted ?? 3,
         params: this.#params,
         newClusterId: `cluster-of-${id}`,
-        holdVersion: this.#options.holdVersion,
         pid: 1,
         startedAt: 0,
         version: 'test',

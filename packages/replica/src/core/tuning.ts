@@ -213,6 +213,8 @@ export const UPKEEP = {
   tickMs: 10,
   /** The interval between two rounds of questions. A switch is not urgent. */
   askVersionsEveryMs: 1_000,
+  /** The interval at which a new primary repeats the question to silent members, while its writes wait. */
+  askVersionsAgainMs: 50,
   /** A larger message of renewals is a batch already, and does not wait for others. */
   maxRenewalBytes: 1_024,
   /** The interval at which the host is told to save the log's time. */
@@ -572,8 +574,6 @@ export const ACCESS = {
    * Limits the control requests that await authorization, because unauthenticated clients can send them at any rate.
    */
   maxJudged: 1_000,
-  /** How long a token change waits for the group to switch to a log format that supports tokens. */
-  switchTimeoutMs: 3_000,
   /** The minimum interval between expiry checks. A backup's clock lags the log's time slightly. */
   expiryCheckMs: 10,
 } as const

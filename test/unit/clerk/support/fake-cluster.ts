@@ -1,6 +1,6 @@
 // Config servers and replicas for a clerk under test: consensus is a shared committed log,
 // everything a clerk can see is real.
-import { CoppiceError, DEFAULT_PARAMS, FORWARDING_PROTOCOL, readU32, writeU32 } from '@coppice/protocol'
+import { CoppiceError, DEFAULT_PARAMS, readU32, writeU32 } from '@coppice/protocol'
 import type {
   ClientToConfig,
   ClientToReplica,
@@ -153,7 +153,7 @@ export class FakeCluster {
       else if (!this.stuck) this.#read(link, message)
       return
     }
-    if (message.kind === 'attach' && link.version >= FORWARDING_PROTOCOL) {
+    if (message.kind === 'attach') {
       if (!this.configuration.members.includes(id)) return link.reply({ kind: 'moveTo', member: this.primary })
       this.#attached.add(link)
       if (message.epoch < epoch) this.#inform(link)

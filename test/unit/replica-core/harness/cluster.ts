@@ -2,7 +2,7 @@
 // them. The network is perfect unless `faults` say otherwise.
 import type { ReplicaNode } from '@coppice/replica'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '@coppice/replica'
-import { NEWEST_PROTOCOL, type Caller, type ClientToReplica, type ReplicaToClient } from '@coppice/protocol'
+import { NEWEST_PROTOCOL, PREVIOUS, type Caller, type ClientToReplica, type ReplicaToClient } from '@coppice/protocol'
 import { CounterMachine } from './counter-machine.js'
 import { TestDisk } from './disk.js'
 import { seeded } from '../../../kit/random.mjs'
@@ -54,6 +54,8 @@ export class Cluster {
   newestLogFormat: number | undefined
   /** Which version of the protocol each config server speaks; default: the newest. */
   readonly speaks = new Map<string, number>()
+  /** The replicas that start with a hold at the previous release. */
+  readonly held = new Set<string>()
   #queue: { at: number; order: number; run: () => void }[] = []
   #order = 0
 
@@ -113,6 +115,7 @@ export class Cluster {
       snapshotEveryBytes: this.snapshotEveryBytes,
       minLogBytesKept: this.minLogBytesKept,
       changeLogBytes: this.changeLogBytes,
+      holdVersion: this.held.has(id) ? PREVIOUS.release : undefined,
       ...(this.newestLogFormat === undefined ? {} : { newestLogFormat: this.newestLogFormat }),
     }
     server.core = server.disk.load(options, rebuilt ?? server.machine, this.now)

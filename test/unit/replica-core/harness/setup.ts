@@ -22,8 +22,8 @@ export function startCluster(
     digest?: string
     params?: Partial<Params>
     newestLogFormat?: number
-    /** Version of the protocol that the config server speaks. */
-    configSpeaks?: number
+    /** The replicas that are held at the previous release. */
+    held?: string[]
   } = {},
 ): Setup {
   const ids = o.ids ?? ['a', 'b', 'c']
@@ -32,7 +32,7 @@ export function startCluster(
   if (o.changeLogBytes !== undefined) c.changeLogBytes = o.changeLogBytes
   if (o.makeMachine !== undefined) c.makeMachine = o.makeMachine
   c.newestLogFormat = o.newestLogFormat
-  if (o.configSpeaks !== undefined) c.speaks.set('c1', o.configSpeaks)
+  for (const id of o.held ?? []) c.held.add(id)
   for (const id of ids) c.add(id)
   const config = new Controller(c, { ...DEFAULT_PARAMS, ...o.params })
   config.leases = o.leases ?? true

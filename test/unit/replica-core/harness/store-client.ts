@@ -8,6 +8,15 @@ import { startCluster, type Setup } from './setup.js'
 
 const CONNECTION = 1
 
+/** The store of a program whose newest version is `version`, so that its group writes a log by the rules of that version. */
+export function storeUpTo(version?: string): KvMachine {
+  const machine = new KvMachine(nodeBytes)
+  const newest = version ?? machine.versions.at(-1)!
+  const versions = machine.versions.slice(0, machine.versions.indexOf(newest) + 1)
+  machine.use(newest)
+  return Object.defineProperty(machine, 'versions', { value: versions })
+}
+
 export class StoreClient {
   readonly setup: Setup
   /** The messages from the replicas that have not been consumed yet. */
@@ -16,11 +25,7 @@ export class StoreClient {
   #nextReadId = 1
 
   constructor(options: Parameters<typeof startCluster>[0] = {}, version?: string) {
-    const makeMachine = (): CounterMachine => {
-      const machine = new KvMachine(nodeBytes)
-      machine.use(version ?? machine.versions.at(-1)!)
-      return machine as unknown as CounterMachine
-    }
+    const makeMachine = (): CounterMachine => storeUpTo(version) as unknown as CounterMachine
     this.setup = startCluster({ ...options, makeMachine, digest: makeMachine().digest })
     this.setup.c.onClient = (_server, _connection, message) => void this.received.push(message)
   }

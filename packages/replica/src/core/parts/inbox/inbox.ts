@@ -120,13 +120,14 @@ export class Inbox implements Task {
   settle(): void {
     const { role, step } = this.#s
     const { latency } = this.#primary.window
-    const { mayPropose } = this.#proposer
+    const { mayPropose, awaitsVersions } = this.#proposer
     if (mayPropose) latency.onCompleted(step.now, this.#primary.completedIndex)
     else latency.restart(step.now, Infinity)
     if (this.#queue.bytes === 0) return
     if (this.#queue.waiting.epoch.lanes > 0 && this.#reads.gap.isOver()) this.#release('epoch')
-    // The senders are redirected, unless this server is about to become the primary (DRAIN).
-    if (!mayPropose && role.drain?.target !== this.#s.options.id) this.#release('urgent', 'window', 'values')
+    // The senders are redirected, unless this server is about to become the primary (DRAIN), or to switch the group (R7).
+    if (!mayPropose && !awaitsVersions && role.drain?.target !== this.#s.options.id)
+      this.#release('urgent', 'window', 'values')
     if (role.reloading) return this.#release('urgent', 'window', 'values', 'slice')
     if (step.now >= (this.#pausedUntil ?? Infinity)) this.#pausedUntil = undefined
     while (step.now >= this.#redirectAt) this.#redirect(this.#queue.waiting.slice.next)

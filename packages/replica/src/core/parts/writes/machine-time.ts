@@ -51,9 +51,8 @@ export class MachineTime implements Task {
 
   get #tickAt(): Millis {
     const s = this.#s
-    // No more entries enter the log in this epoch. The next primary will log any tick that is due.
-    if (!s.role.leading || !s.role.running || s.role.draining) return Infinity
-    if (s.role.meta.diverged !== undefined) return Infinity
+    // If no more entries enter the log in this epoch, the next primary will log any tick that is due.
+    if (!this.#proposer.mayPropose) return Infinity
     // The due timers are known only once the pending entries have been applied.
     if (s.due.isBehind) return Infinity
     const { machineDueAt } = s.state
