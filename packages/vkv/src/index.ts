@@ -1,6 +1,7 @@
 // @coppice/vkv: the client of the key-value store for Node. It loads no server code and no lmdb. The `reference`
 // directive below declares `Symbol.asyncDispose` for users whose own TypeScript settings do not include it.
 /// <reference lib="esnext.disposable" preserve="true" />
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { checkConnectOptions, connectClerk, openClerk, type ClusterUrl, type ConnectOptions } from '@coppice/clerk'
 import { holdProcess, nodeText, processName, type Dial } from '@coppice/runtime'
 import type { Kv } from './client/kv/kv.js'
@@ -247,6 +248,7 @@ export function openOrUse(
 const NODE_PORTS: KvPorts = {
   text: nodeText,
   newAbort: deadlineAbortController,
+  newContext: () => new AsyncLocalStorage(),
   hold: holdProcess,
   processName,
 }

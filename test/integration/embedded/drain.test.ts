@@ -8,7 +8,7 @@ import { latch, start, untilWaiters } from './start.js'
 const CLOSED = { code: 'CLOSED', outcome: 'not-applied' }
 const HOUR = { ttl: '1h' }
 
-test('running work finishes and releases its locks, while nothing new starts', async () => {
+test('running work finishes and releases its locks, while whatever is endless ends', async () => {
   const { db, other } = await start()
   const [gate, begun] = [latch(), [latch(), latch(), latch()]]
   const work = (i: number) => async (held: { kv: typeof db.kv; signal: AbortSignal }) => {
@@ -30,17 +30,15 @@ test('running work finishes and releases its locks, while nothing new starts', a
   await untilWaiters(other, 'a', 1)
 
   const drained = db.drain()
-  await waiter
-  const refused = [db.lock('z'), db.elect('z'), db.session(), semaphore.acquire(), db.kv.register('z', '')]
-  const loops = [db.kv.watch('z').next(), db.observe('z').next(), db.campaign('z').next()]
-  await Promise.all([...refused, ...loops].map((call) => expect(call).rejects.toMatchObject(CLOSED)))
+  for (const call of [db.elect('z'), db.kv.register('z', '')]) await expect(call).rejects.toMatchObject(CLOSED)
+  for (const loop of [db.kv.watch('z'), db.observe('z'), db.campaign('z')]) expect((await loop.next()).done).toBe(true)
   await expect.poll(() => other.kv.get('service')).toBeUndefined()
   // This outlasts the time that a drain gives to other holders.
   await sleep(1_200)
-  expect([db.state, await db.kv.get('bound')]).toEqual(['connected', 'v'])
+  expect([db.state, await db.kv.get('bound')]).toEqual(['draining', 'v'])
 
   gate.open()
-  await Promise.all([...running, drained, db.drain(), db[Symbol.asyncDispose]()])
+  await Promise.all([...running, waiter, drained, db.drain(), db[Symbol.asyncDispose]()])
   expect([db.state, await other.kv.count({ prefix: 'done/' }), await other.kv.get('bound')]).toEqual([
     'closed',
     3,
@@ -57,6 +55,69 @@ test('calls that began just before the drain get their free locks', async () => 
     db.drain(),
   ])
   expect(await other.kv.get('done')).toBe('2')
+})
+
+test('work that the drain waits for gets free and busy locks, permits and sessions', async () => {
+  const { db, other } = await start()
+  const [busy, gate] = [await other.lock('busy'), latch()]
+  const steps = async () => {
+    await gate.opened
+    await db.withLocks(['a', 'b'], () => db.withLock('busy', { wait: Infinity }, ({ kv }) => kv.increment('steps')))
+    await db.semaphore('permits', { limit: 1 }).withPermit(({ kv }) => kv.increment('steps'))
+    await db.kv.put('bound', 'v', { session: await db.session() })
+  }
+  const [work, drained] = [db.waitUntil(steps()), db.drain()]
+  gate.open()
+  await untilWaiters(other, 'busy', 1)
+  await Promise.all([busy.release(), work, drained])
+  expect([db.state, await other.kv.get('steps')]).toEqual(['closed', '2'])
+})
+
+test('a drain ends although new work keeps arriving, and cuts off none that it has admitted', async () => {
+  const { db, other } = await start()
+  const busy = latch()
+  const order = async () => {
+    if ((await db.kv.increment('begun')).value === 8) busy.open()
+    await sleep(30)
+    await db.withLock('stock', ({ kv }) => kv.increment('ended'))
+  }
+  const callers = ['a', 'b', 'c', 'd'].map(async (name) => {
+    for (;;) await db.withLock(name, order)
+  })
+  const ends = callers.map((caller) => expect(caller).rejects.toMatchObject(CLOSED))
+  await busy.opened
+  await Promise.all([db.drain(), ...ends])
+  expect(await other.kv.get('ended')).toBe(await other.kv.get('begun'))
+})
+
+test('a drain shows in the state, and waitUntil joins it and passes the outcome on', async () => {
+  const { db } = await start()
+  const states: string[] = []
+  const gate = latch()
+  db.onState((state) => states.push(state))
+  const drained = db.drain()
+  const failed = expect(db.waitUntil(gate.opened.then(() => Promise.reject(new Error('own'))))).rejects.toThrow('own')
+  await expect(db.waitUntil((() => undefined) as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  await db.kv.put('k', 'v')
+  await sleep(50)
+  expect(states).toEqual(['draining'])
+  gate.open()
+  await Promise.all([failed, drained])
+  expect(states).toEqual(['draining', 'closed'])
+})
+
+test('the signal of a campaign ends its leadership after the body, and then the loop', async () => {
+  const { db, other } = await start()
+  const stop = new AbortController()
+  const loop = async () => {
+    for await (const lead of db.campaign('jobs', { ...HOUR, signal: stop.signal })) {
+      stop.abort()
+      expect(lead.signal.reason).toMatchObject({ code: 'ABORTED' })
+      await lead.kv.put('job', 'done')
+    }
+  }
+  await expect(loop()).rejects.toMatchObject({ code: 'ABORTED' })
+  expect([(await other.elect('jobs', { wait: 0 })).lock.taken, await db.kv.get('job')]).toEqual(['free', 'done'])
 })
 
 test('watch loops and observers finish their bodies, and end normally', async () => {

@@ -11,7 +11,7 @@ import {
 } from '@coppice/protocol'
 import type { ClerkLike, WatchFilter, WatchHandle } from './api.js'
 import { callName } from './calls/observed.js'
-import { drainOf, Loop, type Drain } from './drain.js'
+import { drainOf, endOfLateLoop, Loop } from './drain.js'
 
 /**
  * The next item of a watch: a change, or a notification that all changes below `next` have been delivered.
@@ -121,8 +121,7 @@ export class ToldChanges<Event> {
       cancelFailFast?.()
     }
     const drain = outlastsDrain ? undefined : drainOf(clerk)
-    // A new watch fails instead, because a loop that opens watch after watch would never yield.
-    const cancelDrain = drain?.hasBegun === false ? drain.onBegin(() => this.#finish(undefined)) : undefined
+    const cancelDrain = drain?.hasBegun === false ? drain.onBegin(() => this.#endNormally()) : undefined
     const stopListening = whenAborted(signal, onAbort)
     this.#end = () => {
       cancel()
@@ -131,7 +130,17 @@ export class ToldChanges<Event> {
       this.#handle?.close()
     }
     if (signal?.aborted === true) onAbort()
-    else this.#begin(clerk, filter, drain, cancel)
+    else if (drain?.hasBegun !== true) this.#begin(clerk, filter, cancel)
+    else {
+      cancel()
+      const release = hold?.()
+      void endOfLateLoop(clerk, 'watch')
+        .then(
+          () => this.#endNormally(),
+          (error: CoppiceError) => this.#finish(error),
+        )
+        .finally(release)
+    }
   }
 
   /**
@@ -152,7 +161,7 @@ export class ToldChanges<Event> {
     return this.#ready
   }
 
-  #begin(clerk: ClerkLike, filter: WatchFilter, drain: Drain | undefined, cancel: () => void): void {
+  #begin(clerk: ClerkLike, filter: WatchFilter, cancel: () => void): void {
     const onBegun = (): void => {
       if (this.#begun) return
       cancel()
@@ -173,7 +182,6 @@ export class ToldChanges<Event> {
       end: (error: CoppiceError): void => this.#finish(error),
     }
     try {
-      drain?.admit('watch')
       this.#handle = clerk.watch(filter, handler)
     } catch (error) {
       // The clerk is closed or has too many watches. The first `next` rejects with that error.
@@ -211,6 +219,14 @@ export class ToldChanges<Event> {
     if (this.#batches.length === 0 && this.#turnUntil !== undefined) this.#turnUntil = this.#clock.now() + TURN_MS
     this.#batches.push({ changes, next, at: 0 })
     this.#give()
+  }
+
+  /** Ends the watch without any error, even for a caller that awaits `ready`. */
+  #endNormally(): void {
+    if (this.#over) return
+    this.#begun = true
+    this.#settleReady()
+    this.#finish(undefined)
   }
 
   /** Ends the watch. Buffered changes are dropped, and the next reader gets the error. */

@@ -29,15 +29,42 @@ export class WorkCount {
   }
 }
 
-/** @internal */
+/** @internal Carries a value through the awaits of a function, as Node's AsyncLocalStorage does. */
+export interface AsyncContext<Value> {
+  run<T>(value: Value, work: () => T): T
+  getStore(): Value | undefined
+  disable(): void
+}
+
+/** @internal Work that has started during a drain. */
+export interface LateWork {
+  isRunning: boolean
+}
+
+/**
+ * Work that the drain waits for can make every call. Yet a drain must end, even if new work keeps arriving from elsewhere.
+ * A call does not show where it comes from, so all calls are admitted until the earlier work has ended. Work that starts
+ * meanwhile runs in an async context, which admits its calls afterwards. A context slows down every promise of the
+ * process, so none is used before the drain.
+ * @internal
+ */
 export class Drain {
-  /** The application's callbacks and loop bodies that the connection waits for. */
+  /** Work whose calls cannot be recognized: it has started before the drain, or has joined it. */
   readonly work = new WorkCount()
+  /** Work that `run` has started during the drain. */
+  readonly lateWork = new WorkCount()
   readonly #stops = new Set<() => void>()
+  #context: AsyncContext<LateWork> | undefined
   #hasBegun = false
+  #isClosing = false
 
   get hasBegun(): boolean {
     return this.#hasBegun
+  }
+
+  /** Whether the caller may start new work. */
+  get admits(): boolean {
+    return !this.#isClosing || !this.work.isIdle || this.#context?.getStore()?.isRunning === true
   }
 
   /** Calls `stop` when the drain begins, or now if it has begun. Returns a function that cancels the call. */
@@ -47,13 +74,43 @@ export class Drain {
     return () => void this.#stops.delete(stop)
   }
 
-  begin(): void {
+  begin(context: AsyncContext<LateWork> | undefined): void {
+    this.#context ??= context
     this.#hasBegun = true
     for (const stop of this.#stops) if (this.#stops.delete(stop)) stop()
   }
 
-  /** Throws CLOSED once the drain has begun. */
+  /** From now on, only running work may start new work. */
+  beginClosing(): void {
+    this.#isClosing = true
+  }
+
+  /** Called when the connection is closed. */
+  end(): void {
+    this.#context?.disable()
+    this.#context = undefined
+  }
+
+  /** Runs work that the drain waits for, and that can make every call. It starts synchronously. */
+  async run<T>(work: () => Promise<T> | T): Promise<T> {
+    const context = this.#context
+    const leave = (context === undefined ? this.work : this.lateWork).enter()
+    const late = { isRunning: true }
+    try {
+      return await (context === undefined ? work() : context.run(late, work))
+    } finally {
+      late.isRunning = false
+      leave()
+    }
+  }
+
+  /** Throws CLOSED unless the caller may start new work. */
   admit(what: string): void {
+    if (!this.admits) throw this.error(what)
+  }
+
+  /** Throws CLOSED once the drain has begun. This is for calls whose result has no end of its own. */
+  admitEndless(what: string): void {
     if (this.#hasBegun) throw this.error(what)
   }
 
@@ -69,6 +126,18 @@ export function drainOf(clerk: ClerkLike): Drain {
   let drain = clerk.drain ?? byClerk.get(clerk)
   if (drain === undefined) byClerk.set(clerk, (drain = new Drain()))
   return drain
+}
+
+/**
+ * A loop that starts during a drain ends normally after this many ms. A program may start loop after loop, which would
+ * block the process if each ended at once.
+ */
+const LATE_LOOP_MS = 20
+
+/** @internal Resolves when a loop that has started during a drain should end. Throws CLOSED on a closed connection. */
+export async function endOfLateLoop(clerk: ClerkLike, what: string): Promise<void> {
+  if (clerk.state === 'closed') throw refusedCall('CLOSED', `${what}: the connection was closed`)
+  await new Promise<void>((resolve) => clerk.clock.after(LATE_LOOP_MS, resolve))
 }
 
 /**

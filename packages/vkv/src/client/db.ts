@@ -1,6 +1,7 @@
 // One connection to a key-value group, with all features of the store, over any clerk.
 import { within, type Index } from '@coppice/protocol'
 import {
+  drainOf,
   observed,
   warnOfOptions,
   INSPECT,
@@ -33,7 +34,7 @@ import { Quotas } from './quotas.js'
 import type { Session } from './sessions/session.js'
 import { sessionsOf, type SessionInfo, type SessionOptions, type Sessions } from './sessions/sessions.js'
 import { Semaphore, type SemaphoreOptions } from './recipes/semaphore.js'
-import { checkFunction, nameText } from './values/codecs.js'
+import { checkFunction, invalid, kindOf, nameText } from './values/codecs.js'
 
 /** A clerk that can be closed. */
 export interface ClosableClerk extends ClerkLike {
@@ -133,7 +134,8 @@ export class Db {
 
   /**
    * Stands for election again and again, through outages of any length. The body of the loop runs once for each
-   * leadership, which ends with the body. `db.drain()` aborts the leadership's signal, and ends the loop normally.
+   * leadership, which ends with the body. `db.drain()` aborts the leadership's signal, and ends the loop normally. The
+   * option `signal` aborts it too, and ends the loop with ABORTED.
    */
   campaign(name: string | Uint8Array, options?: CampaignOptions): AsyncGenerator<Leadership, void, undefined> {
     return disposable(campaign(this.clerk, (all) => this.elect(name, all), options))
@@ -236,11 +238,11 @@ export class Db {
   /**
    * Closes the connection gracefully, for example on SIGTERM.
    *
-   * 1. Watches, observers and campaigns end normally, registrations are deleted, and the signals of leaderships are
-   *    aborted. Calls that wait for a lock, and new locks, sessions and watches, fail with CLOSED.
-   * 2. The running work of `withLock`, `withLocks` and `withPermit`, loop bodies and effect handlers finish. Reads and
-   *    writes still work. Awaiting the drain inside such work would therefore never end.
-   * 3. Pending calls end, other locks and permits get a second to be released, and the connection is closed.
+   * 1. `state` becomes `draining`. Watches, observers and campaigns end normally, also those that start later.
+   *    Registrations are deleted, and the signals of leaderships are aborted. `elect` and `register` fail with CLOSED.
+   * 2. The running work of `withLock`, `withLocks`, `withPermit` and `waitUntil`, loop bodies, handlers, and waits for a
+   *    lock other than `wait: Infinity` finish. They can make every call, but must not await the drain.
+   * 3. Other locks and permits get a second to be released, pending calls end, and the connection is closed.
    *
    * There is no timeout by default. `timeout`, `signal` and `close()` cut the wait short, but `drain` still resolves.
    */
@@ -250,7 +252,23 @@ export class Db {
     const budget = new Budget(this.clerk, this.ports, { signal, timeout, failFast: false })
     const close = (): Promise<void> => this.close()
     const closed = new Promise<void>((resolve) => this.#drainEnds.push(resolve))
-    await (this.#draining = budget.within(Promise.race([windDown(this.clerk), closed]), 'drain').then(close, close))
+    await (this.#draining = budget
+      .within(Promise.race([windDown(this.clerk, this.ports), closed]), 'drain')
+      .then(close, close))
+  }
+
+  /**
+   * Makes a drain wait for `work`, such as an HTTP request or the end of a server, whether or not the drain has begun.
+   * Returns a promise that settles like `work`.
+   */
+  async waitUntil<T>(work: PromiseLike<T>): Promise<T> {
+    if (typeof work?.then !== 'function') throw invalid(`waitUntil: expected a promise, not ${kindOf(work)}`)
+    const leave = drainOf(this.clerk).work.enter()
+    try {
+      return await work
+    } finally {
+      leave()
+    }
   }
 
   /** Closes the connection, or waits for a drain that has begun. */

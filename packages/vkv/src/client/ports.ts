@@ -1,5 +1,6 @@
 // The platform services that the clients of vKV need besides a clerk. Node and the simulator each supply their own.
 import type { AbortSignalLike, TextPort } from '@coppice/protocol'
+import type { AsyncContext } from '@coppice/clerk/core'
 
 /** An abort signal, and the function that aborts it. */
 export interface AbortHandle {
@@ -16,6 +17,8 @@ export interface KvPorts {
    * client/calls/abort.ts. On Node, a native signal with this behaviour is supplied.
    */
   readonly newAbort?: ((look: () => void) => AbortHandle) | undefined
+  /** @internal Lets a drain recognize the calls of work that has started during it. */
+  readonly newContext?: (<Value>() => AsyncContext<Value>) | undefined
   /** The default name of this process's sessions. */
   readonly processName?: string | undefined
   /** The default of the option `suspend`. */

@@ -19,7 +19,8 @@ import {
 import { Budget, type Options } from '../calls/budget.js'
 import { textKv, type Kv, type KvEntry } from '../kv/kv.js'
 import type { HeldLock } from '../locks/lock.js'
-import { acquireLocks, giveBackUnused } from '../locks/several-locks.js'
+import { giveBackUnused } from '../locks/admission.js'
+import { acquireLocks } from '../locks/several-locks.js'
 import type { KvPorts } from '../ports.js'
 import { KNOWN } from '../calls/known-options.js'
 import { isIntegerFrom } from '../values/integers.js'
@@ -95,13 +96,18 @@ export class Bank {
       throw bankError(`the amount must be a positive integer, not ${amount}`, 'INVALID_ARGUMENT')
     }
     const budget = new Budget(this.#clerk, this.#ports, options)
+    const drain = drainOf(this.#clerk)
+    drain.admit('transfer')
+    return drain.run(() => this.#transfer(source, target, amount, budget))
+  }
+
+  async #transfer(source: string, target: string, amount: number, budget: Budget): Promise<TransferResult> {
     const { locks } = await this.#lockAll([source, target], budget, (count) =>
       this.#reach(count === 1 ? 'after first lock' : 'after second lock'),
     )
     // Set once the transfer starts writing. From then on a failure abandons the locks instead of releasing them. An
     // abandoned lock tells its next holder to look for the record of an interrupted transfer.
     let begun = false
-    const leave = drainOf(this.#clerk).work.enter()
     try {
       const kv = this.#kv.guarded(locks.map((lock) => lock.guard))
       const [from, to] = await this.#entries([source, target], budget)
@@ -147,8 +153,6 @@ export class Bank {
       // lock expires.
       for (const lock of locks) void (begun ? lock.abandon() : lock.release()).catch(() => undefined)
       throw begun ? interrupted(error) : error
-    } finally {
-      leave()
     }
   }
 

@@ -1,13 +1,15 @@
 // Leader election. The holder of the lock with the election's name is the leader, and the lock carries the leader's
 // value. Candidates wait in the lock's queue.
-import type { AbortSignalLike, Index } from '@coppice/protocol'
-import { drainOf, type ClerkLike } from '@coppice/clerk/core'
-import type { Options } from '../calls/budget.js'
+import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
+import { drainOf, endOfLateLoop, type ClerkLike } from '@coppice/clerk/core'
+import { plainAbort } from '../calls/abort.js'
+import { aborted, type Options } from '../calls/budget.js'
 import type { HoldState } from '../calls/hold.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { Kv } from '../kv/kv.js'
 import type { KvPorts } from '../ports.js'
 import { textBytes } from '../values/codecs.js'
+import { giveBackUnused } from './admission.js'
 import { acquireLock, type HeldLock, type LockOptions } from './lock.js'
 import { hasCode } from './wait-rules.js'
 
@@ -74,7 +76,7 @@ export class Leadership {
   }
 }
 
-/** Becomes the leader, and waits if necessary. Errors: those of acquiring a lock. */
+/** Becomes the leader, and waits if necessary. Errors: those of acquiring a lock, and CLOSED once a drain has begun. */
 export async function elect(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -82,9 +84,21 @@ export async function elect(
   options: ElectOptions = {},
 ): Promise<Leadership> {
   const value = textBytes(options.value ?? '', 'value of a leader', ports.text)
-  const lock = await acquireLock(clerk, ports, name, options, value)
-  lock.interruptOnDrain()
-  return new Leadership(lock, ports)
+  const drain = drainOf(clerk)
+  drain.admitEndless('elect')
+  const { signal } = options
+  const stop = plainAbort()
+  if (signal?.aborted === true) stop.abort(signal.reason)
+  const cancels = [whenAborted(signal, () => stop.abort(signal!.reason)), drain.onBegin(() => stop.abort(undefined))]
+  try {
+    const lock = await acquireLock(clerk, ports, name, { ...options, signal: stop.signal }, value)
+    lock.interruptOnDrain()
+    return new Leadership(lock, ports)
+  } catch (error) {
+    throw hasCode(error, 'ABORTED') && signal?.aborted !== true ? drain.error('elect') : error
+  } finally {
+    for (const cancel of cancels) cancel()
+  }
 }
 
 /** Yields each leadership that `win` obtains, and resigns when the consumer comes back. Ends with a drain. */
@@ -95,17 +109,25 @@ export async function* campaign(
 ): AsyncGenerator<Leadership, void, undefined> {
   checkOptions(options, KNOWN.campaign, 'campaign')
   const drain = drainOf(clerk)
-  drain.admit('campaign')
+  if (drain.hasBegun) return endOfLateLoop(clerk, 'campaign')
+  const { signal } = options
   while (!drain.hasBegun) {
+    if (signal?.aborted) throw aborted(clerk, signal, 'campaign', 0)
     const lead = await win({ ...options, wait: Infinity }).catch((error: unknown) => {
       if (!drain.hasBegun || !hasCode(error, 'CLOSED')) throw error
     })
     if (lead === undefined) return
+    if (drain.hasBegun || signal?.aborted) {
+      giveBackUnused([lead.lock])
+      continue
+    }
     lead.lock.keep()
     const leave = drain.work.enter()
+    const stopListening = whenAborted(signal, () => lead.lock.interrupt(aborted(clerk, signal, 'campaign', 0)))
     try {
-      if (!drain.hasBegun) yield lead
+      yield lead
     } finally {
+      stopListening()
       leave()
       // A leadership that cannot be ended expires.
       await lead.resign().catch(() => undefined)

@@ -160,6 +160,11 @@ export class HeldLock {
     this.#leaveDrain = drain.onBegin(() => this.#hold.interrupt(drain.error(this.#holding.what)))
   }
 
+  /** @internal Asks the holder to stop, by aborting the signal. The lock stays held. */
+  interrupt(reason: CoppiceError): void {
+    this.#hold.interrupt(reason)
+  }
+
   /**
    * The time in ms for which the lock is certainly held without another renewal. It is 0 once the lock is lost or
    * released.

@@ -15,6 +15,7 @@ import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-
 import type { Budget, Options } from '../calls/budget.js'
 import type { SuspendOptions } from '../calls/hold.js'
 import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.js'
+import { admitted } from './admission.js'
 import { HeldLock, type Holding, type Taken } from './held-lock.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { grantOf, type Grant } from './lock-grant.js'
@@ -61,9 +62,12 @@ export async function acquireLock(
 ): Promise<HeldLock> {
   checkOptions(options, value === undefined ? KNOWN.lock : KNOWN.elect, value === undefined ? 'lock' : 'elect')
   const request = lockRequest(clerk, ports, name, options, value)
-  if (options.token === undefined) return requestLock(clerk, ports, request, options)
-  drainOf(clerk).admit(request.what)
-  return heldResourcesOf(clerk).track(takeOver(clerk, ports, request, options.token, options))
+  const { token } = options
+  return admitted(clerk, request.what, options, () =>
+    token === undefined
+      ? requestLock(clerk, ports, request, options)
+      : heldResourcesOf(clerk).track(takeOver(clerk, ports, request, token, options)),
+  )
 }
 
 /** What one acquisition asks of the store. */
@@ -72,8 +76,6 @@ export interface LockRequest extends Holding {
   readonly kind?: typeof OP_ACQUIRE_PERMIT
   /** Orders the requests of a call for a permit. The caller holds the turn, and passes it when the acquisition ends. */
   readonly turn?: Turn | undefined
-  /** True if the request continues a call that began before any drain. It may still take a lock that is free. */
-  readonly isAdmitted?: boolean
 }
 
 /** Validates the arguments of an acquisition, and draws its owner id. */
@@ -140,7 +142,6 @@ class Attempt {
   async run(): Promise<HeldLock> {
     let entered = false
     try {
-      if (this.#holding.isAdmitted !== true) drainOf(this.#clerk).admit(this.#holding.what)
       // The first attempt uses no session, because acquiring a free lock needs none. A call that has a turn holds up
       // the later calls during such an attempt, so only the first call of a burst makes one.
       const { turn } = this.#holding
@@ -151,11 +152,11 @@ class Attempt {
       this.#waiting.enter()
       entered = true
       for (;;) {
-        if (this.#isEnding) throw closedError(this.#holding.what)
+        if (this.#held.closing) throw closedError(this.#holding.what)
         const held = await this.#try(() => this.#waiting.id(this.#budget, this.#holding.what))
         if (held !== undefined) return held
         turn?.hold()
-        if (this.#isEnding) continue
+        if (this.#held.closing) continue
         const pauseMs = this.#failures.pauseMs(this.#clerk.random)
         await this.#budget.pause(Math.min(pauseMs, this.#left()), this.#holding.what)
         if (this.#left() <= 0) throw this.#busy()
@@ -258,10 +259,6 @@ class Attempt {
     return held.handOut(this.#holding.suspend) ? held : undefined
   }
 
-  get #isEnding(): boolean {
-    return this.#held.closing || drainOf(this.#clerk).hasBegun
-  }
-
   #left(): Millis {
     return this.#waitUntil - this.#clerk.clock.now()
   }
@@ -291,17 +288,15 @@ export async function withLock<T>(
     () => acquireLock(clerk, ports, name, options),
   )
   lock.keep()
-  const leave = drainOf(clerk).work.enter()
   const { signal } = lock
   let wasInterrupted = false
   try {
-    return await work(lock)
+    return await drainOf(clerk).run(() => work(lock))
   } catch (error) {
     // The lock may have resumed after a suspension that left the work incomplete.
     wasInterrupted = signal.aborted && lock.valid
     throw error
   } finally {
-    leave()
     // Ignore a failed release. The work has already ended, and the only consequence is that other clients wait for the
     // ttl.
     await (wasInterrupted ? lock.abandon() : lock.release()).catch(() => undefined)

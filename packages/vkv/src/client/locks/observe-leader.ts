@@ -8,7 +8,7 @@ import {
   type AbortSignalLike,
   type Index,
 } from '@coppice/protocol'
-import { drainOf, type ClerkLike, type WatchHandle, type Loop } from '@coppice/clerk/core'
+import { drainOf, endOfLateLoop, type ClerkLike, type WatchHandle, type Loop } from '@coppice/clerk/core'
 import { CHANGE_LOCK_HELD, CHANGE_LOCK_LEFT, CHANGE_LOCK_QUEUED, decodeLockChange } from '../../core/wire/changes.js'
 import { STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
 import { aborted, Budget, pause, type Options } from '../calls/budget.js'
@@ -71,7 +71,7 @@ export async function* observeLeader(
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   checkOptions(options, KNOWN.call, 'observe')
   const drain = drainOf(clerk)
-  drain.admit('observe')
+  if (drain.hasBegun) return endOfLateLoop(clerk, 'observe')
   const news = new News(clerk, ports, lockName(ports, name), options)
   let reported: Leader | undefined | null = null
   try {
@@ -161,7 +161,7 @@ class News {
   async #newest(): Promise<Leader | undefined> {
     for (;;) {
       if (this.#signal?.aborted === true) throw aborted(this.#clerk, this.#signal, 'observe', 0)
-      drainOf(this.#clerk).admit('observe')
+      drainOf(this.#clerk).admitEndless('observe')
       if (this.#unreachable !== undefined && this.#beginning !== undefined) throw this.#unreachable
       if (this.#late && this.#beginning !== undefined) throw this.#beginning.timedOut('observe')
       if (this.#failure !== undefined) {

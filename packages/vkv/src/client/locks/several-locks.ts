@@ -8,6 +8,7 @@ import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { textKv, type Kv } from '../kv/kv.js'
 import type { KvPorts } from '../ports.js'
 import { checkFunction, invalid, kindOf, nameBytes, nameText } from '../values/codecs.js'
+import { admitted, giveBackUnused } from './admission.js'
 import { lockRequest, requestLock, type HeldLock, type LockOptions } from './lock.js'
 import { waitBudget, waitMsOf } from './wait-rules.js'
 
@@ -54,8 +55,7 @@ export async function acquireLocks(
       for (const { name, place } of sorted) {
         if (held.length === 0 || byBytes(name, held.at(-1)!.name) !== 0) {
           const next = optionsOfNext()
-          const request = { ...lockRequest(clerk, ports, name, next), isAdmitted: held.length > 0 }
-          held.push(await requestLock(clerk, ports, request, next))
+          held.push(await requestLock(clerk, ports, lockRequest(clerk, ports, name, next), next))
           await onLocked?.(held.length)
         }
         byPlace[place] = held.at(-1)!
@@ -68,15 +68,6 @@ export async function acquireLocks(
     // A lock was lost during the wait for a later one. Taking it again now would break the order.
     giveBackUnused(held)
   }
-}
-
-/**
- * Gives up locks under which nothing was done, without waiting. The next holder must still learn that an earlier one
- * has left its work incomplete. A lock that cannot be given up expires.
- */
-export function giveBackUnused(locks: readonly HeldLock[]): void {
-  for (const lock of locks.toReversed())
-    (lock.taken === 'free' ? lock.release() : lock.abandon()).catch(() => undefined)
 }
 
 /** Runs `work` while holding all the locks, and releases them whatever happens. */
@@ -93,16 +84,16 @@ export async function withLocks<T>(
   if (names.length === 0 || names.length > MAX_GUARDS)
     throw invalid(`withLocks: expected 1 to ${MAX_GUARDS} names, not ${names.length}`)
   const key = (): string => names.map((name) => nameText(name, ports.text)).join(', ')
-  const locks = await observed(clerk, 'lock', key, () => acquireLocks(clerk, ports, names, options))
+  const locks = await observed(clerk, 'lock', key, () =>
+    admitted(clerk, 'withLocks', options, () => acquireLocks(clerk, ports, names, options)),
+  )
   const distinct = [...new Set(locks)]
   const abort = (ports.newAbort ?? plainAbort)(() => distinct.forEach((lock) => void lock.valid))
   for (const { signal } of distinct) whenAborted(signal, () => abort.abort(signal.reason))
   const kv = textKv(clerk, ports).guarded(distinct.map(({ guard }) => guard))
-  const leave = drainOf(clerk).work.enter()
   try {
-    return await work({ signal: abort.signal, kv, locks })
+    return await drainOf(clerk).run(() => work({ signal: abort.signal, kv, locks }))
   } finally {
-    leave()
     // The loss of one lock may have interrupted the work under all of them. A lock that cannot be given up expires.
     const isIntact = distinct.every(({ valid }) => valid)
     await Promise.allSettled(distinct.map((lock) => (isIntact ? lock.release() : lock.abandon())))

@@ -17,7 +17,10 @@ const TRANSIENT: readonly ErrorCode[] = ['TIMEOUT', 'UNAVAILABLE', 'OVERLOADED',
 export const hasCode = (error: unknown, ...codes: ErrorCode[]): error is CoppiceError =>
   error instanceof CoppiceError && codes.includes(error.code)
 
-type WaitOptions = Options & { readonly wait?: Duration | undefined }
+export type WaitOptions = Options & { readonly wait?: Duration | undefined }
+
+/** Whether only the lock, the signal or a permanent error can end the wait. */
+export const isEndless = ({ wait, timeout }: WaitOptions): boolean => wait === Infinity && timeout === undefined
 
 /** Returns how long a call waits, or undefined if it waits until its timeout. */
 export function waitMsOf({ wait, timeout }: WaitOptions): Millis | undefined {

@@ -1,7 +1,7 @@
 // One session that all lock waiters of a client share. The waiters' entries in the lock queues expire with this
 // session, so a thousand waiters need only one keep-alive.
 import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
-import { drainOf, type ClerkLike } from '@coppice/clerk/core'
+import { type ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/operations/lock-operations.js'
 import { plainAbort } from '../calls/abort.js'
 import { tryToFree } from '../calls/held-resources.js'
@@ -87,9 +87,6 @@ export class WaitingSession {
       })
       this.#session = session
       this.#lapsed = lapsed
-      // The end of the session wakes all waiters, and removes them from their queues.
-      const cancelDrain = drainOf(this.#clerk).onBegin(() => void this.#end())
-      whenAborted(session.signal, cancelDrain)
       return session
     } finally {
       this.#opening = undefined

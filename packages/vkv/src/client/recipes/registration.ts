@@ -56,6 +56,8 @@ export class Registration<V, W = never> {
   ): Promise<Registration<V>> {
     checkOptions(options, KNOWN.register, 'register')
     const registration = new Registration(ports, part, key, value, options)
+    const drain = drainOf(part.clerk)
+    drain.admitEndless('register')
     try {
       await registration.#write(options)
     } catch (error) {
@@ -67,7 +69,6 @@ export class Registration<V, W = never> {
       registration.#fail(error)
     })
     // Others should stop sending work to a process that is about to end.
-    const drain = drainOf(part.clerk)
     registration.#cancelDrain = drain.onBegin(() => registration.#fail(drain.error('register')))
     return registration
   }
