@@ -2,7 +2,6 @@
 // resolve and link hundreds of modules, and an application's bundler would keep code that only servers need.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { manifestOf, specifierOf, writeIfChanged } from './entries.mjs'
 import { bundleWithNotices } from './notices.mjs'
 
@@ -37,17 +36,17 @@ function bundle(packages, entry, platform) {
       onLoad({ filter: /protocol.dist.codec.[\w-]+\.js$/ }, ({ path }) => ({
         contents: readFileSync(path, 'utf8').replace('import { HAS_SERVER_HALF,', 'import {'),
       }))
-    onResolve({ filter: /^zod$/ }, () => ({ path: fileURLToPath(new URL('light-zod.mjs', import.meta.url)) }))
     onResolve({ filter: /^\./ }, async ({ path, kind, resolveDir, pluginData }) => {
       if (pluginData === 'own' || !resolveDir.startsWith(packages)) return undefined
       const found = await resolve(path, { kind, resolveDir, pluginData: 'own' })
       if (shared.includes(found.path)) return { path: specifierOf(entry, found.path), external: true }
-      return { path: found.path, errors: found.errors, sideEffects: path.endsWith('/dispose.js') }
+      return { path: found.path, errors: found.errors, sideEffects: /\/(dispose|schema-messages)\.js$/.test(path) }
     })
   }
   return bundleWithNotices({
     stdin: {
-      contents: "import './protocol/dist/base/dispose.js'; export * from './vkv/dist/index.js'",
+      contents:
+        "import './protocol/dist/base/dispose.js'; import './protocol/dist/base/schema-messages.js'; export * from './vkv/dist/index.js'",
       resolveDir: packages,
     },
     absWorkingDir: packages,

@@ -17,7 +17,6 @@ const IMPORT_OUTSIDE = /\bawait import\((?!['"](?:\.|\/|[A-Za-z]:))/g
 export const BUNDLER_FILES = [
   'bundle-command.mjs',
   'bundle-client.mjs',
-  'light-zod.mjs',
   'notices.mjs',
   'own-url.mjs',
   'direct-imports.mjs',

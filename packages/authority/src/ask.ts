@@ -12,7 +12,7 @@ import {
   textOf,
   type Trust,
 } from '@coppice/runtime'
-import type { z } from 'zod'
+import type * as z from 'zod'
 import { refusalSchema } from './messages.js'
 
 /** The timeout of a request. The server may have to ask other servers first. */

@@ -1,7 +1,7 @@
 // The JSON messages about certificates, sent over HTTPS. Each path has a request and a response; a refusal has an
 // `error` message.
 import { configServerSchema, nodeIdSchema } from '@coppice/protocol'
-import { z } from 'zod'
+import * as z from 'zod'
 import { trustItemsSchema } from './settings/client-trust.js'
 
 const pem = z.string().max(20_000)
@@ -23,7 +23,7 @@ export const joinedSchema = z.object({
   roots: pem,
   /** The config server's authentication mode, which the new servers adopt. */
   door: z.enum(['both', 'closed']),
-  configServers: z.array(configServerSchema.pick({ id: true, address: true })),
+  configServers: z.array(z.strictObject({ id: nodeIdSchema, address: configServerSchema.shape.address })),
   /** The CAs of users, so that the new servers accept those users from their first moment. */
   clientTrust: trustItemsSchema.default([]),
 })

@@ -8,7 +8,7 @@ import { areIdsOfOneHost, REPLICA_PORT_OFFSET, sharesHost } from '@coppice/proto
 import { certificateFrom, type CertificateName, type Credentials, type Listener } from '@coppice/runtime'
 import { unverifiedConnect } from '@coppice/runtime/internal/helpers'
 import { HttpError } from '@coppice/runtime/server'
-import { z } from 'zod'
+import * as z from 'zod'
 import { askFirst, askServer } from '../ask.js'
 import type { Authority } from '../ca/authority.js'
 import { rankOfChain } from '../ca/authority-texts.js'

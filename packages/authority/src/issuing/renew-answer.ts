@@ -3,7 +3,7 @@
 import { verify } from 'node:crypto'
 import { nameIn } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
-import type { z } from 'zod'
+import type * as z from 'zod'
 import type { Authority } from '../ca/authority.js'
 import { certificateOf } from '../x509/certificates.js'
 import type { renewedSchema, renewSchema } from '../messages.js'

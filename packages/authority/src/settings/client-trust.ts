@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { certificatesIn, fingerprintOf, makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError, type ClientTrust } from '@coppice/runtime/server'
-import { z } from 'zod'
+import * as z from 'zod'
 import { currentNames, mergedNames, type Names } from './names.js'
 
 /** The subject that stands for `requiresCertificate`. Every other subject is the certificate of a CA, as DER in base64. */

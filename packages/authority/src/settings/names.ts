@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { dirname, join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError } from '@coppice/runtime/server'
-import { z } from 'zod'
+import * as z from 'zod'
 
 /** The limits for the current names together. A certificate must fit into the request for its renewal. */
 const MAX_CHARS = 4_000

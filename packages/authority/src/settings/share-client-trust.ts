@@ -7,7 +7,7 @@ import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice
 import { HttpError, jsonEndpoint } from '@coppice/runtime/server'
 import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { ChangingClientTrust, ClientTrust, Endpoint } from '@coppice/runtime/server'
-import { z } from 'zod'
+import * as z from 'zod'
 import { askServer, isUnanswered } from '../ask.js'
 import {
   changedTrust,

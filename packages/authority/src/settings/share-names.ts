@@ -1,7 +1,7 @@
 // Spreads the additional names of certificates. The command sends a change to every server. A server that has missed it
 // learns of it from the config servers when it starts, or within an hour.
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
-import { z } from 'zod'
+import * as z from 'zod'
 import { askServer } from '../ask.js'
 import { changedNames, currentNames, mergedNames, namesSchema, readNames, storeNames, type Names } from './names.js'
 

@@ -4,7 +4,7 @@
 import { nodeIdSchema } from '@coppice/protocol'
 import { certificatesIn, certificateToken, type CertificateName, type Credentials } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
-import { z } from 'zod'
+import * as z from 'zod'
 import { askFirst, askServer } from '../ask.js'
 import type { Authority } from '../ca/authority.js'
 import { answering, type Answer } from '../http-answers.js'

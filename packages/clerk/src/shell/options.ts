@@ -9,14 +9,16 @@ import {
   type AbortSignalLike,
   type Duration,
 } from '@coppice/protocol'
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { isSignal } from '../client/calls/failures.js'
 
 const duration = z
   .union([z.number(), z.string()])
-  .refine(
-    (value) => positiveDuration(value) !== undefined,
-    'must be a positive number of ms, or a string such as "10s"',
+  .check(
+    z.refine(
+      (value) => positiveDuration(value) !== undefined,
+      'must be a positive number of ms, or a string such as "10s"',
+    ),
   )
 
 // zod's `record` would add 2.5 KB to the client's bundle.
@@ -25,30 +27,27 @@ const isAddressMap = (map: unknown): boolean =>
   Object.values(map as object).every((address) => typeof address === 'string')
 
 const optionsSchema = z.strictObject({
-  group: z.string().refine(isName, 'must be 1–64 characters from a–z 0–9 . _ -').optional(),
-  awaitGroup: z.boolean().optional(),
-  timeout: duration.optional(),
-  ordered: z.boolean().optional(),
-  failFast: z.boolean().optional(),
-  maxInFlight: z.number().int().min(1).max(CLERK_WINDOW).optional(),
-  maxInFlightBytes: z.number().int().min(1).optional(),
-  suspend: z.boolean().optional(),
-  silence: duration.optional(),
-  zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
-  standby: z
-    .string()
-    .refine((text) => parseHostPort(text) !== undefined, 'must be HOST:PORT')
-    .optional(),
-  token: z.string().max(255).optional(),
-  ca: z
-    .union(
-      [z.string().min(1), z.array(z.string()).min(1)],
+  group: z.optional(z.string().check(z.refine(isName, 'must be 1–64 characters from a–z 0–9 . _ -'))),
+  awaitGroup: z.optional(z.boolean()),
+  timeout: z.optional(duration),
+  ordered: z.optional(z.boolean()),
+  failFast: z.optional(z.boolean()),
+  maxInFlight: z.optional(z.int().check(z.gte(1), z.lte(CLERK_WINDOW))),
+  maxInFlightBytes: z.optional(z.int().check(z.gte(1))),
+  suspend: z.optional(z.boolean()),
+  silence: z.optional(duration),
+  zone: z.optional(z.string().check(z.minLength(1), z.maxLength(MAX_ZONE_CHARS))),
+  standby: z.optional(z.string().check(z.refine((text) => parseHostPort(text) !== undefined, 'must be HOST:PORT'))),
+  token: z.optional(z.string().check(z.maxLength(255))),
+  ca: z.optional(
+    z.union(
+      [z.string().check(z.minLength(1)), z.array(z.string()).check(z.minLength(1))],
       'must be a fingerprint (sha256:…) or a CA certificate in PEM format',
-    )
-    .optional(),
-  addressMap: z.custom(isAddressMap, 'must be an object that maps addresses to addresses').optional(),
-  proxy: z.boolean().optional(),
-  signal: z.custom<AbortSignalLike>(isSignal, 'must be an AbortSignal').optional(),
+    ),
+  ),
+  addressMap: z.optional(z.custom(isAddressMap, 'must be an object that maps addresses to addresses')),
+  proxy: z.optional(z.boolean()),
+  signal: z.optional(z.custom<AbortSignalLike>(isSignal, 'must be an AbortSignal')),
 })
 
 /** Options of a client over real sockets. Invalid options throw INVALID_ARGUMENT, which names each invalid field. */

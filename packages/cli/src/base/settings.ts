@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { isName, parseClusterUrl } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { z } from 'zod'
+import * as z from 'zod'
 import { hyphened, SERVER_SETTINGS, serverSettingsSchema, variableOf, type ServerSettings } from '../settings/table.js'
 import { durationSchema, listOf, textSchema } from '../settings/values.js'
 import { addressIn } from './options.js'

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { MAX_ZONE_CHARS, nodeIdSchema } from '@coppice/protocol'
 import { readStateFile, writeStateFile } from '@coppice/server/internal/base'
-import { z } from 'zod'
+import * as z from 'zod'
 
 const processSchema = z.strictObject({
   id: nodeIdSchema,

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { readStateFile } from '@coppice/server/internal/base'
 import { HOST_SETTINGS_FILE } from '@coppice/server/internal/host'
-import { z } from 'zod'
+import * as z from 'zod'
 import type { SettingFlags } from './flags.js'
 import { serverSettingsSchema } from './table.js'
 

@@ -1,6 +1,6 @@
 // The kinds of values that settings have. Each schema takes the text of a flag or variable, or a value of coppice.json.
 import { parseHostPort, parseSize, positiveDuration } from '@coppice/protocol'
-import { z } from 'zod'
+import * as z from 'zod'
 import { note } from '../base/output.js'
 
 /** A schema from a parser that returns undefined for invalid input. */

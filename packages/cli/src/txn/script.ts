@@ -1,7 +1,7 @@
 // The file format of `coppice txn`: JSON that zod validates. An error gives the location of the mistake.
 import { problemOfText } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { z } from 'zod'
+import * as z from 'zod'
 import { durationSchema } from '../settings/values.js'
 import { parseJsonText } from '../base/text-file.js'
 import { warnIfUnitless } from '../base/warnings.js'

@@ -8,6 +8,7 @@ import type { Accepted, ConfigState, NodeId, StoreId } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
 import { hasStore, SpaceWait, STORE_NAMES, StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { DataDirLock, Lmdb, LmdbTable } from '@coppice/runtime/server'
+import * as z from 'zod/mini'
 import { ZERO_BALLOT } from '../core/register/ballot.js'
 import type { RecoveredRegister, RegisterWrite } from '../core/io.js'
 import { registerDir } from './register-dir.js'
@@ -26,9 +27,9 @@ const SIZE_PREFIX = 'size/'
 const PLACEMENT_PREFIX = 'placement/'
 const ROLES_PREFIX = 'roles/'
 const ADDED_RECORDS: readonly (readonly [string, Schema<Pick<ConfigState, 'version'>>])[] = [
-  [SIZE_PREFIX, configStateSchema.pick({ version: true, size: true, followsSize: true })],
-  [PLACEMENT_PREFIX, configStateSchema.pick({ version: true, preferred: true, standbys: true, nonVoting: true })],
-  [ROLES_PREFIX, configStateSchema.pick({ version: true, vacantStandbys: true, promoted: true, demoted: true })],
+  [SIZE_PREFIX, z.pick(configStateSchema, { version: true, size: true, followsSize: true })],
+  [PLACEMENT_PREFIX, z.pick(configStateSchema, { version: true, preferred: true, standbys: true, nonVoting: true })],
+  [ROLES_PREFIX, z.pick(configStateSchema, { version: true, vacantStandbys: true, promoted: true, demoted: true })],
 ]
 
 /** The first record of every register, which identifies its server and store. */

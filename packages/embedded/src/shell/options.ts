@@ -15,7 +15,7 @@ import {
 } from '@coppice/protocol'
 import type { LogFields } from '@coppice/runtime/server'
 import type { MakeMachine } from '@coppice/replica/server'
-import { z } from 'zod'
+import * as z from 'zod'
 
 /** The options of `startEmbedded`. All are optional. */
 export interface EmbeddedOptions {

@@ -1,6 +1,6 @@
 // The specification of an additional group that a server hosts, as exchanged over HTTP and stored in the data
 // directory.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { nodeIdSchema } from './config-state.js'
 import type { GroupName } from './ids.js'
 import { MAX_MEMBERS } from './limits.js'
@@ -12,9 +12,9 @@ const specFields = {
    * The module that implements the group's state machine, as the operator specified it. By default, the group runs the
    * same kind of state machine as the server's first group.
    */
-  machine: z.string().min(1).max(MAX_PATH_LENGTH).optional(),
+  machine: z.optional(z.string().check(z.minLength(1), z.maxLength(MAX_PATH_LENGTH))),
   /** The number of members with which the group is formed. */
-  wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
+  wanted: z.optional(z.int().check(z.gte(1), z.lte(MAX_MEMBERS))),
 }
 /** This schema allows unknown fields, because a later release may have written more fields. */
 const specSchema = z.object({ format: z.literal(1), ...specFields })
@@ -22,7 +22,7 @@ const hostSchema = z.strictObject({
   group: nodeIdSchema,
   ...specFields,
   /** If true, the server only checks whether it could host the group. */
-  check: z.boolean().optional(),
+  check: z.optional(z.boolean()),
 })
 const dropSchema = z.strictObject({ group: nodeIdSchema })
 
@@ -58,7 +58,7 @@ export function groupToDropIn(text: string): GroupName {
   return parsed(dropSchema, text).group
 }
 
-function parsed<T extends z.ZodType>(schema: T, text: string): z.infer<T> {
+function parsed<T extends z.ZodMiniType>(schema: T, text: string): z.infer<T> {
   let json: unknown
   try {
     json = JSON.parse(text)

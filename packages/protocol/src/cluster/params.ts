@@ -1,17 +1,17 @@
 // The timing parameters of a group (PROTOCOL 2, 3). They are chosen at bootstrap and stored in the group's
 // configuration, so that all servers use the same values. The relations between them that safety and liveness require
 // are checked when the parameters are created.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 
 /** The affinity settings: whether, and after what delays, the primary moves to the zone from which most writes come. */
 export const affinitySchema = z.strictObject({
   mode: z.enum(['off', 'auto']),
   /** The time for which a zone must send the most writes before the primary moves to that zone, in ms. */
-  windowMs: z.number().positive(),
+  windowMs: z.number().check(z.positive()),
   /** The minimum time between two handovers for affinity, in ms. */
-  pauseMs: z.number().positive(),
+  pauseMs: z.number().check(z.positive()),
   /** After an operator has chosen the primary, affinity does not move the primary for this many ms. */
-  operatorMs: z.number().positive(),
+  operatorMs: z.number().check(z.positive()),
 })
 export type Affinity = z.infer<typeof affinitySchema>
 /** @internal The default affinity settings. Affinity is off until an operator turns it on. */
@@ -19,18 +19,18 @@ export const DEFAULT_AFFINITY: Affinity = { mode: 'off', windowMs: 30_000, pause
 
 export const paramsSchema = z.strictObject({
   /** ρ: the maximum rate at which any monotonic clock drifts from real time (A1). */
-  drift: z.number().min(0).max(0.2),
+  drift: z.number().check(z.gte(0), z.lte(0.2)),
   /** D: the duration of a lease by the granter's clock, in ms. */
-  leaseMs: z.number().positive(),
+  leaseMs: z.number().check(z.positive()),
   /** The interval at which a replica renews its lease, in ms (± 20 %). */
-  renewMs: z.number().positive(),
+  renewMs: z.number().check(z.positive()),
   /** T_fail: the time in ms after which a member is replaced if it is silent or its disk is stuck. */
-  failMs: z.number().positive(),
+  failMs: z.number().check(z.positive()),
   /**
    * The time for which the config leader waits for seal replies from members that are not known to be dead, in ms. For
    * members that will also be in the next epoch, the leader waits `failMs` instead (PROTOCOL 2.3).
    */
-  sealWaitMs: z.number().positive(),
+  sealWaitMs: z.number().check(z.positive()),
   /**
    * Whether reads may rely on leases. If false, a replica must ping all members before each read, or the read must go
    * through the log.
@@ -40,10 +40,10 @@ export const paramsSchema = z.strictObject({
    * An automatic reconfiguration never reduces the group below this number of members. null means a majority of the
    * wanted number of members.
    */
-  minReplicas: z.number().int().min(1).nullable(),
+  minReplicas: z.nullable(z.int().check(z.gte(1))),
   /** A client session that is idle for longer than this many ms, by the log's time, is removed. */
-  clerkTtlMs: z.number().positive(),
-  affinity: affinitySchema.default(DEFAULT_AFFINITY),
+  clerkTtlMs: z.number().check(z.positive()),
+  affinity: z._default(affinitySchema, DEFAULT_AFFINITY),
 })
 /** The timing parameters of a group, the same at all its servers. `paramsProblem` validates them. */
 export type Params = z.infer<typeof paramsSchema>
@@ -98,11 +98,11 @@ export function paramsProblem(p: Params): string | undefined {
 /** Timing of the config service's own election (P5); the same on every config server. */
 export const electionSchema = /* @__PURE__ */ (() =>
   z.strictObject({
-    heartbeatMs: z.number().positive(),
+    heartbeatMs: z.number().check(z.positive()),
     /** The config leader steps down if no quorum has confirmed its leadership for this many ms. */
-    stepDownMs: z.number().positive(),
+    stepDownMs: z.number().check(z.positive()),
     /** The shortest election timeout, in ms. Each timeout is chosen at random between this value and twice this value. */
-    timeoutMs: z.number().positive(),
+    timeoutMs: z.number().check(z.positive()),
   }))()
 /** Timing of the config service's own election (P5); the same on every config server. */
 export type ElectionParams = z.infer<typeof electionSchema>

@@ -1,26 +1,29 @@
 // The bounds within which a group's failure timeout follows the measured behaviour of its servers (PROTOCOL 2.8). They
 // affect only when members are replaced, never what is safe.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import type { Params } from './params.js'
 
 /** The longest timeout that an operator may set, in ms. */
 const LONGEST_MS = 600_000
-const ms = z.number().min(0)
+const ms = z.number().check(z.gte(0))
 
 /**
  * The zod schema of the bounds that an operator has set.
  * @internal
  */
 export const timeoutBoundsSchema = z.strictObject({
-  minFailMs: ms.optional(),
-  maxFailMs: ms.optional(),
-  slowMs: ms.optional(),
+  minFailMs: z.optional(ms),
+  maxFailMs: z.optional(ms),
+  slowMs: z.optional(ms),
 })
 /**
  * The zod schema of a change of timeouts.
  * @internal
  */
-export const timeoutsChangeSchema = timeoutBoundsSchema.extend({ failMs: ms.optional(), reset: z.boolean().optional() })
+export const timeoutsChangeSchema = z.extend(timeoutBoundsSchema, {
+  failMs: z.optional(ms),
+  reset: z.optional(z.boolean()),
+})
 
 /** The timeouts by which the config leader judges the members of a group, in ms. */
 export interface Timeouts {

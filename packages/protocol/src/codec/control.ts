@@ -1,5 +1,5 @@
 // Control messages are JSON after the first byte. The receiver validates them with zod.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { DecodeError } from '../encoding/bytes.js'
 import type { Message } from '../messages/index.js'
 import type { TextPort } from '../contracts/ports.js'
@@ -16,7 +16,7 @@ export function encodeControl(message: Message, text: TextPort): Uint8Array {
   return bytes
 }
 
-export function decodeControl(bytes: Uint8Array, schema: z.ZodType, text: TextPort): Message {
+export function decodeControl(bytes: Uint8Array, schema: z.ZodMiniType, text: TextPort): Message {
   let json: unknown
   try {
     json = JSON.parse(text.decode(bytes))

@@ -1,6 +1,6 @@
 // Decodes the messages between clients and servers. A client's bundle needs no other decoder, so this module must not
 // import the messages between servers.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import type { TextPort } from '../contracts/ports.js'
 import type { Message } from '../messages/index.js'
 import {

@@ -1,5 +1,5 @@
 // Decodes the messages of every kind of link. Decoded data messages are views of the received bytes.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import type { TextPort } from '../contracts/ports.js'
 import type { Message } from '../messages/index.js'
 import {
@@ -29,7 +29,7 @@ import {
   KIND_VERSIONED_SNAPSHOT_CHUNK,
 } from './kinds.js'
 
-const CONTROL: Record<Exclude<LinkKind, `client-${string}`>, z.ZodType> = {
+const CONTROL: Record<Exclude<LinkKind, `client-${string}`>, z.ZodMiniType> = {
   'config-config': configToConfigSchema,
   'replica-config': z.discriminatedUnion('kind', [replicaToConfigSchema, configToReplicaSchema]),
   'replica-replica': replicaToReplicaControlSchema,

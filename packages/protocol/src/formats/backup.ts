@@ -1,12 +1,12 @@
 // The JSON parts of a backup file. The byte layout is in replica/src/shell/backup: blocks.ts for one group, and
 // backup-file.ts for a cluster.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { nodeIdSchema } from '../cluster/config-state.js'
 import { MAX_MEMBERS } from '../cluster/limits.js'
 import { paramsSchema } from '../cluster/params.js'
 import { timelineSchema } from './timeline.js'
 
-const index = z.number().int().min(0)
+const index = z.int().check(z.gte(0))
 const lineage = z.array(z.tuple([index, index]))
 
 /** @internal The zod schema of a `BackupHead`. */
@@ -30,28 +30,28 @@ export const backupHeadSchema = z.object({
    */
   committed: z.boolean(),
   /** The state machine version and log format that the group was using. */
-  version: z.string().min(1),
+  version: z.string().check(z.minLength(1)),
   /** The lineage of the log: the list of its epochs, each with the index of the first entry that the epoch wrote. */
   lineage,
   /** The approximate size of the log after the snapshot, for showing progress. Since release 0.7.0. */
-  logBytes: index.optional(),
+  logBytes: z.optional(index),
   /** Set if compacted or purged values could not be left out. Since release 0.8.0. */
-  hasOldValues: z.boolean().optional(),
+  hasOldValues: z.optional(z.boolean()),
   /** Dates the key history. Since release 0.8.0. */
-  timeline: timelineSchema.optional(),
+  timeline: z.optional(timelineSchema),
   /** The snapshot that precedes the log, or null if the log starts at genesis (the first entry of a new group). */
-  snapshot: z
-    .object({
+  snapshot: z.nullable(
+    z.object({
       snapshotId: z.string(),
       index,
       lineage,
       chunks: index,
       totalBytes: index,
       digest: z.string(),
-    })
-    .nullable(),
+    }),
+  ),
   /** The CAs of users as PEM, and whether a password needs a certificate too. */
-  clientTrust: z.object({ cas: z.string(), requiresCertificate: z.boolean() }).optional(),
+  clientTrust: z.optional(z.object({ cas: z.string(), requiresCertificate: z.boolean() })),
 })
 /** @internal The header of one group's backup. */
 export type BackupHead = z.infer<typeof backupHeadSchema>
@@ -68,13 +68,13 @@ export type BackupEnd = z.infer<typeof backupEndSchema>
 /** @internal */
 export const backupManifestSchema = z.object({
   /** The groups in the file, in order. If the file contains `main`, that group comes first. */
-  groups: z.array(nodeIdSchema).min(1),
+  groups: z.array(nodeIdSchema).check(z.minLength(1)),
   /** Groups of the cluster that are not in the file. */
   omitted: z.array(z.object({ group: nodeIdSchema, reason: z.string() })),
   /** False if the key history was left out on request. Since release 0.9.0. */
-  hasHistory: z.boolean().optional(),
+  hasHistory: z.optional(z.boolean()),
   /** Set if the file was only kept on condition that it lacks no value. Since release 0.9.0. */
-  hasAllValues: z.boolean().optional(),
+  hasAllValues: z.optional(z.boolean()),
   /** Removed groups, whose names stay reserved after a restore. */
   removedGroups: z.array(nodeIdSchema),
   /** Present and former config servers. A restored cluster does not accept their ids. */
@@ -84,9 +84,9 @@ export const backupManifestSchema = z.object({
   /** Fingerprints of the cluster's CAs. Empty for a cluster without TLS. */
   ca: z.array(z.string()),
   /** The additional names in the servers' certificates. */
-  certificateNames: z.array(z.string()).optional(),
+  certificateNames: z.optional(z.array(z.string())),
   /** The CA with its private key, as PEM. */
-  authority: z.object({ key: z.string(), certificates: z.string(), leftOut: z.array(nodeIdSchema) }).optional(),
+  authority: z.optional(z.object({ key: z.string(), certificates: z.string(), leftOut: z.array(nodeIdSchema) })),
 })
 /**
  * The description of the cluster at the start of a backup file of format 2.
@@ -95,7 +95,7 @@ export const backupManifestSchema = z.object({
 export type BackupManifest = z.infer<typeof backupManifestSchema>
 
 /** @internal */
-export const machineCodeSchema = z.record(z.string().regex(/^[^/\\]+-\d+\.(mjs|json)$/), z.string())
+export const machineCodeSchema = z.record(z.string().check(z.regex(/^[^/\\]+-\d+\.(mjs|json)$/)), z.string())
 /**
  * The stored bundles of a user's state machine and their manifests, by file name.
  * @internal
@@ -104,13 +104,13 @@ export type MachineCode = z.infer<typeof machineCodeSchema>
 
 /** @internal */
 export const groupSettingsSchema = z.object({
-  wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
+  wanted: z.optional(z.int().check(z.gte(1), z.lte(MAX_MEMBERS))),
   /** Present if the group had named standbys, so that `wanted` does not count all of its copies. */
-  hasStandbys: z.literal(true).optional(),
-  params: paramsSchema.optional(),
+  hasStandbys: z.optional(z.literal(true)),
+  params: z.optional(paramsSchema),
   /** The module that implements the group's state machine, as the operator specified it in `coppice group create`. */
-  machine: z.string().min(1).optional(),
-  code: machineCodeSchema.optional(),
+  machine: z.optional(z.string().check(z.minLength(1))),
+  code: z.optional(machineCodeSchema),
 })
 /**
  * A group's settings in a backup file: everything that the file stores about the group except its state. A field is

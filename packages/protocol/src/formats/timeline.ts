@@ -1,11 +1,11 @@
 // The timeline of a group, which relates log time to the wall clock (docs/design/time.md). Replicas store it, pass it on with the
 // log, and put it into backups.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 
 /** @internal A timeline keeps this many of its newest spans. */
 export const MAX_TIMELINE_SPANS = 256
 
-const index = z.number().int().min(0)
+const index = z.int().check(z.gte(0))
 
 /** @internal The spans, oldest first. */
 export const timelineSchema = z
@@ -15,12 +15,12 @@ export const timelineSchema = z
       epoch: index,
       from: index,
       /** The index after the span. Only epoch 0 has it, because the lineage tells where the others end. */
-      to: index.optional(),
+      to: z.optional(index),
       /** The wall clock minus the log time. It is absent for the indexes that a restore has skipped. */
-      originMs: z.number().optional(),
+      originMs: z.optional(z.number()),
     }),
   )
-  .max(MAX_TIMELINE_SPANS)
+  .check(z.maxLength(MAX_TIMELINE_SPANS))
 
 /** @internal Consecutive entries, between which log time did not pause. */
 export type TimelineSpan = z.infer<typeof timelineSchema>[number]

@@ -1,19 +1,24 @@
 // The records and messages with which servers identify the processes that run their stores (PROTOCOL M1, M2).
-import * as z from 'zod'
+import * as z from 'zod/mini'
 
-const text = z.string().max(255)
+const text = z.string().check(z.maxLength(255))
 /** `moves` grows whenever the store is admitted at another address. */
-const residence = z.object({ address: text, moves: z.number().int().min(0) })
+const residence = z.object({ address: text, moves: z.int().check(z.gte(0)) })
 /** @internal The address at which a store was admitted. */
 export type Residence = z.infer<typeof residence>
 
 /** Processes of releases before 0.5.0 state no uptime and count no moves. */
-const serverProcess = residence.extend({ id: text, storeId: text, incarnation: text, uptimeMs: z.number().optional() })
+const serverProcess = z.extend(residence, {
+  id: text,
+  storeId: text,
+  incarnation: text,
+  uptimeMs: z.optional(z.number()),
+})
 /** @internal One start of a server, as its handshake describes it. */
 export type ServerProcess = z.infer<typeof serverProcess>
 
 /** @internal With `yieldsTo`, the sender stops in favor of the process at that address. */
-export const inquirySchema = z.object({ from: serverProcess, yieldsTo: text.optional() })
+export const inquirySchema = z.object({ from: serverProcess, yieldsTo: z.optional(text) })
 /** @internal The question whether another process runs the sender's store. */
 export type Inquiry = z.infer<typeof inquirySchema>
 
@@ -25,20 +30,20 @@ export const testimonySchema = z.object({
   isRelocated: z.boolean(),
   configServers: z.array(z.object({ id: text, address: text })),
   /** Where the store in question was last admitted. */
-  residence: residence.optional(),
+  residence: z.optional(residence),
   /** Another process with that store, to which the answering server has a link. */
-  linked: serverProcess.optional(),
+  linked: z.optional(serverProcess),
 })
 /** @internal A server's answer to an inquiry. */
 export type Testimony = z.infer<typeof testimonySchema>
 
 /** @internal */
 export const residencesSchema = z.object({
-  own: residence.extend({ storeId: text }),
+  own: z.extend(residence, { storeId: text }),
   /** The other servers that have ever moved. */
-  others: z.array(residence.extend({ id: text, storeId: text })),
+  others: z.array(z.extend(residence, { id: text, storeId: text })),
   /** The given config servers that have agreed with the store (M4). */
-  confirmed: z.array(z.object({ id: text, address: text })).optional(),
+  confirmed: z.optional(z.array(z.object({ id: text, address: text }))),
 })
 /** @internal The durable state of a `StoreGuard`. */
 export type Residences = z.infer<typeof residencesSchema>

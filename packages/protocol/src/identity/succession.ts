@@ -1,13 +1,13 @@
 // The messages between a rebuilt cluster and the cluster that it replaces (PROTOCOL P8). The statements are signed
 // documents, so that a client can carry them, and so that they stay verifiable after a rotation of the CA.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { supersedes } from './cluster-id.js'
 import type { ClusterId, Index } from '../cluster/ids.js'
 import { epochAt, GENESIS_NEXT, lastOf, type Lineage } from '../formats/lineage.js'
 
-const index = z.number().int().min(0)
-const clusterId = z.string().min(1).max(64)
-const address = z.string().min(1).max(255)
+const index = z.int().check(z.gte(0))
+const clusterId = z.string().check(z.minLength(1), z.maxLength(64))
+const address = z.string().check(z.minLength(1), z.maxLength(255))
 
 /**
  * A statement as JSON, with the certificate chain and the signature of the server that made it. A server without a
@@ -16,8 +16,8 @@ const address = z.string().min(1).max(255)
  */
 export const signedSchema = z.object({
   body: z.string(),
-  chain: z.string().optional(),
-  signature: z.string().optional(),
+  chain: z.optional(z.string()),
+  signature: z.optional(z.string()),
 })
 /** @internal */
 export type Signed = z.infer<typeof signedSchema>
@@ -58,10 +58,10 @@ export type SuccessionNotice = z.infer<typeof noticeSchema>
 export const strandedReportSchema = z.object({
   /** The replaced cluster, and its replica that holds the writes. */
   clusterId,
-  id: z.string().min(1).max(64),
+  id: z.string().check(z.minLength(1), z.maxLength(64)),
   address,
-  writes: index.min(1),
-  isForked: z.boolean().optional(),
+  writes: index.check(z.gte(1)),
+  isForked: z.optional(z.boolean()),
 })
 /** @internal The statement of a fenced replica that it holds writes which the cluster that replaced its own lacks. */
 export interface StrandedReport {
@@ -81,7 +81,7 @@ export interface StrandedReport {
  * Returns the content of a statement, or undefined if it does not have this form. It does not check the signature.
  * @internal
  */
-export function bodyOf<T>(schema: z.ZodType<T>, { body }: Signed): T | undefined {
+export function bodyOf<T>(schema: z.ZodMiniType<T>, { body }: Signed): T | undefined {
   try {
     return schema.parse(JSON.parse(body))
   } catch {
@@ -94,14 +94,14 @@ export function bodyOf<T>(schema: z.ZodType<T>, { body }: Signed): T | undefined
  * @internal
  */
 export const successionMessageSchema = z.object({
-  clusterId: z.string().max(64),
-  notices: z.array(signedSchema).max(512),
+  clusterId: z.string().check(z.maxLength(64)),
+  notices: z.array(signedSchema).check(z.maxLength(512)),
   /** In a response to a server or an operator: the addresses of the responding cluster and its predecessors. */
-  addresses: z.array(address).optional(),
+  addresses: z.optional(z.array(address)),
   /** In a request: a `StrandedReport`. */
-  report: signedSchema.optional(),
+  report: z.optional(signedSchema),
   /** In a request of an operator: stop alerting about the reports so far. */
-  dismiss: z.literal(true).optional(),
+  dismiss: z.optional(z.literal(true)),
 })
 /** @internal */
 export type SuccessionMessage = z.infer<typeof successionMessageSchema>
@@ -113,16 +113,16 @@ export type SuccessionMessage = z.infer<typeof successionMessageSchema>
 export const successionFileSchema = z.object({
   format: z.literal(1),
   /** The notices of this cluster, its predecessors and, once this server is fenced, its successors. */
-  notices: z.array(signedSchema).default([]),
+  notices: z._default(z.array(signedSchema), []),
   /** The addresses of the clusters that this one has replaced. Config servers keep announcing this cluster there. */
-  formerAddresses: z.array(address).default([]),
+  formerAddresses: z._default(z.array(address), []),
   /** Set when this server is fenced: the successor, and addresses at which it was seen. */
-  replacedBy: z.object({ clusterId, addresses: z.array(address) }).optional(),
+  replacedBy: z.optional(z.object({ clusterId, addresses: z.array(address) })),
   /** Set when this replica is fenced because it holds another history of its own cluster (M6): the reason. */
-  forked: z.string().optional(),
+  forked: z.optional(z.string()),
   /** With `forked`: the group, the first index that it lacks if that is known, and the servers to report to. */
-  fork: z.object({ group: z.string(), from: index.optional(), addresses: z.array(address) }).optional(),
-  reports: z.array(strandedReportSchema.extend({ isDismissed: z.boolean() })).default([]),
+  fork: z.optional(z.object({ group: z.string(), from: z.optional(index), addresses: z.array(address) })),
+  reports: z._default(z.array(z.extend(strandedReportSchema, { isDismissed: z.boolean() })), []),
 })
 /** @internal */
 export type SuccessionFile = z.infer<typeof successionFileSchema>

@@ -1,15 +1,15 @@
 // Authorization in a secured cluster (PROTOCOL 10). This file defines the access tokens in a group's state and the
 // changes to them. It also defines the messages by which config servers, which store no tokens, ask the members to
 // check a token.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import type { GroupName } from '../cluster/ids.js'
 import { MAX_KEY_BYTES, MAX_TOKEN_PREFIXES } from '../cluster/limits.js'
 import { group, index, text } from './fields.js'
 
 /** The public name of a token. Only the token's owner ever sees its secret. */
-const tokenId = z.string().regex(/^[a-z0-9][a-z0-9._-]{0,63}$/)
+const tokenId = z.string().check(z.regex(/^[a-z0-9][a-z0-9._-]{0,63}$/))
 /** SHA-256 of a secret, as hex. */
-const hash = z.string().regex(/^[0-9a-f]{64}$/)
+const hash = z.string().check(z.regex(/^[0-9a-f]{64}$/))
 
 /**
  * The scopes of a token. `lock`: locks, elections and sessions. `admin`: members, epochs and tokens. `join`: adding
@@ -17,10 +17,12 @@ const hash = z.string().regex(/^[0-9a-f]{64}$/)
  */
 export const SCOPES = ['read', 'write', 'lock', 'admin', 'join', 'metrics'] as const
 const scope = z.enum(SCOPES)
-const scopes = z.array(scope).min(1).max(SCOPES.length)
+const scopes = z.array(scope).check(z.minLength(1), z.maxLength(SCOPES.length))
 /** A permission that a token can grant. */
 export type Scope = (typeof SCOPES)[number]
-const prefixes = z.array(z.string().min(1).max(MAX_KEY_BYTES)).max(MAX_TOKEN_PREFIXES)
+const prefixes = z
+  .array(z.string().check(z.minLength(1), z.maxLength(MAX_KEY_BYTES)))
+  .check(z.maxLength(MAX_TOKEN_PREFIXES))
 
 const tokenSchema = z.strictObject({
   id: tokenId,
@@ -30,9 +32,9 @@ const tokenSchema = z.strictObject({
   /**
    * The token's remaining lifetime in ms, measured by the time recorded in the log; null if the token never expires.
    */
-  expiresInMs: index.nullable(),
+  expiresInMs: z.nullable(index),
   /** The number of remaining uses; null for unlimited. */
-  usesLeft: index.nullable(),
+  usesLeft: z.nullable(index),
   /** The number of valid secrets: one, or two after a rotation. */
   secrets: index,
   revoked: z.boolean(),
@@ -50,25 +52,24 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
     // The scope `metrics` is excluded here, because it is sent and stored as `read` on a reserved prefix (see
     // metrics-scope.ts).
     scopes: z
-      .array(scope.exclude(['metrics']))
-      .min(1)
-      .max(SCOPES.length),
+      .array(z.enum(SCOPES.filter((each) => each !== 'metrics')))
+      .check(z.minLength(1), z.maxLength(SCOPES.length)),
     prefixes,
-    ttlMs: index.min(1).nullable(),
-    uses: index.min(1).nullable(),
+    ttlMs: z.nullable(index.check(z.gte(1))),
+    uses: z.nullable(index.check(z.gte(1))),
   }),
   /**
    * Adds a new secret to the token. The previous secret stays valid, and any older secret becomes invalid. `ttlMs`, since
    * protocol 11, gives the token a new lifetime.
    */
-  z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash, ttlMs: index.min(1).optional() }),
+  z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash, ttlMs: z.optional(index.check(z.gte(1))) }),
   /** Revokes the token. Once this request has been answered, no server accepts the token. */
   z.strictObject({ kind: z.literal('revoke'), id: tokenId }),
   /**
    * Consumes one of the remaining uses of the token whose secret has this hash. Only servers send this change. The
    * field `use` identifies the request, so that a retry is not counted again.
    */
-  z.strictObject({ kind: z.literal('use'), hash, use: z.string().min(1).max(64) }),
+  z.strictObject({ kind: z.literal('use'), hash, use: z.string().check(z.minLength(1), z.maxLength(64)) }),
 ])
 /** @internal A change of the tokens of a group. */
 export type TokenChange = z.infer<typeof tokenChangeSchema>
@@ -82,16 +83,16 @@ export type TokenChange = z.infer<typeof tokenChangeSchema>
 export const tokensRequest = z.strictObject({
   kind: z.literal('tokens'),
   requestId: index,
-  change: tokenChangeSchema.nullable(),
+  change: z.nullable(tokenChangeSchema),
   /** A request about users and roles (users.ts), in place of the list. Any member answers a query. Since protocol 11. */
-  users: z.string().max(16_384).optional(),
+  users: z.optional(z.string().check(z.maxLength(16_384))),
 })
 export const tokensAnswer = z.strictObject({
   kind: z.literal('tokensAnswer'),
   requestId: index,
   /** null if this server is not the primary, or cannot prove that it still is. */
-  result: z
-    .strictObject({
+  result: z.nullable(
+    z.strictObject({
       ok: z.boolean(),
       /** The reason for a failure. A retry is pointless unless this text says that one can succeed. */
       message: text,
@@ -103,9 +104,9 @@ export const tokensAnswer = z.strictObject({
        */
       ordinal: index,
       /** The answer to `users`. It is missing if the group cannot store users. */
-      users: z.string().optional(),
-    })
-    .nullable(),
+      users: z.optional(z.string()),
+    }),
+  ),
 })
 
 /** @internal The reasons for which access can be denied. */
@@ -139,7 +140,7 @@ export const askAccess = z.strictObject({
   question: index,
   hash: z.union([hash, z.literal('')]),
   /** The required scope, or null if any scope is sufficient. */
-  scope: z.enum(SCOPES).nullable(),
+  scope: z.nullable(z.enum(SCOPES)),
 })
 export const access = z.strictObject({
   kind: z.literal('access'),
@@ -147,7 +148,7 @@ export const access = z.strictObject({
   question: index,
   /** `undecided`: this replica cannot decide now, but another one may. */
   verdict: z.enum(['allowed', 'denied', 'undecided']),
-  why: z.enum(DENIALS).nullable(),
+  why: z.nullable(z.enum(DENIALS)),
   message: text,
 })
 

@@ -1,5 +1,5 @@
 // Messages from config servers to replicas (PROTOCOL 2, 3): leases, and the steps of a reconfiguration.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { configurationSchema, nodeIdSchema, serverSchema } from '../cluster/config-state.js'
 import { MAX_PROBED } from '../cluster/limits.js'
 import { askAccess } from './access.js'
@@ -7,7 +7,7 @@ import { group, index, nobodyOrNode, tag, text } from './fields.js'
 import { lineage } from './lineage.js'
 
 /** If present, the group rejects writes that need free space, for this reason. Since protocol 6. */
-const noSpace = text.optional()
+const noSpace = z.optional(text)
 /** Grants the lease that was requested with `nonce` (L2). */
 const grant = z.strictObject({
   kind: z.literal('grant'),
@@ -27,17 +27,17 @@ const answer = z.strictObject({
   nonce: tag,
   reason: text,
   leader: nobodyOrNode,
-  configuration: configurationSchema.nullable(),
+  configuration: z.nullable(configurationSchema),
   noSpace,
   /**
    * Set if the group was removed. A server that hosts the group as an additional group then moves the group's data
    * aside.
    */
-  ended: z.literal(true).optional(),
+  ended: z.optional(z.literal(true)),
   /** The checkpoint of the replica's epoch, if that belongs to another history of the group (M6). Since protocol 10. */
-  forked: tag.optional(),
+  forked: z.optional(tag),
   /** With `forked`: the first index at which the two histories differ, if the leader knows it. Since protocol 11. */
-  forkedAt: index.optional(),
+  forkedAt: z.optional(index),
 })
 /** Announces the activation of an epoch as soon as it is chosen (PROTOCOL 2.7). */
 const activate = z.strictObject({ kind: z.literal('activate'), group, configuration: configurationSchema })
@@ -50,7 +50,7 @@ const learn = z.strictObject({
   epoch: index,
   source: serverSchema,
   /** The receiver is on probation: it only follows the log (PROTOCOL 2.8, S5). Since protocol 10. */
-  standby: z.literal(true).optional(),
+  standby: z.optional(z.literal(true)),
 })
 const enter = z.strictObject({
   kind: z.literal('enter'),
@@ -77,7 +77,7 @@ const enter = z.strictObject({
    * Lower bounds of the log's time and of true time. The bounds are derived from the seal replies of the members of
    * epoch `prev`. Since protocol 4.
    */
-  time: z.strictObject({ elapsedMs: index, wordMs: index, earliestMs: index }).optional(),
+  time: z.optional(z.strictObject({ elapsedMs: index, wordMs: index, earliestMs: index })),
 })
 const relinquish = z.strictObject({ kind: z.literal('relinquish'), group, epoch: index })
 /**
@@ -110,7 +110,11 @@ const resume = z.strictObject({ kind: z.literal('resume'), group, epoch: index }
  */
 const mayLeave = z.strictObject({ kind: z.literal('mayLeave'), group })
 /** Asks a member to probe these servers, and to report the round trips (PROTOCOL 2.8). Since protocol 9. */
-const measure = z.strictObject({ kind: z.literal('measure'), group, servers: z.array(nodeIdSchema).max(MAX_PROBED) })
+const measure = z.strictObject({
+  kind: z.literal('measure'),
+  group,
+  servers: z.array(nodeIdSchema).check(z.maxLength(MAX_PROBED)),
+})
 /**
  * The idle leader's heartbeat. It answers a report to which the leader had nothing to say, and asks for the next one
  * (PROTOCOL 2). Since protocol 9.

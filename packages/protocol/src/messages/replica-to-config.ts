@@ -1,5 +1,5 @@
 // Messages from replicas to config servers (PROTOCOL 2, 3): reports, and replies to the steps of a reconfiguration.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { nodeIdSchema, serverSchema } from '../cluster/config-state.js'
 import { MAX_MEMBERS, MAX_PROBED, MAX_ZONE_CHARS } from '../cluster/limits.js'
 import { access } from './access.js'
@@ -23,10 +23,13 @@ const cut = z.strictObject({ epoch: index, at: index })
  * The number of operations from one zone that the primary has admitted since it became primary. Only zones that contain
  * a member are counted.
  */
-const zoneWrites = z.strictObject({ zone: z.string().min(1).max(MAX_ZONE_CHARS), operations: index })
+const zoneWrites = z.strictObject({
+  zone: z.string().check(z.minLength(1), z.maxLength(MAX_ZONE_CHARS)),
+  operations: index,
+})
 /** @internal The number of operations from one zone that the primary has admitted since it became primary. */
 export type ZoneWrites = z.infer<typeof zoneWrites>
-const ms = z.number().min(0)
+const ms = z.number().check(z.gte(0))
 /** A replica's measurements, by which the config leader tells a slow server from a slow cluster (PROTOCOL 2.8). */
 const timing = z.strictObject({
   /** The longest delay of the process in the last ten seconds: a late timer, or a wait for a processor. */
@@ -36,34 +39,32 @@ const timing = z.strictObject({
   /** The mean duration of the log's writes in the last two seconds, or the age of an unfinished write if greater. */
   writeMs: ms,
   /** The typical delay of the process (see `Recent.typical`). Since protocol 10, like the next four fields. */
-  stallMs: ms.optional(),
+  stallMs: z.optional(ms),
   /** The typical duration of the log's writes. */
-  syncMs: ms.optional(),
+  syncMs: z.optional(ms),
   /** The longest delay of the process in the last two seconds, or half the longest wait of a commit if greater. */
-  jitterMs: ms.optional(),
+  jitterMs: z.optional(ms),
   /** The resources that the replica's own work occupies. A replacement would inherit that work. */
-  load: z
-    .array(z.enum(['cpu', 'link', 'disk']))
-    .max(3)
-    .optional(),
+  load: z.optional(z.array(z.enum(['cpu', 'link', 'disk'])).check(z.maxLength(3))),
   /** The replicas to or from which a slow message has made progress since the last report. */
-  transfers: z.array(nodeIdSchema).max(MAX_PROBED).optional(),
+  transfers: z.optional(z.array(nodeIdSchema).check(z.maxLength(MAX_PROBED))),
   /** Whether the process has stalled repeatedly (S1). Since protocol 11. */
-  overloaded: z.boolean().optional(),
+  overloaded: z.optional(z.boolean()),
   /** Set if there is any `load`. */
-  busy: z.literal(true).optional(),
+  busy: z.optional(z.literal(true)),
   /** From the primary: the number of records that it committed in the last ten seconds, and the longest wait for one. */
-  commits: z.strictObject({ count: index, worstMs: ms }).optional(),
+  commits: z.optional(z.strictObject({ count: index, worstMs: ms })),
   /** The member that has stopped in the midst of steady writes: the primary, or the only backup that owes it an answer. */
-  overdue: nodeIdSchema.optional(),
+  overdue: z.optional(nodeIdSchema),
   /**
    * How long this replica typically waits for each server: a primary for acknowledgements, and any replica for
    * probes. `lowMs` and `highMs` are nearly the shortest and the longest wait, since protocol 10.
    */
-  roundTrips: z
-    .array(z.strictObject({ id: nodeIdSchema, ms, lowMs: ms.optional(), highMs: ms.optional() }))
-    .max(MAX_PROBED)
-    .optional(),
+  roundTrips: z.optional(
+    z
+      .array(z.strictObject({ id: nodeIdSchema, ms, lowMs: z.optional(ms), highMs: z.optional(ms) }))
+      .check(z.maxLength(MAX_PROBED)),
+  ),
 })
 /**
  * A report serves as registration, heartbeat and lease request. A replica sends one every renewMs to the config leader,
@@ -77,11 +78,11 @@ export const reportSchema = z.strictObject({
   epoch: index,
   checkpointId: tag,
   /** The start of `epoch`, if the log has entries of it, which proves that it was active (M6). Since protocol 10. */
-  entriesFrom: index.optional(),
+  entriesFrom: z.optional(index),
   /** The epoch of the last committed entry, and the start of that epoch (M6). Since protocol 11. */
-  committedIn: z.tuple([index, index]).optional(),
+  committedIn: z.optional(z.tuple([index, index])),
   /** Set from a restart until a primary or a new epoch has confirmed the replica's log (M7). Since protocol 11. */
-  restarted: z.literal(true).optional(),
+  restarted: z.optional(z.literal(true)),
   sealedFor: index,
   /**
    * True if the replica was already the primary of this epoch, according to its durable claim, before its process
@@ -100,51 +101,51 @@ export const reportSchema = z.strictObject({
   commitIndex: index,
   /** The first index that the replica can send from its log. */
   base: index,
-  cut: cut.optional(),
+  cut: z.optional(cut),
   digest: tag,
   /**
    * All state machine versions that the replica's program supports, if there are several. The field `digest` holds the
    * version that the replica's state currently uses.
    */
-  versions: versions.optional(),
+  versions: z.optional(versions),
   /** If not empty, the replica requests a lease for `epoch` under this nonce (L1). */
   nonce: tag,
   /** The replica will count the requested lease as lasting only this many ms, instead of `leaseMs`. Since protocol 9. */
-  leaseMs: z.number().positive().optional(),
-  trouble: trouble.optional(),
+  leaseMs: z.optional(z.number().check(z.positive())),
+  trouble: z.optional(trouble),
   /**
    * Set if the replica's process is about to exit. The group should then replace the replica now, instead of waiting
    * for the failure timeout T_fail.
    */
-  leaving: z.literal(true).optional(),
+  leaving: z.optional(z.literal(true)),
   /**
    * Set if the group is quiescent (idle). The replica sends its next report only when the group wakes. Only additional
    * groups set this field. Since protocol 7.
    */
-  rests: z.literal(true).optional(),
+  rests: z.optional(z.literal(true)),
   /** The first group of this process is quiescent: the replica asks for no lease and reports less often. Since protocol 8. */
-  idle: z.literal(true).optional(),
+  idle: z.optional(z.literal(true)),
   /**
    * The version of an idle or lightly loaded replica's configuration. If it is current, the leader may answer with its
    * next heartbeat instead of at once. Since protocol 9.
    */
-  knownVersion: index.optional(),
+  knownVersion: z.optional(index),
   /** The size of the history that the replica still has to copy or verify, in bytes. Since protocol 10. */
   missingHistory: z.optional(index),
   /** Writes by zone, which a primary reports periodically while affinity is on. */
-  writes: z.array(zoneWrites).max(MAX_MEMBERS).optional(),
+  writes: z.optional(z.array(zoneWrites).check(z.maxLength(MAX_MEMBERS))),
   /** The free disk space for writes in bytes, minus the space needed for the next snapshot. */
   freeDiskBytes: index,
   /** The disk space for a copy of the state that `freeDiskBytes` excludes, if its size is known. Since protocol 13. */
   copyBytes: z.optional(index),
   /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
-  memory: memory.optional(),
+  memory: z.optional(memory),
   /** The latency of a small durable write, in ms, once it is known. Since protocol 4. */
-  diskMs: z.number().min(0).optional(),
+  diskMs: z.optional(z.number().check(z.gte(0))),
   /** Since protocol 9. */
-  timing: timing.optional(),
+  timing: z.optional(timing),
   /** The number of members with which the group is to be formed, if specified. Since protocol 7. */
-  wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
+  wanted: z.optional(z.int().check(z.gte(1), z.lte(MAX_MEMBERS))),
   /** Set if the replica was started as a standby (F3). Since protocol 14, like the next field. */
   nonVoting: z.optional(z.literal(true)),
   /** Set once a standby has caught up for the first time, so that it holds a state of the group. */
@@ -193,10 +194,10 @@ const sealReply = z.strictObject({
   base: index,
   commitIndex: index,
   lineage,
-  cut: cut.optional(),
+  cut: z.optional(cut),
   digest: tag,
   /** The member's estimate of the log's time. Since protocol 4. */
-  time: logTime.optional(),
+  time: z.optional(logTime),
 })
 const learnReply = z.strictObject({
   kind: z.literal('learnReply'),
@@ -242,7 +243,11 @@ const drained = z.strictObject({ kind: z.literal('drained'), group, epoch: index
  */
 const machineWaits = z.strictObject({ kind: z.literal('machineWaits'), group, ms })
 /** The servers at whose registered addresses this replica could not connect just now (S8). Since protocol 12. */
-const dialFailures = z.strictObject({ kind: z.literal('dialFailures'), group, ids: z.array(nodeIdSchema).max(256) })
+const dialFailures = z.strictObject({
+  kind: z.literal('dialFailures'),
+  group,
+  ids: z.array(nodeIdSchema).check(z.maxLength(256)),
+})
 /** @internal */
 export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   reportSchema,

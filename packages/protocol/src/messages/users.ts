@@ -1,6 +1,6 @@
 // Requests about the users and roles of a group (PROTOCOL 10). They travel as JSON text in the messages `tokens` and
 // `tokensAnswer`. The schema is built on first use, so that the bundles of clients leave it out.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { MAX_KEY_BYTES } from '../cluster/limits.js'
 
 /** @internal The role that allows everything, and the user who cannot lose it. */
@@ -9,36 +9,41 @@ export const ROOT = 'root'
 export const MAX_USER_NAME_CHARS = 256
 
 function buildSchema() {
-  const name = z.string().max(MAX_USER_NAME_CHARS)
-  const hash = z.string().regex(/^[0-9a-f]{64}$/)
+  const name = z.string().check(z.maxLength(MAX_USER_NAME_CHARS))
+  const hash = z.string().check(z.regex(/^[0-9a-f]{64}$/))
   /** Bytes as hex, which sorts like the bytes. A bound may be one byte longer than a key. */
-  const bound = z
-    .string()
-    .max(2 * (MAX_KEY_BYTES + 1))
-    .regex(/^[0-9a-f]*$/)
-    .refine((text) => text.length % 2 === 0)
+  const bound = z.string().check(
+    z.maxLength(2 * (MAX_KEY_BYTES + 1)),
+    z.regex(/^[0-9a-f]*$/),
+    z.refine((text) => text.length % 2 === 0),
+  )
   /** As in etcd, an empty `rangeEnd` means the key alone, and a zero byte means all keys from `key` on. */
   const range = { key: bound, rangeEnd: bound }
   const permission = z.strictObject({ ...range, access: z.enum(['read', 'write', 'readwrite']) })
   /** `hash` is the SHA-256 of the login token, which `kdf` derives from the password and the salt. */
-  const password = z.strictObject({ kdf: z.literal('scrypt-14-8-1'), salt: hash, hash }).nullable()
+  const password = z.nullable(z.strictObject({ kdf: z.literal('scrypt-14-8-1'), salt: hash, hash }))
   const change = z.discriminatedUnion('kind', [
     /** `certificateHash` is the SHA-256 of the token that stands for the user's certificates. */
-    z.strictObject({ kind: z.literal('user.add'), user: name.min(1), certificateHash: hash, password }),
+    z.strictObject({ kind: z.literal('user.add'), user: name.check(z.minLength(1)), certificateHash: hash, password }),
     z.strictObject({ kind: z.literal('user.passwd'), user: name, password }),
     z.strictObject({ kind: z.literal('user.delete'), user: name }),
     z.strictObject({ kind: z.literal('user.grant-role'), user: name, role: name }),
     z.strictObject({ kind: z.literal('user.revoke-role'), user: name, role: name }),
-    z.strictObject({ kind: z.literal('role.add'), role: name.min(1) }),
+    z.strictObject({ kind: z.literal('role.add'), role: name.check(z.minLength(1)) }),
     z.strictObject({ kind: z.literal('role.delete'), role: name }),
     z.strictObject({ kind: z.literal('role.grant-permission'), role: name, permission }),
     z.strictObject({ kind: z.literal('role.revoke-permission'), role: name, ...range }),
   ])
   /** A server that asks for a client names the hash of the client's token, and gets only that client's rights. */
-  const onBehalfOf = hash.optional()
+  const onBehalfOf = z.optional(hash)
   return z.discriminatedUnion('kind', [
     /** A retry has the same `id`, and is not applied again. */
-    z.strictObject({ kind: z.literal('change'), onBehalfOf, id: z.string().min(1).max(64), change }),
+    z.strictObject({
+      kind: z.literal('change'),
+      onBehalfOf,
+      id: z.string().check(z.minLength(1), z.maxLength(64)),
+      change,
+    }),
     /** `status` returns only the revision. Only servers may ask for a `password`. */
     z.strictObject({ kind: z.enum(['status', 'users', 'roles']), onBehalfOf }),
     z.strictObject({ kind: z.enum(['user', 'role', 'password']), onBehalfOf, name }),

@@ -1,5 +1,5 @@
 // Control messages between clients and servers: everything except operations, reads and watches.
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import {
   adminResultSchema,
   configServerChangeSchema,
@@ -47,26 +47,26 @@ export const processStatusSchema = z.strictObject({
    * The individual messages that make up `note`, each with a code. Use `conditionsOf` to read this field. Since
    * protocol 8.
    */
-  conditions: z
-    .array(z.strictObject({ code: tag, message: text, server: nodeIdSchema.optional(), index: index.optional() }))
-    .optional(),
+  conditions: z.optional(
+    z.array(z.strictObject({ code: tag, message: text, server: z.optional(nodeIdSchema), index: z.optional(index) })),
+  ),
   version: z.string(),
   /** The highest wire version that the server supports. Since protocol 4. */
-  protocol: index.optional(),
+  protocol: z.optional(index),
   /** Free bytes on the data directory's disk. Sent by replicas since protocol 4. */
-  freeDiskBytes: index.optional(),
+  freeDiskBytes: z.optional(index),
   /** The number of connected clients that a secured cluster would reject. Since protocol 5. */
-  lacking: index.optional(),
+  lacking: z.optional(index),
   /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
-  memory: memory.optional(),
+  memory: z.optional(memory),
   /** The projected time until the server's disk and memory are full. Since protocol 6. */
-  fullIn: fullIn.optional(),
+  fullIn: z.optional(fullIn),
   /** The version of a user's machine that this replica has, and to which its group has yet to upgrade. */
-  upgradesTo: text.optional(),
+  upgradesTo: z.optional(text),
   /** The user's code on this replica. Since protocol 11. */
-  code: deployedCode.optional(),
+  code: z.optional(deployedCode),
   /** The state machine version that the group uses. Sent by replicas since protocol 7. */
-  machine: tag.optional(),
+  machine: z.optional(tag),
   /** Present at a standby: its state has every write that was acknowledged this many ms ago. Since protocol 14. */
   standbyLagMs: z.optional(index),
   /** The first and the last index of the oldest block of the history, if it has records below the floor. Since protocol 15. */
@@ -85,7 +85,7 @@ const hashRequest = z.strictObject({
   requestId: index,
   index,
   /** Asks for a scrub that began at this `since` or later, or with 0 for a new one (V6). Since protocol 13. */
-  scrubSince: index.optional(),
+  scrubSince: z.optional(index),
 })
 const scrubReport = z.strictObject({
   /** The client polls with this time until `state` is `done`. */
@@ -126,14 +126,14 @@ const timeAnswer = z.strictObject({
   kind: z.literal('timeAnswer'),
   requestId: index,
   /** null if this server is not the primary, or cannot prove that it still is. */
-  range: z
-    .strictObject({
+  range: z.nullable(
+    z.strictObject({
       /** A lower bound of true time, in ms since 1970. */
       earliestMs: index,
       /** An upper bound of true time; null if the clock error has no configured bound. */
-      latestMs: index.nullable(),
-    })
-    .nullable(),
+      latestMs: z.nullable(index),
+    }),
+  ),
 })
 
 const getConfig = z.strictObject({ kind: z.literal('getConfig'), requestId: index, group })
@@ -142,9 +142,9 @@ const config = z.strictObject({
   requestId: index,
   leader: nobodyOrNode,
   /** null: this server knows no such group (yet). */
-  configuration: configurationSchema.nullable(),
+  configuration: z.nullable(configurationSchema),
   /** The group was removed, and its name will never be used again. Since protocol 7. */
-  ended: z.literal(true).optional(),
+  ended: z.optional(z.literal(true)),
 })
 /**
  * Requests everything that the config service stores about a group (its Paxos register). The config leader returns the
@@ -155,7 +155,7 @@ const groupAnswer = z.strictObject({
   kind: z.literal('groupAnswer'),
   requestId: index,
   leader: nobodyOrNode,
-  state: configStateSchema.nullable(),
+  state: z.nullable(configStateSchema),
 })
 const admin = z.strictObject({
   kind: z.literal('admin'),
@@ -164,29 +164,34 @@ const admin = z.strictObject({
   adminId: tag,
   group,
   /** The members of the next epoch, primary first. For a handover, only the new primary. */
-  to: z.array(nodeIdSchema).max(MAX_MEMBERS),
-  handover: z.literal(true).optional(),
+  to: z.array(nodeIdSchema).check(z.maxLength(MAX_MEMBERS)),
+  handover: z.optional(z.literal(true)),
   /** With `to`: the group's standbys from now on. By default they stay. Since protocol 14. */
-  standbys: z.optional(z.array(nodeIdSchema).max(MAX_MEMBERS)),
+  standbys: z.optional(z.array(nodeIdSchema).check(z.maxLength(MAX_MEMBERS))),
   /** Sets the affinity mode instead of changing members. `to` must be empty. */
-  affinity: affinitySchema.shape.mode.optional(),
+  affinity: z.optional(affinitySchema.shape.mode),
   /** Changes the timeouts instead of the members. `to` must be empty. Since protocol 9. */
-  timeouts: timeoutsChangeSchema.optional(),
+  timeouts: z.optional(timeoutsChangeSchema),
   /**
    * Makes the group follow the size of the cluster. A request for group `main` also sets that size. `to` must be empty.
    * Since protocol 12.
    */
-  size: clusterSizeSchema.optional(),
+  size: z.optional(clusterSizeSchema),
   /** Removes the group instead of changing members. Its name is never reused. Since protocol 7. */
-  remove: z.literal(true).optional(),
+  remove: z.optional(z.literal(true)),
   /**
    * If set, the request unregisters these lost replicas instead of changing members. If any of the replicas is still a
    * member, the request only starts an epoch without the replicas. A second request is then needed to unregister them.
    * Since protocol 8.
    */
-  unregister: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS).optional(),
+  unregister: z.optional(z.array(nodeIdSchema).check(z.minLength(1), z.maxLength(MAX_MEMBERS))),
   /** Promotes or demotes these replicas in all groups (F8). It is a request for group `main`. Since protocol 15. */
-  roles: z.optional(z.strictObject({ ids: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS), mayVote: z.boolean() })),
+  roles: z.optional(
+    z.strictObject({
+      ids: z.array(nodeIdSchema).check(z.minLength(1), z.maxLength(MAX_MEMBERS)),
+      mayVote: z.boolean(),
+    }),
+  ),
 })
 /**
  * Adds a config server, removes one, or adds one and then removes one (P6). The request is answered like an `admin`
@@ -198,14 +203,14 @@ const changeConfigServers = z.strictObject({
   adminId: tag,
   change: configServerChangeSchema,
   /** The removed server keeps its id, and may be added again. Since protocol 12. */
-  standby: z.literal(true).optional(),
+  standby: z.optional(z.literal(true)),
 })
 const adminAnswer = z.strictObject({
   kind: z.literal('adminAnswer'),
   requestId: index,
   leader: nobodyOrNode,
   /** null if this server is not the leader. The client should then ask `leader`. */
-  result: adminResultSchema.nullable(),
+  result: z.nullable(adminResultSchema),
 })
 /** @internal */
 export const clientToConfigSchema = z.discriminatedUnion('kind', [
@@ -228,7 +233,10 @@ export const configToClientSchema = z.discriminatedUnion('kind', [
 /** @internal A message from a config server to a client. */
 export type ConfigToClient = z.infer<typeof configToClientSchema>
 /** The client's zone. Sent when the connection opens and whenever an epoch starts. There is no reply. */
-const clientZone = z.strictObject({ kind: z.literal('zone'), zone: z.string().min(1).max(MAX_ZONE_CHARS) })
+const clientZone = z.strictObject({
+  kind: z.literal('zone'),
+  zone: z.string().check(z.minLength(1), z.maxLength(MAX_ZONE_CHARS)),
+})
 /** K2: the receiver is now the home of a clerk that knows `epoch`. Since protocol 11. */
 const attach = z.strictObject({ kind: z.literal('attach'), epoch: index })
 /** @internal */

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { ClusterId, GroupName } from '@coppice/protocol'
 import type { Loss, LostValue } from '@coppice/replica/internal/helpers'
-import { z } from 'zod'
+import * as z from 'zod'
 import { ExitError, EXIT } from '../base/exit.js'
 import { jsonText } from '../base/terminal.js'
 

@@ -17,7 +17,7 @@ import {
   signStatement,
   writeSuccession,
 } from '@coppice/runtime/server'
-import { z } from 'zod'
+import * as z from 'zod'
 import { ExitError, EXIT } from '../base/exit.js'
 import { readStateFile, writeStateFile } from '../base/state-file.js'
 import { serverCredentials } from '../security/external-certificates.js'

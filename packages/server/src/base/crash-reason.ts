@@ -1,7 +1,7 @@
 // DATA/last-words.json records why a server exited on its own, for later diagnosis.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { z } from 'zod'
+import * as z from 'zod'
 import { messageOf } from './exit.js'
 
 const FILE = 'last-words.json'

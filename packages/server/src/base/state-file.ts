@@ -1,7 +1,7 @@
 // The JSON files in which the command records servers. They are replaced atomically and validated when read.
 import { readFileSync } from 'node:fs'
 import { replaceFile } from '@coppice/runtime/internal/files'
-import { z } from 'zod'
+import * as z from 'zod'
 import { ExitError, EXIT } from './exit.js'
 
 /** Returns undefined if the file does not exist. Throws if it is invalid. */
@@ -17,7 +17,7 @@ export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.i
   try {
     return schema.parse(JSON.parse(text))
   } catch (error) {
-    const why = error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message
+    const why = error instanceof z.core.$ZodError ? z.prettifyError(error) : (error as Error).message
     throw new ExitError(EXIT.error, `${path} is damaged: ${why}`)
   }
 }

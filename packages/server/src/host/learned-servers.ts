@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { confirmConfigServers } from '@coppice/runtime/internal/helpers'
-import { z } from 'zod'
+import * as z from 'zod'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { readStateFile, writeStateFile } from '../base/state-file.js'

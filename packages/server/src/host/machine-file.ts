@@ -2,7 +2,7 @@
 // DATA/ID, which contains its certificate.
 import { join } from 'node:path'
 import { MAX_ZONE_CHARS, nodeIdSchema } from '@coppice/protocol'
-import { z } from 'zod'
+import * as z from 'zod'
 import { readStateFile, writeStateFile } from '../base/state-file.js'
 
 export const serverSchema = z.strictObject({ id: nodeIdSchema, address: z.string() })

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { machineCodeSchema, type GroupName, type MachineCode } from '@coppice/protocol'
 import { makeDirectory } from '@coppice/runtime'
-import { z } from 'zod'
+import * as z from 'zod'
 import { writeStateFile } from '../base/state-file.js'
 
 const ENDING = '.machine'

@@ -8,7 +8,7 @@ import { dialProblem, parseHostPort } from '@coppice/protocol'
 import { askHttp, openHttp, plainConnect, readBody, secureConnect, tokenHash, type Connect } from '@coppice/runtime'
 import type { CertificateName, Credentials } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
-import { z } from 'zod'
+import * as z from 'zod'
 import { ASK_MS } from '../base/ask-server.js'
 
 export const DIAL_BACK_PATH = '/dial-back'

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { replaceFile } from '@coppice/runtime/internal/files'
 import { Credentials, makeDirectory } from '@coppice/runtime'
-import { z } from 'zod'
+import * as z from 'zod'
 import { ExitError, EXIT } from '../base/exit.js'
 
 const pathsSchema = z.object({ ca: z.string(), cert: z.string(), key: z.string() })

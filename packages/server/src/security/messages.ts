@@ -1,6 +1,6 @@
 // The requests of `coppice secure` to the servers of a running cluster, as JSON over HTTP.
 import { nodeIdSchema } from '@coppice/protocol'
-import { z } from 'zod'
+import * as z from 'zod'
 
 const pem = z.string().max(20_000)
 

@@ -21,7 +21,7 @@ import {
   type Logger,
   type OnRequest,
 } from '@coppice/runtime/server'
-import type { z } from 'zod'
+import type * as z from 'zod'
 import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
 import { answerDialBack, DIAL_BACK_PATH, dialBackSchema } from './dial-back.js'

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceFile } from '@coppice/runtime/internal/files'
-import { z } from 'zod'
+import * as z from 'zod'
 import { inferOwnFiles, isSameCode } from './compare.js'
 import { digestOf, installedPackageOf, type Bundle } from './compile.js'
 
