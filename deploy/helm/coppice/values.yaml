@@ -12,6 +12,10 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# With OnDelete, an upgrade replaces no pod, and each pod gets the new values when you delete it. Use it to repair a pod
+# that is down, because the chart refuses a RollingUpdate that would stop a second pod.
+updateStrategy: RollingUpdate
+
 persistence:
   size: 10Gi
   # Empty: the cluster's default class. Every write waits for an fsync, so prefer fast disks.

@@ -1,58 +1,27 @@
 // The Helm chart, against a real kube-apiserver. No kubelet runs, so support/pods.ts runs the pods' own commands in
 // network namespaces. Needs helm, etcd, kube-apiserver and kubectl, and the right to create namespaces.
-import { spawn, type ChildProcess } from 'node:child_process'
-import { generateKeyPairSync, randomUUID } from 'node:crypto'
-import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { copyFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { THIS_RELEASE } from '@coppice/protocol'
 import { afterAll, describe, expect, test } from 'vitest'
-import { endOf, runCommand } from '../../kit/command.mjs'
+import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { Network } from '../../process/support/network.js'
 import { Pod } from '../../process/support/pods.js'
 import { commandsOf } from '../../process/support/tarball.js'
-import { findTool, TOOLS_PATH } from '../../process/support/tools.js'
+import { CHART, dir, network, PORT, removeControlPlane, run, SLOW_MS, startControlPlane } from './control-plane.js'
 
-const CHART = fileURLToPath(new URL('../../../deploy/helm/coppice', import.meta.url))
-const PORT = 6443
-const SLOW_MS = 240_000
 const BACKUP_VOLUME = {
   extraVolumes: [{ name: 'backups', persistentVolumeClaim: { claimName: 'backups' } }],
   extraVolumeMounts: [{ name: 'backups', mountPath: '/run/backups' }],
 }
-const hasTools = ['helm', 'etcd', 'kube-apiserver', 'kubectl'].every((name) => findTool(name) !== undefined)
-const network = hasTools ? Network.create(4) : undefined
-const dir = mkdtempSync(join(tmpdir(), 'coppice-helm-'))
-const env = {
-  ...process.env,
-  PATH: TOOLS_PATH,
-  KUBECONFIG: join(dir, 'kubeconfig'),
-  KUBECACHEDIR: join(dir, 'cache'),
-  NO_PROXY: '*',
-  no_proxy: '*',
-}
-const controlPlane: ChildProcess[] = []
 let pods: Pod[] = []
 let readinessPath = ''
+let startupProbe: string[] = []
 
 afterAll(async () => {
   await Promise.all(pods.map((pod) => pod.stop('SIGINT')))
-  for (const child of controlPlane) child.kill('SIGKILL')
-  network?.remove()
-  rmSync(dir, { recursive: true, force: true, maxRetries: 5 })
+  removeControlPlane()
 })
-
-/** Runs a program on the host of the control plane, and returns its output. */
-async function run(command: readonly string[], stdin = ''): Promise<string> {
-  const [program, ...args] = [...network!.on(4), ...command]
-  const child = spawn(program!, args, { env })
-  child.stdin.on('error', () => undefined).end(stdin)
-  const { code, out, err } = await endOf(child)
-  if (code !== 0) throw new Error(`${command.join(' ')}: ${out}${err}`)
-  return out
-}
 
 const kubectl = (...args: string[]): Promise<string> => run(['kubectl', '--namespace', 'shop', ...args])
 const object = async (name: string) => JSON.parse(await kubectl('get', name, '-o', 'json'))
@@ -60,35 +29,6 @@ const object = async (name: string) => JSON.parse(await kubectl('get', name, '-o
 async function secret(name: string): Promise<Record<string, string>> {
   const { data = {} } = await object(`secret/db-coppice-${name}`)
   return Object.fromEntries(Object.entries<string>(data).map(([key, value]) => [key, atob(value)]))
-}
-
-async function startControlPlane(): Promise<void> {
-  const [address, token] = [network!.addressOf(4), randomUUID()]
-  const key = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs1', format: 'pem' })
-  writeFileSync(join(dir, 'sa.key'), key)
-  writeFileSync(join(dir, 'tokens.csv'), `${token},admin,1,system:masters\n`)
-  const kubeconfig = {
-    apiVersion: 'v1',
-    kind: 'Config',
-    clusters: [
-      {
-        name: 'test',
-        cluster: { server: `https://${address}:${PORT}`, 'certificate-authority': join(dir, 'apiserver.crt') },
-      },
-    ],
-    users: [{ name: 'admin', user: { token } }],
-    contexts: [{ name: 'test', context: { cluster: 'test', user: 'admin' } }],
-    'current-context': 'test',
-  }
-  writeFileSync(env.KUBECONFIG, JSON.stringify(kubeconfig), { mode: 0o600 })
-  const apiServer = `kube-apiserver --etcd-servers=http://127.0.0.1:2379 --advertise-address=${address} --secure-port=${PORT}
-    --cert-dir=${dir} --service-cluster-ip-range=192.0.2.0/24 --token-auth-file=${dir}/tokens.csv --authorization-mode=RBAC
-    --service-account-issuer=https://${address} --service-account-key-file=${dir}/sa.key --service-account-signing-key-file=${dir}/sa.key`
-  for (const command of [['etcd', '--data-dir', join(dir, 'etcd'), '--unsafe-no-fsync'], apiServer.split(/\s+/)]) {
-    const [program, ...args] = [...network!.on(4), ...command]
-    controlPlane.push(spawn(program!, args, { env, stdio: 'ignore' }))
-  }
-  await until('the API server', () => kubectl('get', '--raw', '/readyz'), SLOW_MS)
 }
 
 /** Creates what the kubelet and cluster DNS would provide for the pods of the StatefulSet. */
@@ -107,6 +47,7 @@ async function preparePods(): Promise<void> {
   copyFileSync(join(dir, 'apiserver.crt'), join(dir, 'account', 'ca.crt'))
   const { containers } = spec.template.spec
   readinessPath = containers[0].readinessProbe.httpGet.path
+  startupProbe = containers[1].startupProbe.exec.command
   const apiServer = { host: network!.addressOf(4), port: PORT }
   pods = names.map(
     (name, i) =>
@@ -257,6 +198,18 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
     pods[2]!.start()
     await untilHealthy('c1 c2 c3 r1 r2 r3')
     expect(await secret('app')).toEqual(before)
+  })
+
+  test('a pod passes its startup probe only while the pods with lower numbers are ready', async () => {
+    expect(await pods[2]!.exec(...startupProbe)).toMatchObject({ code: 0 })
+    await pods[0]!.stop()
+    expect(await pods[2]!.exec(...startupProbe)).toMatchObject({
+      code: 1,
+      out: expect.stringContaining('db-coppice-0'),
+    })
+    pods[0]!.start()
+    await untilHealthy('c1 c2 c3 r1 r2 r3')
+    for (const pod of pods) expect(await pod.exec(...startupProbe)).toMatchObject({ code: 0 })
   })
 
   test('the first pod joins the same cluster after the loss of its volume, and its former servers are removed', async () => {

@@ -4,7 +4,7 @@ set -eu
 # Bind all addresses, because "kubectl port-forward" connects to the pod's loopback interface.
 case ${POD_IP:-} in *:*) everywhere=:: ;; *) everywhere=0.0.0.0 ;; esac
 export COPPICE_BIND="${COPPICE_BIND:-$everywhere}"
-# A restore that was interrupted at its last step has not set up the host. The second pattern is the fence of 0.4.0.
+# A restore that was interrupted at its last step has not set up the host. The second pattern is the fence that 0.4.0 stored.
 if grep -qsx -e 'kind: restore' -e 'a restore was interrupted\..*' "$COPPICE_DATA/r1/FENCED"; then rm -f "$COPPICE_DATA/machine.json"; fi
 if [ -e "$COPPICE_DATA/machine.json" ] && [ "${RECOVER_POD:-}" != "$POD_NAME" ]; then exec coppice run; fi
 step=$(node "$(dirname "$0")/await-turn.mjs" 3>&1 1>&2)
