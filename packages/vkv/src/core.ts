@@ -66,6 +66,7 @@ export type {
   WrittenEntry,
 } from './client/kv/kv-types.js'
 export type { DeletedRange } from './client/kv/writes/delete-range.js'
+export type { Expiring } from './client/kv/writes/expire.js'
 export type { Counted } from './client/kv/writes/increment.js'
 export type { DeletedMany, WrittenMany } from './client/kv/writes/write-many.js'
 export type { KeyChange, KeyVersion, PastEntry } from './client/kv/reads/past.js'

@@ -36,6 +36,7 @@ export {
   encodeIndexAgo,
 } from './core/wire/queries/past-queries.js'
 export { decodePastStatus, readKey, readPage, readState, type PastState } from './core/wire/replies/past-replies.js'
+export { encodeExpire, OP_EXPIRE } from './core/wire/operations/expire.js'
 export { decodeIncrementReply, encodeIncrement, OP_INCREMENT } from './core/wire/operations/increment.js'
 export { encodeMerge, OP_MERGE, type MergeStep } from './core/wire/operations/merge-operations.js'
 export { decodeMergeReply } from './core/wire/replies/merge-reply.js'

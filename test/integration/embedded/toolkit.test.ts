@@ -146,18 +146,22 @@ test('a timeout names its operation and its key', async () => {
   expect(await Promise.all(names)).toEqual(Object.keys(calls))
 })
 
-test('a misspelt option gives one warning where it is not rejected', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+test('a misspelt option is refused by machines, typed views and working copies', async () => {
   const calls = counting.machine(counter)
-  for (let i = 0; i < 2; i++) await calls.add(1, { idempotencykey: 'a' } as never)
-  await calls.add(1, { idempotencyKey: 'a' })
-  await calls.watch('t', { form: 1 } as never).return()
-  await counter.handleEffects(counting, {}, { retries: 1 } as never).close()
-  db.kv.typed(z.number(), { prefx: 'a' } as never)
-  await using workspace = await openWorkspace(db, { dir, onconflict: 1 } as never)
-  await workspace.sync([], { timout: 1 } as never)
-  const names = warn.mock.calls.map(([message]) => /unknown option "(\w+)"/.exec(String(message))?.[1])
-  expect(names).toEqual(['idempotencykey', 'form', 'retries', 'prefx', 'onconflict', 'timout'])
+  await using workspace = await openWorkspace(db, { dir })
+  const mistakes = {
+    idempotencykey: () => calls.add(1, { idempotencykey: 'a' } as never),
+    form: () => calls.watch('t', { form: 1 } as never),
+    retries: () => counter.handleEffects(counting, {}, { retries: 1 } as never),
+    prefx: () => db.kv.typed(z.number(), { prefx: 'a' } as never),
+    timout: () => workspace.sync([], { timout: 1 } as never),
+    acept: () => workspace.open('k', record({ text: sharedText() }), { acept: 1 } as never),
+    onconflict: () => workspace.close().then(() => openWorkspace(db, { dir, onconflict: 1 } as never)),
+  }
+  for (const [name, call] of Object.entries(mistakes)) {
+    const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining(`unknown option "${name}"`) as string }
+    await expect((async () => call())()).rejects.toMatchObject(refusal)
+  }
 })
 
 test("a text's listener runs in the async context of the call that has registered it", async () => {

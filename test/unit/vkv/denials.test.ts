@@ -40,6 +40,7 @@ import {
   encodeEntries,
   encodeEntry,
   encodeGetMergeable,
+  encodeExpire,
   encodeIncrement,
   encodeMerge,
   encodeRelease,
@@ -142,6 +143,7 @@ const OPERATIONS: readonly Case[] = [
     needs: ['read', 'write'],
     make: (n) => encodeIncrement(n('a'), -3, 9, [{ lock: n('l'), fence: 3 }]),
   },
+  { of: 'expire', needs: ['write'], make: (n) => encodeExpire(n('a'), 9, [{ lock: n('l'), fence: 3 }]) },
   { of: 'acquire', needs: ['lock'], make: (n) => encodeAcquire(n('l'), owner, 1_000, 0) },
   {
     of: 'permit',

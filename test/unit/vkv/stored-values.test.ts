@@ -93,6 +93,7 @@ const operation = fc.oneof(
   fc.tuple(key, value, pattern).map(([each, next, like]) => condPut(each, next, like)),
   key.map((each) => kv.encodeDelete(each)),
   key.map((each) => wire.encodeIncrement(each, 1)),
+  key.map((each) => wire.encodeExpire(each, 3_600_000)),
   txn,
   { weight: 4, arbitrary: onJson },
   fc.tuple(fc.nat(20), txn).map(([n, each]) => kv.encodeOnce({ key: bytes(`once${n}`), keepMs: 100_000 }, each)),

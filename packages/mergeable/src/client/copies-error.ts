@@ -35,3 +35,9 @@ export function codeOf(error: unknown): string {
   const code = (error as { code?: unknown } | null | undefined)?.code
   return typeof code === 'string' ? code : ''
 }
+
+/** @internal Throws INVALID_ARGUMENT if `unknown`, which has what is left of a call's options, is not empty. */
+export function refuseOptions(unknown: object): void {
+  const [name] = Object.keys(unknown)
+  if (name !== undefined) throw new CopiesError('INVALID_ARGUMENT', `working copies: unknown option "${name}"`)
+}

@@ -31,11 +31,4 @@ export interface CopyPorts {
   after(delayMs: number, run: () => void): () => void
   /** @internal Returns a function that calls `listener` in the present async context, where the platform has one. */
   bind?<Event>(listener: (event: Event) => void): (event: Event) => void
-  /** Reports a mistake that does not fail the call. */
-  warn?(message: string): void
-}
-
-/** Warns of each option in `unknown`. Rejecting it would break programs that were written for earlier releases. */
-export function warnOfOptions(ports: CopyPorts, unknown: object): void {
-  for (const name in unknown) ports.warn?.(`working copies: the unknown option ${JSON.stringify(name)} is ignored`)
 }

@@ -5,7 +5,7 @@ import type { MergeType, Stamps } from '../merge-type.js'
 import type { Migrate } from '../migration/migration.js'
 import { writerIdOf } from '../text/run-editor.js'
 import { Connection, type StoreSource } from './store/connection.js'
-import { closed, codeOf, CopiesError } from './copies-error.js'
+import { closed, codeOf, CopiesError, refuseOptions } from './copies-error.js'
 import type { CopyEntry } from './copy/copy-entry.js'
 import { Copy, type CopyHost, entryOf } from './copy/copy.js'
 import { Deadline } from './store/deadline.js'
@@ -14,7 +14,7 @@ import { MAX_EDITS_PER_REQUEST, MAX_VALUE_CHARS } from './limits.js'
 import { follow, StopSignal } from './copy/live.js'
 import type { CallOptions } from './store/merge-store.js'
 import type { SyncOutcome } from './sync/outcomes.js'
-import { warnOfOptions, type CopyPorts } from './ports.js'
+import type { CopyPorts } from './ports.js'
 import { Puller } from './sync/puller.js'
 import { Reader } from './sync/reader.js'
 import { Sender } from './sync/sender.js'
@@ -80,7 +80,7 @@ export class Workspace {
 
   private constructor(source: StoreSource, ports: CopyPorts, state: WorkspaceState, options: WorkspaceOptions) {
     const { onConflict, types: _types, ...unknown } = options
-    warnOfOptions(ports, unknown)
+    refuseOptions(unknown)
     const connection = (this.#connection = new Connection(source))
     const reader = new Reader(connection, state)
     const puller = new Puller(state, reader)
@@ -122,7 +122,7 @@ export class Workspace {
     type: MergeType<V, View, Draft>,
     { accept, typeVersion = 1, migrate, ...unknown }: CopyOptions<Draft> = {},
   ): Promise<Copy<View, Draft>> {
-    warnOfOptions(this.#ports, unknown)
+    refuseOptions(unknown)
     if (typeof key !== 'string' || key === '') throw invalidArgument('the key must be a string that is not empty')
     if (typeof type?.merge !== 'function') throw invalidArgument('the type must be a mergeable type, such as counter()')
     if (typeVersion >>> 0 !== typeVersion)

@@ -25,6 +25,7 @@ import {
   OP_ACQUIRE_PERMIT,
   OP_COND_PUT,
   OP_END_SESSION,
+  OP_EXPIRE,
   OP_INCREMENT,
   OP_KEEP_ALIVE,
   OP_OPEN_SESSION,
@@ -160,6 +161,7 @@ export class Endings {
       const { lease } = puts.find(({ key }) => this.#bytes.latin1(key, 0, key.length) === topic)!
       return endingOf(0, this.#leases.get(lease) ?? 0, now, undefined)
     }
+    if (op.kind === OP_EXPIRE) return endingOf(op.ttlMs, before?.session ?? 0, now, undefined)
     // An existing counter keeps its expiry.
     if (op.kind === OP_INCREMENT) return reply[9] === 1 ? before : endingOf(op.ttlMs, 0, now, undefined)
     if ((op.kind !== OP_TXN && op.kind !== OP_TXN_TIMED) || reply[0] !== TXN_DONE) return undefined

@@ -1,7 +1,8 @@
 // Processes that increment a few numbers concurrently. Each increment has its own idempotency key, and is repeated
 // until it is answered. At the end, every number must equal the sum of the answered increments, plus at most the
 // increments with an unknown outcome. A counter with a ttl must expire on time however often it is incremented. The
-// counter must also keep its expiry when a put overwrites it; oracle/expiry.ts checks this at each entry.
+// counter must also keep its expiry when a put overwrites it, and take the one that `expire` gives it; oracle/expiry.ts
+// checks this at each entry.
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
 import { check } from '../kernel/violation.js'
@@ -87,6 +88,7 @@ export class CountClients {
       const { version } = await db.kv.increment(key, 1, { ttl: 300, timeout: TIMEOUT_MS })
       // The version check keeps this put from recreating, without a ttl, a counter that has expired meanwhile.
       if (host.random.chance(0.4)) await db.kv.put(key, '7', { ttl: 'keep', ifVersion: version, timeout: TIMEOUT_MS })
+      else if (version % 3 === 0) await db.kv.expire(key, 100 + (version % 400), { timeout: TIMEOUT_MS })
     } catch (error) {
       outcomeOf(error)
     }

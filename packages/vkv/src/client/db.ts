@@ -3,7 +3,6 @@ import { within, type Index } from '@coppice/protocol'
 import {
   drainOf,
   observed,
-  warnOfOptions,
   INSPECT,
   Loop,
   summaryOf,
@@ -171,13 +170,13 @@ export class Db {
 
   /** All sessions of the store, in the order in which they were opened. */
   sessions(options?: Options): AsyncGenerator<SessionInfo, void, undefined> {
-    warnOfOptions(this.clerk, options, KNOWN.call, 'sessions')
+    checkOptions(options, KNOWN.call, 'sessions')
     return this.#sessions.list(options)
   }
 
   /** Ends any client's session and deletes its keys. Returns whether the session existed. */
   async revokeSession(id: Index, options?: Options): Promise<boolean> {
-    warnOfOptions(this.clerk, options, KNOWN.call, 'revokeSession')
+    checkOptions(options, KNOWN.call, 'revokeSession')
     return this.#call('revokeSession', '', () => this.#sessions.revoke(id, options))
   }
 
@@ -197,7 +196,7 @@ export class Db {
 
   /** Accounts and transfers. */
   bank(options?: BankOptions): Bank {
-    warnOfOptions(this.clerk, options, KNOWN.bank, 'bank')
+    checkOptions(options, KNOWN.bank, 'bank')
     return new Bank(this.clerk, this.ports, options)
   }
 
@@ -226,7 +225,7 @@ export class Db {
    * can end the wait for the store early, but `close` still resolves.
    */
   async close(options?: Options): Promise<void> {
-    warnOfOptions(this.clerk, options, KNOWN.call, 'close')
+    checkOptions(options, KNOWN.call, 'close')
     const budget = new Budget(this.clerk, this.ports, options)
     const released = within(this.clerk.clock, FAREWELL_MS, heldResourcesOf(this.clerk).giveAllBack())
     // Resources that could not be released expire in the store.

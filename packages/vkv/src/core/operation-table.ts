@@ -8,6 +8,7 @@ import * as denials from './access/operation-denial.js'
 import { applyEtcd } from './etcd/apply.js'
 import { putDirectly } from './etcd/direct-put.js'
 import { applyDeleteRange } from './native/apply-delete-range.js'
+import { applyExpire } from './native/apply-expire.js'
 import { applyIncrement } from './native/apply-increment.js'
 import { applyTxn } from './native/apply-txn.js'
 import { applyWrite } from './native/apply-write.js'
@@ -19,6 +20,7 @@ import * as cache from './wire/operations/cache-operations.js'
 import { OP_DELETE_RANGE } from './wire/operations/delete-range.js'
 import { someStep } from './wire/etcd/model.js'
 import * as etcd from './wire/etcd/requests.js'
+import { OP_EXPIRE } from './wire/operations/expire.js'
 import { OP_ONCE } from './wire/operations/idempotency.js'
 import { hasTtl, OP_INCREMENT } from './wire/operations/increment.js'
 import { OP_MERGE } from './wire/operations/merge-operations.js'
@@ -113,6 +115,7 @@ const ROWS: Readonly<Record<number, Operation>> = {
     denial: denials.mergeDenial,
   },
   [OP_INCREMENT]: { name: 'increment', apply: applyIncrement, denial: denials.incrementDenial, readsTime: hasTtl },
+  [OP_EXPIRE]: { name: 'expire', apply: applyExpire, denial: denials.expireDenial, readsTime: always },
   [OP_DELETE_RANGE]: {
     name: 'deleteRange',
     apply: (op, index, b, store, out, changes) => applyDeleteRange(op.deleteRange, index, b, store, out, changes),

@@ -1,4 +1,4 @@
-// Traces a call, names it in a timeout, and warns about its options.
+// Traces a call, and names it in a timeout.
 import { CoppiceError, type ErrorCode } from '@coppice/protocol'
 import type { ClerkLike } from '../api.js'
 import { SHED } from './failures.js'
@@ -6,8 +6,6 @@ import { SHED } from './failures.js'
 /** The codes of a call whose time has run out. Their stack traces show only a timer. */
 const TIMEOUTS: ReadonlySet<ErrorCode> = new Set(['TIMEOUT', 'UNAVAILABLE', 'OVERLOADED'])
 const MAX_KEY_CHARS = 64
-/** Bounds the memory and the output of a program that passes data where options belong. */
-const MAX_WARNINGS = 100
 
 /**
  * Runs one call of the public API, which starts synchronously. `key` is evaluated only for a trace or a timeout, and
@@ -60,25 +58,4 @@ export function inContext<Args extends unknown[], Result>(
   callback: (...args: Args) => Result,
 ): (...args: Args) => Result {
   return diagnostics?.bind?.(callback) ?? callback
-}
-
-const warned = new Set<string>()
-
-/**
- * Warns once of each unknown option. This is for calls that ignored unknown options in an earlier release, and
- * therefore cannot reject them.
- * @internal
- */
-export function warnOfOptions(
-  { diagnostics }: Pick<ClerkLike, 'diagnostics'>,
-  options: object | undefined,
-  known: ReadonlySet<string>,
-  what: string,
-): void {
-  for (const name in options) {
-    if (known.has(name) || diagnostics === undefined || warned.size >= MAX_WARNINGS) continue
-    const message = `${what}: the unknown option ${JSON.stringify(name)} is ignored; the options are ${[...known].join(', ')}`
-    if (!warned.has(message)) diagnostics.warn(message)
-    warned.add(message)
-  }
 }

@@ -1,4 +1,5 @@
 // coppice kv ls and kv count: list and count keys.
+import { definedOptions } from '@coppice/protocol'
 import { Option, type Command } from 'commander'
 import type { RangeOptions } from '@coppice/vkv'
 import { shellOption } from '../../base/command-line.js'
@@ -124,5 +125,5 @@ function spanOptions(command: Command): Command {
 }
 
 function spanOf(prefix: string, { start, after, end, through }: SpanFlags): RangeOptions<Uint8Array> {
-  return { prefix, start, after, end, through }
+  return definedOptions({ prefix, start, after, end, through })
 }

@@ -1,4 +1,5 @@
 // coppice kv: the key-value store from a shell.
+import { definedOptions } from '@coppice/protocol'
 import { existsSync } from 'node:fs'
 import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import { InvalidArgumentError, type Command } from 'commander'
@@ -77,7 +78,7 @@ function addPut(kv: Command): void {
         if (value?.startsWith('@') === true && existsSync(value.slice(1)))
           warn('a value that begins with @ is stored as it is; use --file to store the content of the file')
         const { ifVersion, ifAbsent, ttl, idempotencyKey } = flags
-        const options = { ttl, idempotencyKey, ifVersion, ifAbsent }
+        const options = definedOptions({ ttl, idempotencyKey, ifVersion, ifAbsent })
         const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.put(key, bytes, options))
         if ('ok' in result) return showConditional(settings.output === 'json', key, result)
         if (settings.output === 'json') printJson({ key, version: result.version })

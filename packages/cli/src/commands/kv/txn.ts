@@ -1,4 +1,5 @@
 // coppice txn: runs a transaction from a file.
+import { definedOptions } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import type { Db, KvEntry, Written } from '@coppice/vkv'
@@ -60,7 +61,8 @@ function commit(db: Db, script: TxnScript) {
   const txn = db.kv.bytes.txn()
   for (const { key, value, valueBase64, valueNot, ...condition } of script.if) {
     const given = value === undefined && valueBase64 === undefined ? undefined : bytesOfValue({ value, valueBase64 })
-    txn.if(key, { ...condition, value: given, valueNot: valueNot === undefined ? undefined : Buffer.from(valueNot) })
+    const other = valueNot === undefined ? undefined : Buffer.from(valueNot)
+    txn.if(key, definedOptions({ ...condition, value: given, valueNot: other }))
   }
   addSteps(txn, script.then)
   txn.else((branch) => {

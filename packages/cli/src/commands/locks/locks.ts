@@ -1,4 +1,5 @@
 // coppice locks and coppice unlock: list the holders of locks and semaphores, and release one by force.
+import { definedOptions } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, LockInfo } from '@coppice/vkv'
 import type { Command } from 'commander'
@@ -87,7 +88,7 @@ Example:
       const token = isFencingToken ? Number(flags.token) : undefined
       const settings = settingsOf(isFencingToken ? { ...flags, token: undefined } : flags)
       const released = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        if (await db.releaseLock(name, { token })) return true
+        if (await db.releaseLock(name, definedOptions({ token }))) return true
         const permits = (await permitsOf(db, name)).filter((permit) => token === undefined || permit.token === token)
         if (token === undefined && permits.length > 1) {
           if (settings.output === 'json') printJson({ name, released: false })

@@ -1,9 +1,9 @@
 // Applies the `timeout` and the `signal` of one call to all of its phases: waiting for earlier calls, connecting, saving,
 // running `onConflict`, and each request to the store. The package cannot use the `Deadline` of @coppice/protocol: pages
 // written for earlier releases load it with an import map that names no other package of Coppice.
-import { CopiesError } from '../copies-error.js'
+import { CopiesError, refuseOptions } from '../copies-error.js'
 import type { CallOptions, CallSignal } from './merge-store.js'
-import { warnOfOptions, type CopyPorts } from '../ports.js'
+import type { CopyPorts } from '../ports.js'
 
 /** A timer with a longer delay would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -16,7 +16,7 @@ export class Deadline {
   readonly #endMs: number
 
   constructor(ports: CopyPorts, { signal, timeout, ...unknown }: CallOptions) {
-    warnOfOptions(ports, unknown)
+    refuseOptions(unknown)
     this.signal = checkedSignal(signal)
     this.#ports = ports
     this.#endMs = timeout === undefined ? Infinity : ports.monotonicMs() + timeoutMsOf(timeout)

@@ -2,7 +2,7 @@
 // client crashes at any step, the next client that finds the expired lock finishes or undoes the transfer. No money is
 // created or lost.
 import { CoppiceError, utf8Of, type Index, type Duration } from '@coppice/protocol'
-import { warnOfOptions, drainOf, type ClerkLike } from '@coppice/clerk/core'
+import { drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { BANK_LOCK_PREFIX } from '../../core/store/locks/lock-record.js'
 import { encodeGetMany } from '../../core/wire/queries/queries.js'
 import { decodeManyReply } from '../../core/wire/replies/replies.js'
@@ -22,7 +22,7 @@ import type { HeldLock } from '../locks/lock.js'
 import { giveBackUnused } from '../locks/admission.js'
 import { acquireLocks } from '../locks/several-locks.js'
 import type { KvPorts } from '../ports.js'
-import { KNOWN } from '../calls/known-options.js'
+import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { isIntegerFrom } from '../values/integers.js'
 
 /** Options of a bank. */
@@ -90,7 +90,7 @@ export class Bank {
    * accounts then finishes or undoes the transfer.
    */
   async transfer(source: string, target: string, amount: number, options?: Options): Promise<TransferResult> {
-    warnOfOptions(this.#clerk, options, KNOWN.call, 'transfer')
+    checkOptions(options, KNOWN.call, 'transfer')
     if (source === target) throw bankError('source and target are the same account', 'INVALID_ARGUMENT')
     if (!isIntegerFrom(1, amount)) {
       throw bankError(`the amount must be a positive integer, not ${amount}`, 'INVALID_ARGUMENT')
@@ -161,7 +161,7 @@ export class Bank {
    * number of transfers that were finished or undone.
    */
   async recover(options?: Options): Promise<number> {
-    warnOfOptions(this.#clerk, options, KNOWN.call, 'recover')
+    checkOptions(options, KNOWN.call, 'recover')
     const budget = new Budget(this.#clerk, this.#ports, options)
     let recovered = 0
     for (const { intent } of await this.#intents(budget)) {
@@ -175,7 +175,7 @@ export class Bank {
    * ones.
    */
   async audit(options: Options = {}): Promise<Audit> {
-    warnOfOptions(this.#clerk, options, KNOWN.call, 'audit')
+    checkOptions(options, KNOWN.call, 'audit')
     const budget = new Budget(this.#clerk, this.#ports, { ...options, timeout: options.timeout ?? '60s' })
     let recovered = 0
     for (;;) {

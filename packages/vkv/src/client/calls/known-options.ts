@@ -1,4 +1,5 @@
-// Rejects unknown options. If a misspelt `ttl` were ignored, a key that should expire would stay forever.
+// The options that each call knows. If a misspelt `ttl` were ignored, a key that should expire would stay forever.
+import { checkOptions as checkNames } from '@coppice/protocol'
 import { checkFunction, invalid, kindOf } from '../values/codecs.js'
 
 const CALL = ['signal', 'timeout']
@@ -18,6 +19,7 @@ export const KNOWN = {
   delete: new Set([...CALL, ...ONCE, 'ifVersion']),
   update: new Set([...CALL, ...LIFETIME, ...ONCE]),
   increment: new Set([...CALL, ...ONCE, 'ttl']),
+  expire: new Set([...CALL, 'ordered']),
   count: new Set([...READ, ...SPAN]),
   deleteRange: new Set([...CALL, ...SPAN, 'ordered']),
   range: new Set([...READ, ...SPAN, 'limit', 'reverse', 'pageSize', 'at', 'onInvalid']),
@@ -48,19 +50,24 @@ export const KNOWN = {
 // Every call that can time out can also fail fast.
 for (const names of Object.values(KNOWN)) if (names.has('timeout')) names.add('failFast')
 
-/**
- * Throws INVALID_ARGUMENT for an unknown option, or for options that are not an object. The error names the mistake.
- */
+/** The conditions and bounds, which an undefined value would remove, with what their callers may have meant. */
+const NARROWING: ReadonlyMap<string, string> = new Map([
+  ['ifVersion', 'a version, which is 0 for a missing key'],
+  ['ifAbsent', 'true or false'],
+  ['prefix', "a prefix, which is '' for all keys"],
+  ['start', "a key, or '' to begin at the first key"],
+  ['after', "a key, or '' to begin at the first key"],
+  ['end', 'a key'],
+  ['through', 'a key'],
+  ['token', 'a fencing token'],
+])
+
+/** Throws INVALID_ARGUMENT for an unknown option, and for a condition or a bound that is present but undefined. */
 export function checkOptions(options: object | undefined, known: ReadonlySet<string>, what: string): void {
   if (options === undefined) return
-  if (typeof options !== 'object' || options === null || Array.isArray(options))
-    throw invalid(`${what}: options must be an object, not ${kindOf(options)}`)
-  for (const name in options) {
-    if (!known.has(name)) throw invalid(`${what}: unknown option "${name}"; the options are ${[...known].join(', ')}`)
-    if (name !== 'onInvalid' && name !== 'suspend') continue
-    const value: unknown = Reflect.get(options, name)
-    if (value === undefined) continue
-    if (name === 'onInvalid') checkFunction(value, name)
-    else if (typeof value !== 'boolean') throw invalid(`${what}: suspend must be true or false, not ${kindOf(value)}`)
-  }
+  checkNames(options, known, what, NARROWING)
+  const { onInvalid, suspend } = options as { readonly onInvalid?: unknown; readonly suspend?: unknown }
+  if (onInvalid !== undefined) checkFunction(onInvalid, 'onInvalid')
+  if (suspend !== undefined && typeof suspend !== 'boolean')
+    throw invalid(`${what}: suspend must be true or false, not ${kindOf(suspend)}`)
 }

@@ -10,7 +10,7 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import { warnOfOptions, observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
+import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease, encodeRenew } from '../../core/wire/operations/lock-operations.js'
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { decodeDone } from '../../core/wire/replies/replies.js'
@@ -21,7 +21,7 @@ import { lockTtlMs } from './lock-ttl.js'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 import { textKv, type Kv } from '../kv/kv.js'
 import type { KvPorts } from '../ports.js'
-import { KNOWN } from '../calls/known-options.js'
+import { checkOptions, KNOWN } from '../calls/known-options.js'
 
 /** The number of renewals per ttl. */
 const RENEWALS = 4
@@ -215,7 +215,7 @@ export class HeldLock {
   }
 
   async #extend(ttl: Duration | undefined, value: Uint8Array | undefined, options?: Options): Promise<void> {
-    warnOfOptions(this.#clerk, options, KNOWN.call, 'extend')
+    checkOptions(options, KNOWN.call, 'extend')
     const ttlMs = ttl === undefined ? this.#ttlMs : lockTtlMs(ttl)
     await observed(
       this.#clerk,
@@ -277,7 +277,7 @@ export class HeldLock {
    * most a second. It fails only if the store has not answered while the lock still lasts, and can then be repeated.
    */
   async release(options?: Options): Promise<void> {
-    warnOfOptions(this.#clerk, options, KNOWN.call, 'release')
+    checkOptions(options, KNOWN.call, 'release')
     // Do not release a detached lock. Another process now holds it with the same token, so the request would release
     // that process's lock.
     if (this.#detached || this.#failed) return

@@ -10,7 +10,7 @@ import { lockInfoOf, withSemaphores, type LockInfo } from './lock-info.js'
 
 /** Options of the list of locks. */
 export interface ListLocksOptions extends Options {
-  readonly prefix?: string | undefined
+  readonly prefix?: string
   /** Lists each semaphore as one entry, in place of the locks of its permits and its queue. Default false. */
   readonly semaphores?: boolean | undefined
 }

@@ -43,7 +43,7 @@ export interface LockOptions extends Options, SuspendOptions {
    * The fencing token of a lock that another process has detached. If given, the call takes that lock over. The call
    * does not wait, and fails with LOCK_LOST if the lock is no longer held with this token.
    */
-  readonly token?: Index | undefined
+  readonly token?: Index
 }
 
 const OWNER_BYTES = 16

@@ -45,7 +45,7 @@ export async function takeOver(
 /** Options of `releaseLock`. */
 export interface ReleaseOptions extends Options {
   /** Releases the lock only if it is held with this fencing token. */
-  readonly token?: Index | undefined
+  readonly token?: Index
 }
 
 /**

@@ -2,7 +2,7 @@
 // keep-alive. The keys that are bound to the session are then deleted. The session's signal is aborted before any other
 // client can see that the keys are gone.
 import { CoppiceError, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
-import { warnOfOptions, type CallOptions, type ClerkLike } from '@coppice/clerk/core'
+import { type CallOptions, type ClerkLike } from '@coppice/clerk/core'
 import { END_CLOSED } from '../../core/wire/changes.js'
 import { decodeDone } from '../../core/wire/replies/replies.js'
 import { encodeEndSession } from '../../core/wire/operations/session-operations.js'
@@ -10,7 +10,7 @@ import { Budget, type Options } from '../calls/budget.js'
 import { Hold, type HoldState } from '../calls/hold.js'
 import { paramsOf, safeSessionMs } from '../calls/safe-time.js'
 import type { KvPorts } from '../ports.js'
-import { KNOWN } from '../calls/known-options.js'
+import { checkOptions, KNOWN } from '../calls/known-options.js'
 
 const ENDED = { code: 'SESSION_ENDED', outcome: 'unknown' } as const
 
@@ -122,7 +122,7 @@ export class Session {
    * it waits for at most a second. It fails only if the store has not answered while the session still lasts.
    */
   async close(options?: Options): Promise<void> {
-    warnOfOptions(this.#clerk, options, KNOWN.call, 'close')
+    checkOptions(options, KNOWN.call, 'close')
     const budget = new Budget(this.#clerk, this.#ports, options)
     if (this.#failed) return
     const end = (): void => this.lose('it was closed')

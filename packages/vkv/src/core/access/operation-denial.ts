@@ -23,6 +23,14 @@ export function incrementDenial(op: ParsedOperation, b: Uint8Array, allowed: All
   )
 }
 
+export function expireDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  return (
+    scopeDenial(allowed, 'expire', 'write') ??
+    nameDenial(allowed, 'expire', b, op.keyStart, op.keyEnd) ??
+    guardsDenial(allowed, b, op.guardsAt, op.guards)
+  )
+}
+
 export function lockDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   return scopeDenial(allowed, 'a lock', 'lock') ?? nameDenial(allowed, 'lock', b, op.keyStart, op.keyEnd)
 }

@@ -1,5 +1,4 @@
-// The session of a key, which an entry query returns in place of the value on request. Only the dashboard's routes ask
-// for it, each at its own replica.
+// The session of a key, which an entry query returns in place of the value on request.
 //
 //   u53 session · u53 its ttl · i64 etcd lease (0: none)        empty if the key has no session
 import { readU53, type Index, type Millis, type Writer } from '@coppice/protocol'

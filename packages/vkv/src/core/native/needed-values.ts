@@ -5,6 +5,7 @@ import { MAX_LEASED_VALUE_BYTES } from '../store/cache-leases.js'
 import type { KeyStore } from '../store/key-store.js'
 import type { Table } from '../table/table.js'
 import { LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.js'
+import { OP_EXPIRE } from '../wire/operations/expire.js'
 import { jsonConditionsOf } from '../wire/operations/json-conditions.js'
 import { OP_MERGE } from '../wire/operations/merge-operations.js'
 import { readU16 } from '../wire/operation-parts.js'
@@ -39,6 +40,8 @@ export function decidingValues(op: ParsedOperation, b: Uint8Array, store: KeySto
       return isNext && succeeds(op.txn, b, store) !== undefined
         ? []
         : [...comparedValues(op, b, keys), ...jsonValues(op, b, keys)]
+    case OP_EXPIRE:
+      return storedAt(keys, b, op.keyStart, op.keyEnd)
     case OP_MERGE: {
       const edits = op.merge.edits.filter(({ keyStart, keyEnd }) => merges.has(b, keyStart, keyEnd))
       return upTo(

@@ -45,6 +45,8 @@ export const SINCE_QUOTAS = 12
 export const SINCE_TOKEN_LIMITS = 12
 /** A condition can compare two JSON texts by their meaning. */
 export const SINCE_JSON = 12
+/** An operation changes the TTL of a key without sending its value. */
+export const SINCE_EXPIRE = 13
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 13

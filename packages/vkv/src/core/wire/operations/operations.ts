@@ -13,6 +13,7 @@ import { MAX_TTL_MS, MAX_VALUE_BYTES, readU32, readU53, Writer, type Index } fro
 import { cacheOperationProblem, isCacheOperation } from './cache-operations.js'
 import { OP_DELETE_RANGE, ParsedDeleteRange } from './delete-range.js'
 import { isEtcdOperation, OP_ETCD_ENABLE, parseEtcdRequest, type EtcdRequest } from '../etcd/requests.js'
+import { OP_EXPIRE, parseExpire } from './expire.js'
 import { OP_ONCE, parseOnce } from './idempotency.js'
 import { OP_INCREMENT, parseIncrement } from './increment.js'
 import { OP_MERGE, ParsedMerge } from './merge-operations.js'
@@ -25,6 +26,7 @@ import { isSessionOperation, OP_OPEN_STICKY_SESSION, parseSessionOperation } fro
 import {
   SINCE_DELETED_RANGES,
   SINCE_ETCD,
+  SINCE_EXPIRE,
   SINCE_FIRST,
   SINCE_INCREMENTS,
   SINCE_JSON,
@@ -240,6 +242,9 @@ export class ParsedWrite {
       case OP_INCREMENT:
         this.since = SINCE_INCREMENTS
         return parseIncrement(this, b, start, end)
+      case OP_EXPIRE:
+        this.since = SINCE_EXPIRE
+        return parseExpire(this, b, start, end)
       default:
         return this.parseOther(b, start, end)
     }

@@ -1,4 +1,5 @@
 // Lists the keys that an operation may write. For a transaction, the keys of both branches are included.
+import { OP_EXPIRE } from './expire.js'
 import { OP_INCREMENT } from './increment.js'
 import { OP_MERGE } from './merge-operations.js'
 import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation, type ParsedWrite } from './operations.js'
@@ -8,7 +9,7 @@ import { OP_TXN, OP_TXN_TIMED } from './txn-operations.js'
 
 /**
  * Visits each key that the operation may write. `op` was parsed from `b`. A range deletion lists no individual keys, so
- * nothing is visited for it. With `only`, the keys that it can only delete are left out.
+ * nothing is visited for it. With `only`, the keys that it cannot give a new value are left out.
  */
 export function eachWrittenKey(
   op: ParsedWrite | ParsedOperation,
@@ -18,6 +19,7 @@ export function eachWrittenKey(
 ): void {
   switch (op.kind) {
     case OP_DELETE:
+    case OP_EXPIRE:
     case OP_COND_PUT:
       if (only === undefined || (op.kind === OP_COND_PUT && op.hasNext)) visit(op.keyStart, op.keyEnd)
       return
