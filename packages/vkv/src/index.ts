@@ -1,9 +1,8 @@
 // @coppice/vkv: the client of the key-value store for Node. It loads no server code and no lmdb. The `reference`
 // directive below declares `Symbol.asyncDispose` for users whose own TypeScript settings do not include it.
 /// <reference lib="esnext.disposable" preserve="true" />
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { checkConnectOptions, connectClerk, openClerk, type ClusterUrl, type ConnectOptions } from '@coppice/clerk'
-import { holdProcess, nodeText, processName, type Dial } from '@coppice/runtime'
+import { holdProcess, newAsyncContext, nodeText, processName, type Dial } from '@coppice/runtime'
 import type { Kv } from './client/kv/kv.js'
 import type { HeldLock, LockOptions } from './client/locks/lock.js'
 import { Db as PortableDb, type ClosableClerk } from './client/db.js'
@@ -249,7 +248,7 @@ export function openOrUse(
 const NODE_PORTS: KvPorts = {
   text: nodeText,
   newAbort: deadlineAbortController,
-  newContext: () => new AsyncLocalStorage(),
+  newContext: newAsyncContext,
   hold: holdProcess,
   processName,
 }

@@ -18,3 +18,6 @@ export const diagnostics: Diagnostics = {
   // oxlint-disable-next-line no-console
   warn: (message) => console.warn(message),
 }
+
+/** A page cannot carry a value through the awaits of a function. */
+export const newAsyncContext = undefined
