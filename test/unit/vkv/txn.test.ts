@@ -401,3 +401,17 @@ test('the prefixes of nested typed views are concatenated', async () => {
   expect(await world.run(inner.bytes.getEntry(bytes('n')))).toEqual({ key: bytes('n'), value: bytes('1'), version: 1 })
   expect(await world.run(failed(inner.get('')))).toMatchObject({ code: 'INVALID_ARGUMENT' })
 })
+
+test('a builder stays in its view after in(), and both builders add to one transaction', async () => {
+  const world = new World(1)
+  const kv = textKv(world.client(), world.ports)
+  const txn = kv.prefix('order/').txn()
+  const audit = txn.in(kv.prefix('audit/'))
+  audit.put('1', 'placed')
+  txn.put('7', 'open')
+  audit.check('0', 0).put('2', 'paid')
+  expect((await world.run(txn.dynamic().commit())).results).toHaveLength(3)
+  expect(await world.run(kv.keys().toArray())).toEqual(['audit/1', 'audit/2', 'order/7'])
+  audit.check('1', 0)
+  expect(await world.run(txn.commit())).toMatchObject({ ok: false, failed: 'audit/1' })
+})
