@@ -222,3 +222,47 @@ test('new operations in a log of an older version change nothing', () => {
     expect(machine.keys.count).toBe(0)
   }
 })
+
+test('an increment in a transaction is applied with its other steps, or not at all', async () => {
+  const { world, kv } = setUp()
+  const first = await world.run(kv.txn().put('order', 'paid').increment('sum', 5, { ttl: 1_000 }).get('sum').commit())
+  expect(first.results.slice(1)).toEqual([
+    { value: 5, version: first.version, next: first.next, ttlMs: 1_000 },
+    undefined,
+  ])
+  const failing = kv.txn().check('order', 0).increment('sum', 7)
+  const second = await world.run(failing.else((t) => t.increment('misses').increment('misses', -3)).commit())
+  expect(second).toMatchObject({ ok: false, results: [{ value: -2 }, { value: -2 }] })
+  expect(await world.run(kv.getMany(['sum', 'misses']))).toEqual(['5', '-2'])
+  await world.pass(600)
+  await world.run(kv.txn().increment('sum', 1, { ttl: 1_000 }).commit())
+  await world.pass(500)
+  expect(await world.run(kv.has('sum'))).toBe(false)
+})
+
+test.each(['text', String(Number.MAX_SAFE_INTEGER)])(
+  'a transaction that increments %j writes nothing',
+  async (value) => {
+    const { world, kv } = setUp()
+    await world.run(kv.put('bad', value))
+    const error = { code: 'CONFLICT', outcome: 'not-applied', message: expect.stringContaining('"bad"') as string }
+    await expect(world.run(kv.txn().put('a', '1').increment('b').increment('bad').commit())).rejects.toMatchObject(
+      error,
+    )
+    expect(await world.run(kv.getMany(['a', 'b', 'bad']))).toEqual([undefined, undefined, value])
+  },
+)
+
+test('a transaction with an idempotency key increments once', async () => {
+  const { world, kv } = setUp()
+  const commit = () => world.run(kv.txn().increment('a', 2).commit({ idempotencyKey: 'once' }))
+  expect(await commit()).toEqual(await commit())
+  expect(await world.run(kv.get('a'))).toBe('2')
+})
+
+test('a transaction cannot both increment a key and put or delete it', () => {
+  const { kv } = setUp()
+  expect(() => kv.txn().put('a', '1').increment('a')).toThrow('cannot be both incremented and put or deleted')
+  expect(() => kv.txn().increment('a').delete('a')).toThrow('cannot be both incremented and put or deleted')
+  expect(() => kv.txn().increment('a', 0.5)).toThrow('is not an integer')
+})

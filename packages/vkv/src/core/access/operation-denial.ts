@@ -166,6 +166,7 @@ function stepsDenial(
     const what = `step ${i} of a transaction${branch === 'failure' ? "'s else" : ''}`
     const denial =
       scopeDenial(allowed, what, steps.kind === STEP_GET ? 'read' : 'write') ??
+      (steps.by === undefined ? undefined : scopeDenial(allowed, what, 'read')) ??
       nameDenial(allowed, `${what}, on`, b, steps.keyStart, steps.keyEnd)
     if (denial !== undefined) return denial
   }

@@ -1,9 +1,10 @@
 // Adds to a number that a key stores as decimal text (PROTOCOL 9). A rejected increment leaves the key unchanged. A
 // missing key counts as 0 and is created with the operation's TTL. An existing key keeps its expiry time.
-import { Writer, type Index } from '@coppice/protocol'
+import { Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
+import type { Table } from '../table/table.js'
 import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from '../wire/operations/increment.js'
 import type { ParsedOperation } from '../wire/operations/operations.js'
 import { WRITE_FENCED, WRITE_MERGEABLE } from '../wire/replies/replies.js'
@@ -34,19 +35,37 @@ export function applyIncrement(
   }
   if (store.merges.has(b, keyStart, keyEnd)) return refuse(out, WRITE_MERGEABLE)
   const handle = keys.find(b, keyStart, keyEnd)
-  const before = handle === 0 ? 0 : keys.valueLengthOf(handle) > MAX_DIGITS ? undefined : numberIn(keys.valueOf(handle))
+  const before = numberAt(keys, handle)
   if (before === undefined) return refuse(out, INCREMENT_NO_NUMBER)
   const sum = before + op.by
   if (!Number.isSafeInteger(sum)) return refuse(out, INCREMENT_OUT_OF_RANGE)
   if (!caches.idle && caches.blocks(index, elapsedMs, b, keyStart, keyEnd, out, changes)) return false
-  const w = new Writer(keyEnd - keyStart + MAX_DIGITS)
-  w.rawRange(b, keyStart, keyEnd)
-  const nameEnd = w.length
-  for (const digit of String(sum)) w.u8(digit.charCodeAt(0))
-  const ttlMs = handle === 0 ? op.ttlMs : KEPT_TTL
-  store.put(handle, index, w.buffer, 0, nameEnd, nameEnd, w.length, ttlMs, 0, changes)
+  putNumber(store, handle, index, b.subarray(keyStart, keyEnd), sum, op.ttlMs, changes)
   writeCounted(out, index, handle !== 0, sum, lifetimes.ttlMs(b, keyStart, keyEnd, elapsedMs))
   return true
+}
+
+/** Returns the number in a record, 0 for a missing key, or undefined if the value is not a safe integer. */
+export function numberAt(keys: Table, handle: number): number | undefined {
+  if (handle === 0) return 0
+  return keys.valueLengthOf(handle) > MAX_DIGITS ? undefined : numberIn(keys.valueOf(handle))
+}
+
+/** Writes the result of an increment. `handle` is the latest result of `find` for the key. */
+export function putNumber(
+  store: KeyStore,
+  handle: number,
+  index: Index,
+  key: Uint8Array,
+  sum: number,
+  newTtlMs: Millis,
+  changes: ChangeSink,
+): void {
+  const w = new Writer(key.length + MAX_DIGITS)
+  w.raw(key)
+  for (const digit of String(sum)) w.u8(digit.charCodeAt(0))
+  const ttlMs = handle === 0 ? newTtlMs : KEPT_TTL
+  store.put(handle, index, w.buffer, 0, key.length, key.length, w.length, ttlMs, 0, changes)
 }
 
 function refuse(out: Writer, status: number): false {

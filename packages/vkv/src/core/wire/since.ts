@@ -47,6 +47,8 @@ export const SINCE_TOKEN_LIMITS = 12
 export const SINCE_JSON = 12
 /** An operation changes the TTL of a key without sending its value. */
 export const SINCE_EXPIRE = 13
+/** A transaction can have increments. */
+export const SINCE_INCREMENT_STEPS = 13
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 13

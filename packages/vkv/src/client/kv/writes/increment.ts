@@ -1,7 +1,7 @@
 // Adds to a number in the store, in one atomic operation.
-import { CoppiceError, type Index, type Millis } from '@coppice/protocol'
+import { CoppiceError, type Index, type Millis, type TextPort } from '@coppice/protocol'
 import { decodeIncrementReply, encodeIncrement } from '../../../core/wire/operations/increment.js'
-import type { Budget } from '../../calls/budget.js'
+import type { Budget, Tried } from '../../calls/budget.js'
 import { invalid, shown } from '../../values/codecs.js'
 import { fencedError } from './fenced.js'
 import type { IncrementOptions } from '../kv-types.js'
@@ -29,28 +29,46 @@ export async function increment(
   options: IncrementOptions,
   budget: Budget,
 ): Promise<Counted> {
-  if (!Number.isSafeInteger(by)) throw invalid(`increment: ${String(by)} is not an integer below 2^53`)
-  const ttlMs = options.ttl === undefined || options.ttl === null ? undefined : ttlMsOf(options.ttl, 'ttl')
+  const ttlMs = checkedIncrement(by, options)
   const operation = underKey(encodeIncrement(key, by, ttlMs, guards), options, text)
   const reply = await submitOperation(clerk, operation, budget, WHAT, decodeIncrementReply)
   switch (reply.kind) {
-    case 'counted': {
-      const { value, version } = reply
-      const counted = { value, version, next: version + 1 }
-      return reply.ttlMs === undefined ? counted : { ...counted, ttlMs: reply.ttlMs }
-    }
+    case 'counted':
+      return countedOf(reply.value, reply.version, reply.ttlMs)
     case 'fenced':
       throw fencedError(text, WHAT, guards[reply.guard]!, reply.fence, budget.tried)
     case 'noNumber':
-    case 'outOfRange': {
-      const why =
-        reply.kind === 'noNumber'
-          ? 'has a value that is not an integer; write one, or delete the key'
-          : `cannot be incremented by ${by}, because the result would not be a safe integer; the value is unchanged`
-      const details = { code: 'CONFLICT', outcome: 'not-applied', ...budget.tried } as const
-      throw new CoppiceError(`increment: key ${shown(key, text)} ${why}`, details)
-    }
+    case 'outOfRange':
+      throw notCounted(reply.kind, key, text, budget.tried)
     default:
       throw refusal(reply, WHAT, budget.tried)
   }
+}
+
+/** Checks the arguments of an increment, and returns its ttl. */
+export function checkedIncrement(by: number, options: Pick<IncrementOptions, 'ttl'>): Millis | undefined {
+  if (!Number.isSafeInteger(by)) throw invalid(`increment: ${String(by)} is not an integer below 2^53`)
+  return options.ttl === undefined || options.ttl === null ? undefined : ttlMsOf(options.ttl, 'ttl')
+}
+
+export function countedOf(value: number, version: Index, ttlMs: Millis | undefined): Counted {
+  const counted = { value, version, next: version + 1 }
+  return ttlMs === undefined ? counted : { ...counted, ttlMs }
+}
+
+export function notCounted(
+  kind: 'noNumber' | 'outOfRange',
+  key: Uint8Array,
+  text: TextPort,
+  tried: Tried,
+): CoppiceError {
+  const why =
+    kind === 'noNumber'
+      ? 'has a value that is not an integer; write one, or delete the key'
+      : 'cannot be incremented, because the result would not be a safe integer; the value is unchanged'
+  return new CoppiceError(`increment: key ${shown(key, text)} ${why}`, {
+    code: 'CONFLICT',
+    outcome: 'not-applied',
+    ...tried,
+  })
 }

@@ -11,12 +11,16 @@ export const STEP_PUT_LASTING = 4
 
 /** A put that keeps the key's expiry time, and optionally binds it to another session. */
 export const STEP_PUT_KEEPING = 5
+/** A put of the key's number plus an amount. Its TTL applies only to a new key. */
+export const STEP_INCREMENT = 6
 
 /** A TTL value meaning that the key keeps its expiry time. */
 export const KEPT_TTL: Millis = -1
 
 /** The encoded size of a TTL and a session. */
 export const LIFETIME_BYTES = 16
+/** The encoded size of an increment's TTL, sign and amount. */
+export const INCREMENT_BYTES = 17
 
 /** The current step, as positions in its buffer. Instances are reused, so that iterating allocates nothing. */
 export class StepCursor {
@@ -30,6 +34,8 @@ export class StepCursor {
   /** The TTL of a put: 0 for none, or KEPT_TTL to keep the current one. */
   ttlMs: Millis = 0
   session: Index = 0
+  /** The amount, if the put is an increment. It then has no value. */
+  by: number | undefined = undefined
   #at = 0
   #left = 0
 
@@ -51,9 +57,17 @@ export class StepCursor {
     this.keyEnd = at
     this.ttlMs = 0
     this.session = 0
+    this.by = undefined
     if (kind === STEP_DELETE || kind === STEP_GET) {
       this.kind = kind
       this.#at = at
+      return true
+    }
+    this.kind = STEP_PUT
+    if (kind === STEP_INCREMENT) {
+      this.ttlMs = readU53(b, at)
+      this.by = b[at + 8] === 0 ? readU53(b, at + 9) : -readU53(b, at + 9)
+      this.#at = at + INCREMENT_BYTES
       return true
     }
     if (kind === STEP_PUT_LASTING) {
@@ -65,7 +79,6 @@ export class StepCursor {
       this.session = readU53(b, at)
       at += 8
     }
-    this.kind = STEP_PUT
     this.valueStart = at + 4
     this.valueEnd = at + 4 + readU32(b, at)
     this.#at = this.valueEnd

@@ -6,6 +6,7 @@
 //                    u8 9 · u16 n · start · u16 n · end · u8 start is exclusive · u53 since · u32 keys
 //   step:            u8 kind · u16 n · key · [u53 ttlMs · u53 session] · [u32 n · value]      0: none; not both may be 0
 //                    u8 5 · u16 n · key · u53 session · u32 n · value                         keeps the TTL; session 0 keeps the session
+//                    u8 6 · u16 n · key · u53 ttlMs · u8 negative · u53 amount                an increment
 //
 // A transaction with a TTL has its own kind, so that the first byte shows whether it depends on the log time.
 //
@@ -25,11 +26,13 @@ import {
   type Guard,
 } from '../operation-parts.js'
 import { boundEnd } from '../queries/queries.js'
-import { SINCE_FIRST, SINCE_INCREMENTS, SINCE_JSON, SINCE_PATTERNS } from '../since.js'
+import { SINCE_FIRST, SINCE_INCREMENT_STEPS, SINCE_INCREMENTS, SINCE_JSON, SINCE_PATTERNS } from '../since.js'
 import {
+  INCREMENT_BYTES,
   LIFETIME_BYTES,
   STEP_DELETE,
   STEP_GET,
+  STEP_INCREMENT,
   STEP_PUT,
   STEP_PUT_KEEPING,
   STEP_PUT_LASTING,
@@ -115,6 +118,7 @@ export type Step =
       /** The new session, or 0 to keep the key's current one. */
       readonly session: Index
     }
+  | { readonly kind: typeof STEP_INCREMENT; readonly key: Uint8Array; readonly by: number; readonly ttlMs: Millis }
   | { readonly kind: typeof STEP_DELETE | typeof STEP_GET; readonly key: Uint8Array }
 
 export interface TxnOperation {
@@ -152,6 +156,11 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
         w.u53(step.ttlMs)
         w.u53(step.session)
       } else if (step.kind === STEP_PUT_KEEPING) w.u53(step.session)
+      else if (step.kind === STEP_INCREMENT) {
+        w.u53(step.ttlMs)
+        w.u8(step.by < 0 ? 1 : 0)
+        w.u53(Math.abs(step.by))
+      }
       if ('value' in step) w.bytes(step.value)
     }
   }
@@ -159,7 +168,7 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
 }
 
 function hasTtl(step: Step): boolean {
-  return step.kind === STEP_PUT_LASTING && step.ttlMs !== 0
+  return 'ttlMs' in step && step.ttlMs !== 0
 }
 
 /** The initial size of the hash set of written keys. It grows to twice the number of steps in a branch. */
@@ -178,6 +187,7 @@ export class ParsedTxn {
   /** Whether some step binds its key to a session. */
   bindsKeys = false
   comparesJson = false
+  hasIncrements = false
   /** The oldest state machine version that can apply the transaction. */
   since = SINCE_FIRST
   readonly #steps = new StepCursor()
@@ -193,6 +203,7 @@ export class ParsedTxn {
     const timed = b[start] === OP_TXN_TIMED
     this.bindsKeys = false
     this.comparesJson = false
+    this.hasIncrements = false
     this.since = SINCE_FIRST
     this.guards = b[start + 1]!
     this.guardsAt = start + 2
@@ -235,6 +246,7 @@ export class ParsedTxn {
     if (parts > FIRST_TXN_PARTS) this.since = SINCE_INCREMENTS
     if (hasPatterns) this.since = SINCE_PATTERNS
     if (this.comparesJson) this.since = SINCE_JSON
+    if (this.hasIncrements) this.since = SINCE_INCREMENT_STEPS
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
   }
 
@@ -250,7 +262,7 @@ export class ParsedTxn {
     for (let i = 0; i < count; i++) {
       if (at >= end) return 'txn: step is truncated'
       const kind = b[at]!
-      if (kind < STEP_PUT || kind > STEP_PUT_KEEPING) return `txn: unknown step ${kind}`
+      if (kind < STEP_PUT || kind > STEP_INCREMENT) return `txn: unknown step ${kind}`
       const afterKey = keyEnd(b, at + 1, end, 'txn: key of a step')
       if (typeof afterKey === 'string') return afterKey
       if (kind !== STEP_GET) {
@@ -268,8 +280,14 @@ export class ParsedTxn {
         if (session > 0) this.bindsKeys = true
         this.since = SINCE_INCREMENTS
         at += 8
+      } else if (kind === STEP_INCREMENT) {
+        const why = ttlProblem(b, at, end, timed)
+        if (why !== undefined) return why
+        if (wholeNumber(b, at + 9, end) < 0 || b[at + 8]! > 1) return 'txn: the amount of an increment is not valid'
+        this.hasIncrements = true
+        at += INCREMENT_BYTES
       }
-      if (kind === STEP_DELETE || kind === STEP_GET) continue
+      if (kind === STEP_DELETE || kind === STEP_GET || kind === STEP_INCREMENT) continue
       const after = valueEnd(b, at, end)
       if (typeof after === 'string') return after
       at = after
@@ -278,14 +296,12 @@ export class ParsedTxn {
   }
 
   #lifetimeProblem(b: Uint8Array, at: number, end: number, timed: boolean): string | undefined {
-    const ttlMs = wholeNumber(b, at, end)
-    if (ttlMs < 0 || ttlMs > MAX_TTL_MS) return `txn: ttl of ${ttlMs} ms is not between 1 ms and ten years`
-    // A TTL is allowed only in a transaction of kind OP_TXN_TIMED. A TTL counts from the log time, and only for that
-    // kind is the log time guaranteed to reflect the transaction's arrival.
-    if (ttlMs > 0 && !timed) return 'txn: a ttl is allowed only in a timed transaction'
+    const why = ttlProblem(b, at, end, timed)
+    if (why !== undefined) return why
     const session = wholeNumber(b, at + 8, end)
     if (session < 0) return 'txn: session is not a valid id'
-    if (ttlMs === 0 && session === 0) return 'txn: a step with a lifetime has neither a ttl nor a session'
+    if (wholeNumber(b, at, end) === 0 && session === 0)
+      return 'txn: a step with a lifetime has neither a ttl nor a session'
     if (session > 0) this.bindsKeys = true
     return undefined
   }
@@ -317,6 +333,15 @@ export class ParsedTxn {
 export function operandBytes(relation: number, b: Uint8Array, at: number): number {
   if (relation === RANGE_UNCHANGED) return 15 + readU16(b, at)
   return relation <= MISSING ? 0 : relation >= VALUE_EQUAL ? 4 + readU32(b, at) : 8
+}
+
+function ttlProblem(b: Uint8Array, at: number, end: number, timed: boolean): string | undefined {
+  const ttlMs = wholeNumber(b, at, end)
+  if (ttlMs < 0 || ttlMs > MAX_TTL_MS) return `txn: ttl of ${ttlMs} ms is not between 1 ms and ten years`
+  // A TTL is allowed only in a transaction of kind OP_TXN_TIMED. A TTL counts from the log time, and only for that
+  // kind is the log time guaranteed to reflect the transaction's arrival.
+  if (ttlMs > 0 && !timed) return 'txn: a ttl is allowed only in a timed transaction'
+  return undefined
 }
 
 function tooManyParts(parts: number): string {

@@ -1,6 +1,7 @@
 // Decodes the reply to a transaction for clients. The layout is in apply-txn.ts.
-import { DecodeError, Reader, type Index } from '@coppice/protocol'
+import { DecodeError, Reader, type Index, type Millis } from '@coppice/protocol'
 import {
+  readTtl,
   WRITE_FULL,
   WRITE_MERGEABLE,
   WRITE_REUSED,
@@ -8,7 +9,7 @@ import {
   WRITE_UNDECIDED,
   type Found,
 } from './replies.js'
-import { STEP_DELETE, STEP_GET, STEP_PUT } from '../operations/step-cursor.js'
+import { STEP_DELETE, STEP_GET, STEP_INCREMENT, STEP_PUT } from '../operations/step-cursor.js'
 
 export const TXN_DONE = 0
 export const TXN_FENCED = 1
@@ -20,6 +21,7 @@ export const TXN_REUSED = WRITE_REUSED
 export const TXN_FULL = WRITE_FULL
 export const TXN_MERGEABLE = WRITE_MERGEABLE
 export const TXN_UNDECIDED = WRITE_UNDECIDED
+export const TXN_NOT_COUNTED = 9
 
 /**
  * The result of one step.
@@ -27,6 +29,12 @@ export const TXN_UNDECIDED = WRITE_UNDECIDED
  */
 export type StepResult =
   | { readonly kind: 'put' | 'delete'; readonly existed: boolean }
+  | {
+      readonly kind: 'increment'
+      readonly existed: boolean
+      readonly value: number
+      readonly ttlMs: Millis | undefined
+    }
   /** `found` is undefined if the key is missing. */
   | { readonly kind: 'get'; readonly found: Found | undefined }
 export type TxnReply =
@@ -55,6 +63,8 @@ export type TxnReply =
   | { readonly kind: 'mergeable' }
   /** The JSON values are too large for the store to compare, so the client must do that. Nothing was written. */
   | { readonly kind: 'undecided' }
+  /** The value or the sum of an increment is not a safe integer. Nothing was written. */
+  | { readonly kind: 'noNumber' | 'outOfRange'; readonly key: Uint8Array }
   /** The limit `of`, FULL_SESSION_KEYS or FULL_IDEMPOTENCY_KEYS, has been reached. Nothing was written. */
   | { readonly kind: 'full'; readonly of: number }
 
@@ -70,6 +80,7 @@ export function decodeTxnReply(bytes: Uint8Array): TxnReply {
   if (status === TXN_FULL) return { kind: 'full', of: r.u8() }
   if (status === TXN_MERGEABLE) return { kind: 'mergeable' }
   if (status === TXN_UNDECIDED) return { kind: 'undecided' }
+  if (status === TXN_NOT_COUNTED) return { kind: r.u8() === 0 ? 'noNumber' : 'outOfRange', key: r.rest() }
   if (status !== TXN_DONE) throw new DecodeError(`the reply to a transaction has the unknown status ${status}`)
   const version = r.u53()
   const success = r.u8() === 1
@@ -88,6 +99,10 @@ function readResult(r: Reader): StepResult {
       return { kind: 'put', existed: found }
     case STEP_DELETE:
       return { kind: 'delete', existed: found }
+    case STEP_INCREMENT: {
+      const value = r.u8() === 0 ? r.u53() : -r.u53()
+      return { kind: 'increment', existed: found, value, ttlMs: readTtl(r, true) }
+    }
     case STEP_GET:
       return { kind: 'get', found: found ? { version: r.u53(), value: r.bytes() } : undefined }
     default:
