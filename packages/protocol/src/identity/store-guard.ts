@@ -9,6 +9,11 @@ import { confirmedEntries, type ClusterFacts, type ServerAddress } from './reloc
 
 /** The interval between two inquiries at one address, in ms. */
 const INQUIRY_MS = 250
+/**
+ * An inquiry costs a TLS handshake. A replica that waits for an election pauses this many times as long as its last one
+ * took, and at most `mostMs`, because its inquiries would otherwise keep a busy voter from accepting the other voters.
+ */
+const ELECTION_PAUSE = { factor: 3, mostMs: 3_000 }
 /** A move is admitted only on answers that are younger than this, in ms. */
 const FRESH_MS = 1_000
 /** A move needs evidence for this long, in ms, in which a running original would reopen a broken link. */
@@ -44,6 +49,8 @@ interface Asked {
   isPending: boolean
   /** When the last inquiry ended. */
   endedAt?: Millis
+  /** The end of the pause after the last answer, while a replica waits for an election. */
+  pausedUntil?: Millis
   answer?: InquiryAnswer | undefined
   /** The number of answers in a row that have reported a link to a process to which this one must yield. */
   opposed: number
@@ -147,6 +154,11 @@ export class StoreGuard {
     return this.#asked !== undefined && [...this.#asked.values()].some(({ opposed }) => opposed > 0)
   }
 
+  /** Whether only the answer of a leader, which no server claims to be, can admit this process. */
+  get #awaitsElection(): boolean {
+    return this.#unopposedSince === undefined && !this.#isOpposed && !this.#isVoter(this.#self)
+  }
+
   /** The known addresses of the config servers. Two that have moved find each other through a third in this way. */
   get #configServers(): ServerAddress[] {
     const callers = [...this.#callers.values()].filter(({ at }) => this.#host.now() - at < CALLER_MS)
@@ -168,12 +180,16 @@ export class StoreGuard {
 
   #ask(server: ServerAddress, all: Map<string, Asked>): void {
     const asked = all.get(server.address) ?? { isPending: false, opposed: 0 }
-    if (asked.isPending) return
+    const askedAt = this.#host.now()
+    if (asked.isPending || (this.#awaitsElection && askedAt < (asked.pausedUntil ?? 0))) return
     asked.isPending = true
     all.set(server.address, asked)
     this.#host.inquire(server, { from: this.process }, (answer) => {
       if (this.#asked !== all) return
-      Object.assign(asked, { isPending: false, endedAt: this.#host.now(), answer })
+      const endedAt = this.#host.now()
+      const pauseMs =
+        answer === undefined ? 0 : Math.min(ELECTION_PAUSE.factor * (endedAt - askedAt), ELECTION_PAUSE.mostMs)
+      Object.assign(asked, { isPending: false, endedAt, pausedUntil: endedAt + pauseMs, answer })
       const holder = this.#weigh(asked)
       if (holder !== undefined) return this.#yieldTo(holder.address || server.address)
       if (this.isWaiting) this.#host.unlink()

@@ -88,9 +88,11 @@ export class HostReconciler {
     const isStandby = isDemoted || (this.#machine.standby === true && state.promoted?.includes(replica.id) !== true)
     const settled = this.#machine.settled || isStandby || state.members.length >= size
     this.#keep({ ...this.#machine, configServers: known, settled, standby: isStandby ? true : undefined })
-    recordLearned(this.#dataDir, known, state.configServers)
+    const isNeeded = !isStandby && needsConfigServer(configServer.id, state)
+    const hasVote = known.some(({ id }) => id === configServer.id)
+    recordLearned(this.#dataDir, known, state.configServers, isNeeded && !hasVote)
     // F8: the URL of applications may name only demoted hosts, whose config servers therefore refer clients to the voters.
-    await this.#configServerAsNeeded(isDemoted || (!isStandby && needsConfigServer(configServer.id, state)))
+    await this.#configServerAsNeeded(isDemoted || isNeeded)
     const step = nextStep(this.#machine, state, await this.#answering(state))
     if (this.#stopped) return
     this.#isCandidate = step?.do === 'addConfigServer'

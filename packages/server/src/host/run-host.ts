@@ -8,6 +8,7 @@ import { note } from '../base/note.js'
 import { Ending } from '../process/ending.js'
 import { adminOf } from './admin.js'
 import { fencedHostOf, fenceOfHost, refuseFencedHost } from './directory.js'
+import { withCandidate } from './learned-servers.js'
 import type { Machine } from './machine-file.js'
 import type { ServerSettings } from './server-arguments.js'
 import { MachineServers } from './servers.js'
@@ -31,8 +32,9 @@ export interface RunOptions {
  * Runs the host's servers, and resolves when both have stopped after a signal. The caller must have locked the
  * directory.
  */
-export async function runHost(dataDir: string, machine: Machine, options: RunOptions): Promise<void> {
+export async function runHost(dataDir: string, stored: Machine, options: RunOptions): Promise<void> {
   queueStandardStreams()
+  const machine = withCandidate(dataDir, stored)
   let copyMessage: string | undefined
   const refuseFenced = async (): Promise<void> => {
     if (copyMessage !== undefined) throw new ExitError(EXIT.conditionNotMet, copyMessage)
