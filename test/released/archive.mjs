@@ -18,6 +18,7 @@ export const COMMITS = {
   '0.7.0': '4030a9ac',
   '0.8.0': 'b2b1cec4',
   '0.9.0': '253fab4a',
+  '0.10.0': '0c2a24d7',
 }
 
 /** The released versions, oldest first. Each has a directory here. */
@@ -61,7 +62,7 @@ function bytesOf(content) {
 }
 
 /** Installs a release's packages in `project`, with this repository's libraries. Returns its node_modules. */
-export function unpackPackages(project, release = RELEASES[0]) {
+export function unpackPackages(project, release) {
   const installed = join(project, 'node_modules')
   unpack(join(dirOf(release), 'packages.json.gz'), join(installed, '@coppice'))
   for (const name of readdirSync(join(installed, '@coppice'))) {
@@ -80,12 +81,6 @@ export function unpackPackages(project, release = RELEASES[0]) {
 }
 
 /** Unpacks a release's `examples`, the pages of its `manual` that have programs, or the `data` that it wrote. */
-export function unpackReleased(what, into, release = RELEASES[0]) {
+export function unpackReleased(what, into, release) {
   unpack(join(dirOf(release), `${what}.json.gz`), into)
-}
-
-/** The sources of a release's archived test files, by their paths in its repository. */
-export function testsOf(release) {
-  const files = Object.entries(read(join(dirOf(release), 'tests.json.gz')))
-  return new Map(files.filter(([path]) => path.endsWith('.test.ts')))
 }

@@ -1,4 +1,5 @@
-// Makes the files that the tests need of a released commit: `node test/released/make.mjs VERSION COMMIT`. The directory
+// Makes the files that the tests need of a released commit: `node test/released/make.mjs VERSION CLONE`. CLONE is a
+// new clone at that commit, in which `npm run setup` has run, and gets some more files. The directory
 // test/released/VERSION must hold a write-data.mjs. A release's files are made once and never changed.
 //
 //   packages.json.gz   its packages as they were built, without declarations and source maps
@@ -11,36 +12,29 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { pack } from './archive.mjs'
+import { COMMITS, pack } from './archive.mjs'
 import { commandsOf, documentedIn, missingFrom } from './surface.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const [version, commit] = process.argv.slice(2)
-if (commit === undefined) throw new Error('usage: node test/released/make.mjs VERSION COMMIT')
+const [version, clone] = process.argv.slice(2)
+if (clone === undefined) throw new Error('usage: node test/released/make.mjs VERSION CLONE')
 const target = join(root, 'test/released', version)
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-'))
 try {
-  const built = join(scratch, 'built')
-  mkdirSync(built)
-  const archive = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: 2 ** 30 })
-  execFileSync('tar', ['x'], { cwd: built, input: archive })
-  pack(join(built, 'examples'), /./, join(target, 'examples.json.gz'))
+  const built = resolve(clone)
+  const sources = join(scratch, 'sources')
+  mkdirSync(sources)
+  const archive = execFileSync('git', ['archive', COMMITS[version]], { cwd: built, maxBuffer: 2 ** 30 })
+  execFileSync('tar', ['x'], { cwd: sources, input: archive })
+  pack(join(sources, 'examples'), /./, join(target, 'examples.json.gz'))
   // The code blocks of the API reference are declarations.
   const hasProgram = (path) =>
-    /^(?!docs\/api\/).*\.md$/.test(path) && /^```(ts|js|cjs)$/m.test(readFileSync(join(built, path), 'utf8'))
-  pack(built, { test: hasProgram }, join(target, 'manual.json.gz'))
+    /^(?!docs\/api\/).*\.md$/.test(path) && /^```(ts|js|cjs)$/m.test(readFileSync(join(sources, path), 'utf8'))
+  pack(sources, { test: hasProgram }, join(target, 'manual.json.gz'))
 
-  const modules = join(root, 'node_modules')
-  // The links to the workspaces are relative, so they lead to the release's own packages.
-  cpSync(modules, join(built, 'node_modules'), {
-    recursive: true,
-    verbatimSymlinks: true,
-    filter: (source) => source !== join(modules, '.cache'),
-  })
-  execFileSync(process.execPath, [join(modules, 'typescript/bin/tsc'), '-b'], { cwd: built, stdio: 'inherit' })
   const wanted = /^[a-z-]+\/((bin\/)?package\.json|README\.md|bin\/[a-z]+\.js|dist\/.*\.js|page\/.*)$/
   pack(join(built, 'packages'), wanted, join(target, 'packages.json.gz'))
 
