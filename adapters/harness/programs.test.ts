@@ -1,6 +1,6 @@
 // Compiles each program of the adapters' READMEs and of docs/jobs with strict types, and runs it on the suites'
-// cluster. `console.log(…) // text` states what a program must print. The programs with adapters in the manuals of
-// the releases are included.
+// cluster. `console.log(…) // text` states what a program must print. The programs with adapters in the manual of
+// the previous release are included.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -9,7 +9,7 @@ import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
 import { examplesOf, relocated, type Example } from '../../test/process/support/readme.js'
-import { distinctPrograms, usesAdapter } from '../../test/process/support/released-manual.js'
+import { upgradedPrograms, usesAdapter } from '../../test/process/support/released-manual.js'
 
 const adapters = join(import.meta.dirname, '..')
 const root = join(adapters, '..')
@@ -23,7 +23,7 @@ const pages = [
   ...readdirSync(jobs).map((name) => [join(jobs, name), `jobs/${name}`]),
 ]
 const current = pages.flatMap(([file, name]) => examplesOf(file, name))
-const released = distinctPrograms().filter(
+const released = upgradedPrograms().filter(
   (program) => usesAdapter(program) && !current.some(({ code }) => code === program.code),
 )
 const examples = [...current, ...released]

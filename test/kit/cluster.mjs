@@ -9,6 +9,8 @@ import { freeAddress } from './ports.mjs'
 import { ServerProcess } from './server-process.mjs'
 import { until } from './wait.mjs'
 
+const CLIENT = { connect, connectAdmin }
+
 /**
  * @typedef {object} Placement
  * @property {string} [parent] The directory below which the data is stored.
@@ -21,6 +23,7 @@ import { until } from './wait.mjs'
  * @property {number} [replicas] The number of replicas, including spares.
  * @property {number} [wanted]
  * @property {string} [command] The coppice command of all servers, such as that of an earlier release.
+ * @property {typeof CLIENT} [client] The client library, if the servers are too old for today's.
  * @property {readonly string[]} [replicaFlags] Further flags for every replica.
  * @property {Readonly<Record<string, string>>} [scripts] By id, scripts that take the options of `coppice server replica`.
  */
@@ -31,6 +34,7 @@ export class Cluster {
   /** @type {ServerProcess[]} */
   replicas = []
   #command
+  #client
   #scripts
   #replicaFlags
   #dbs = []
@@ -41,6 +45,7 @@ export class Cluster {
   constructor(options) {
     this.dir = mkdtempSync(join(options.parent ?? tmpdir(), 'coppice-process-'))
     this.#command = options.command ?? COMMAND
+    this.#client = options.client ?? CLIENT
     this.#replicaFlags = options.replicaFlags ?? []
     this.wanted = options.wanted ?? 3
     this.#scripts = options.scripts ?? {}
@@ -72,7 +77,7 @@ export class Cluster {
     return this.configServers.map(({ address }) => address)
   }
   get admin() {
-    return (this.#adminClient ??= connectAdmin(this.addresses, { timeout: '30s' }))
+    return (this.#adminClient ??= this.#client.connectAdmin(this.addresses, { timeout: '30s' }))
   }
 
   /**
@@ -80,7 +85,7 @@ export class Cluster {
    * @param {import('@coppice/vkv').DbOptions} [options]
    */
   async connect(options = {}) {
-    const db = await connect(this.addresses, { timeout: '60s', ...options })
+    const db = await this.#client.connect(this.addresses, { timeout: '60s', ...options })
     this.#dbs.push(db)
     return db
   }
@@ -242,12 +247,29 @@ export class Cluster {
     await server.start()
   }
 
+  /**
+   * Closes the clients, kills all servers, and starts them with today's command. This upgrades a cluster of any release.
+   * @param {readonly ServerProcess[]} [started] The servers that are started. Default: all.
+   */
+  async restartAll(started = this.processes) {
+    await this.#closeAndKill()
+    for (const { command } of this.processes) if (command[0] === this.#command) command[0] = COMMAND
+    this.#command = COMMAND
+    this.#client = CLIENT
+    await Promise.all(started.map((process) => process.start()))
+  }
+
   /** Kills all servers, and removes their data. */
   async stop() {
-    this.#adminClient?.close()
-    await Promise.all(this.#dbs.map((db) => db.close().catch(() => undefined)))
-    await Promise.all(this.processes.map((process) => process.kill()))
+    await this.#closeAndKill()
     rmSync(this.dir, { recursive: true, force: true })
+  }
+
+  async #closeAndKill() {
+    this.#adminClient?.close()
+    this.#adminClient = undefined
+    await Promise.all(this.#dbs.splice(0).map((db) => db.close().catch(() => undefined)))
+    await Promise.all(this.processes.map((process) => process.kill()))
   }
 }
 

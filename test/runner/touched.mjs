@@ -4,7 +4,6 @@ import { SIMULATED, testFiles } from './tiers.mjs'
 
 /** These stages also check the test files and the documents. */
 const FOR_ANY_CHANGE = ['ci/checks', 'ci/unit', 'ci/slow-checks']
-const OLD_RELEASES = ['releases', 'generated']
 
 /** The shards whose subject is below a path. All rows that match apply. */
 export const SUBJECTS = {
@@ -15,24 +14,24 @@ export const SUBJECTS = {
   'package.json': ['packaging', 'platforms'],
   'package-lock.json': ['packaging', 'platforms'],
   'packages/authority/': ['hosts', 'procedures', 'migration'],
-  'packages/clerk/': [...SIMULATED, ...OLD_RELEASES, 'adapters', 'replication', 'serial', 'store'],
+  'packages/clerk/': [...SIMULATED, 'releases', 'adapters', 'replication', 'serial', 'store'],
   'packages/cli/': ['command', 'backups', 'hosts', 'procedures'],
   'packages/configsvc/': [...SIMULATED, 'hosts', 'procedures', 'releases', 'replication', 'serial'],
   'packages/dashboard/': ['browsers'],
   'packages/embedded/': ['adapters', 'packaging', 'replication'],
   'packages/etcd-api/': ['kubernetes', 'migration', 'standbys', 'store'],
   'packages/monitoring/': ['backups', 'command', 'hosts'],
-  'packages/machine/': [...OLD_RELEASES, 'machines'],
+  'packages/machine/': ['releases', 'machines'],
   'packages/mergeable/': ['browsers', 'simulation', 'store'],
-  'packages/protocol/': [...SIMULATED, ...OLD_RELEASES],
+  'packages/protocol/': [...SIMULATED, 'releases'],
   'packages/replica/': [...SIMULATED, 'backups', 'full-disks', 'damage', 'releases', 'replication', 'serial', 'store'],
   'packages/runtime/': ['full-disks', 'hosts', 'packaging', 'platforms', 'replication'],
   'packages/server/': ['backups', 'hosts', 'procedures', 'releases', 'replication'],
   'packages/sim/': SIMULATED,
   'packages/simulate/': ['machines'],
-  'packages/vkv/': [...SIMULATED, ...OLD_RELEASES, 'adapters', 'damage', 'serial', 'store'],
+  'packages/vkv/': [...SIMULATED, 'releases', 'adapters', 'damage', 'serial', 'store'],
   'scripts/': ['packaging', 'platforms'],
-  'test/released/': OLD_RELEASES,
+  'test/released/': ['releases'],
 }
 
 /**

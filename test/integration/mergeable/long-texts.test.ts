@@ -1,5 +1,5 @@
 // A merge into a long shared text reads only the chunks that change. The oracle is release 0.3.0, which parses whole
-// texts: members of both releases can be in one group, so their replies and states must be identical.
+// texts: its logs must replay to the same replies and states.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,22 +1,27 @@
-// Directories that the code of a release writes, opened by the present code, and the reverse.
+// Directories that the code of a release writes, opened by the present code. The previous release also opens the present code's.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import * as present from '@coppice/mergeable'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { unpackPackages } from '../../released/archive.mjs'
+import { RELEASES, unpackPackages } from '../../released/archive.mjs'
 import { DirectStore } from '../../unit/mergeable/direct-store.js'
 
-const RELEASES = ['0.2.0', '0.3.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const
-type Release = (typeof RELEASES)[number] | 'present'
+/** The first release has no mergeable values. */
+const WRITERS = RELEASES.slice(1)
+const PREVIOUS = RELEASES.at(-1)!
+/** A version, or `present`. */
+type Release = string
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-copies-'))
 const libraries = { present } as Record<Release, typeof present>
 
 beforeAll(async () => {
-  for (const release of RELEASES) {
+  for (const release of WRITERS) {
     const entry = join(unpackPackages(join(scratch, release), release), '@coppice/mergeable/dist/index.js')
-    libraries[release as Release] = await import(pathToFileURL(entry).href)
+    const library = await import(pathToFileURL(entry).href)
+    // This is the name of `openWorkspace` in 0.2.0.
+    libraries[release] = { openWorkspace: library.copies, ...library }
   }
 }, 120_000)
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))
@@ -37,8 +42,8 @@ function application() {
     device: string,
     work: (workspace: present.Workspace, types: Types) => Promise<T>,
   ) {
-    const workspace = await libraries[release].copies(store, { dir: join(root, device) })
-    return work(workspace, typesOf(libraries[release])).finally(() => workspace.close())
+    const workspace = await libraries[release]!.openWorkspace(store, { dir: join(root, device) })
+    return work(workspace, typesOf(libraries[release]!)).finally(() => workspace.close())
   }
   const migrate = (old: Record<string, number>, items: present.DraftOf<Types['items']>) => {
     for (const [name, amount] of Object.entries(old))
@@ -74,21 +79,10 @@ async function withUnsentEdits(bens: Release, adas: Release) {
 const MERGED = { merged: [{ name: 'milk', amount: 13, note: 'oat' }] }
 
 test.each([
-  ['0.2.0', 'present'],
-  ['0.3.0', 'present'],
+  ...WRITERS.map((release) => [release, 'present'] as const),
   ['0.2.0', '0.3.0'],
-  ['present', '0.3.0'],
-  ['0.5.0', 'present'],
-  ['present', '0.5.0'],
-  ['0.6.0', 'present'],
-  ['present', '0.6.0'],
-  ['0.7.0', 'present'],
-  ['present', '0.7.0'],
-  ['0.8.0', 'present'],
-  ['present', '0.8.0'],
-  ['0.9.0', 'present'],
-  ['present', '0.9.0'],
-] as const)('unsent edits that %s has saved open, and merge with a store that %s has migrated', async (bens, adas) => {
+  ...WRITERS.slice(1).map((release) => ['present', release] as const),
+])('unsent edits that %s has saved open, and merge with a store that %s has migrated', async (bens, adas) => {
   const { v1, v2 } = await withUnsentEdits(bens, adas)
   expect(await v1('present', 'ben', (copy) => [copy.view, copy.isEdited])).toEqual([{ milk: 3 }, true])
   expect(await v2('present', 'ben', (copy) => copy.sync())).toEqual(MERGED)
@@ -103,11 +97,8 @@ test.each(['0.3.0', 'present'] as const)(
   },
 )
 
-test.each(['0.3.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const)(
-  '%s opens and syncs a copy that the present code has migrated',
-  async (release) => {
-    const { v2 } = await withUnsentEdits('present', 'present')
-    await v2('present', 'ben', () => undefined)
-    expect(await v2(release, 'ben', (copy) => copy.sync())).toEqual(MERGED)
-  },
-)
+test('the previous release opens and syncs a copy that the present code has migrated', async () => {
+  const { v2 } = await withUnsentEdits('present', 'present')
+  await v2('present', 'ben', () => undefined)
+  expect(await v2(PREVIOUS, 'ben', (copy) => copy.sync())).toEqual(MERGED)
+})

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { copies, counter, latest, openWorkspace, record, set, Shelf, text } from '@coppice/mergeable'
+import { counter, latest, openWorkspace, record, set, text } from '@coppice/mergeable'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { encodeMerge } from '../../../packages/vkv/src/core/wire/operations/merge-operations.js'
 import { bytes } from '../../unit/vkv/machine-help.js'
@@ -88,8 +88,7 @@ test.each(['vkv/6', 'vkv/7'])(
   async (version) => {
     const { store } = replayed('vkv/6', recorded.directory.log)
     store.driven.machine.use(version)
-    const workspace = await copies(store, { dir: releasedDirectory(), onConflict: () => expect.unreachable() })
-    expect(workspace).toBeInstanceOf(Shelf)
+    const workspace = await openWorkspace(store, { dir: releasedDirectory(), onConflict: () => expect.unreachable() })
     expect(workspace.unsent.toSorted()).toEqual(['in flight', 'never', 'till', 'trip'])
     expect((await workspace.sync()).map((outcome) => Object.keys(outcome))).toEqual(Array(4).fill(['key', 'merged']))
     expect(await Promise.all(['trip', 'never', 'till', 'in flight'].map((key) => store.view(key)))).toEqual([

@@ -36,13 +36,3 @@ describe.each([
     expect([loaded.machine.hash(), loaded.machine.dueAt]).toEqual([original.machine.hash(), original.machine.dueAt])
   })
 })
-
-test('0.8.0 opens the snapshot that this release takes directly after a switch', () => {
-  const { machine } = switched(KvMachine, ['vkv/9', 'vkv/11'])
-  const older: KvMachine = new released.KvMachine(nodeBytes)
-  older.use('vkv/11')
-  const [capture, loader] = [machine.getState(), older.setState()]
-  for (let piece = capture.next(512); piece !== undefined; piece = capture.next(512)) loader.add(piece.slice())
-  loader.finish()
-  expect(older.hash()).toBe(machine.hash())
-})

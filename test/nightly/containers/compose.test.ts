@@ -153,7 +153,7 @@ describe.skipIf(!canBuildImages)('the hosts of compose.yaml', () => {
 
   test("continue with the data of the last release's image", SLOW, async () => {
     const context = join(store.dir, 'released')
-    const packages = join(unpackPackages(join(store.dir, 'packages'), RELEASES.at(-1)), '@coppice')
+    const packages = join(unpackPackages(join(store.dir, 'packages'), RELEASES.at(-1)!), '@coppice')
     cpSync(join(REPOSITORY, 'deploy'), join(context, 'deploy'), { recursive: true })
     mkdirSync(join(context, 'tarballs'))
     for (const name of readdirSync(packages))

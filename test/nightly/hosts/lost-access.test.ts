@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { startSecured } from '../../conformance/secured-kit.js'
 import { newDataDir, TestCa, type Issued } from '../../conformance/tls-kit.js'
 import { b64, grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
+import { PREVIOUS } from '../../process/support/released-packages.js'
 import { unpackPackages } from '../../released/archive.mjs'
 
 const PATIENCE = { timeout: 60_000, interval: 250 }
@@ -223,10 +224,10 @@ describe.each([
   ['no replica', []],
   ['the primary and a backup', ['r1', 'r3']],
   ['the replicas with the streams', ['r2', 'r4']],
-])('with 0.7.0 on %s', (_name, older) => {
+])('with the previous release on %s', (_name, older) => {
   beforeAll(async () => {
     ;[userCa, oldCa] = [await TestCa.create('users'), await TestCa.create('old')]
-    const released = await import(join(unpackPackages(newDataDir(), '0.7.0'), '@coppice/server/dist/index.js'))
+    const released = await import(join(unpackPackages(newDataDir(), PREVIOUS), '@coppice/server/dist/index.js'))
     const serveWith = Object.fromEntries(older.map((id) => [id, released.serveReplica]))
     cluster = await startSecured({ etcdClientCa: userCa.pem }, { oldCa, serveWith })
     operator = grpcClient(cluster.addresses[0], { tls: cluster.tls })

@@ -6,7 +6,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { afterAll, expect, test, vi } from 'vitest'
 import { COMMAND, runNode } from '../../kit/command.mjs'
 import { pause, rounds, until } from '../../kit/index.mjs'
-import { unpackPackages } from '../../released/archive.mjs'
+import { install, PREVIOUS } from '../../process/support/released-packages.js'
 import { newGroup as newMachineGroup, withSetting } from '../../process/support/machine-group.js'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
@@ -81,8 +81,8 @@ const BARE = MODULE.replace(
 )
 const bareModule = writeModule('bare.mjs', BARE)
 const { app } = (await import(/* @vite-ignore */ pathToFileURL(module).href)) as Any
-const releasedPackages = join(unpackPackages(join(dir, 'released'), '0.2.0'), '@coppice')
-const RELEASED = join(releasedPackages, 'cli/bin/coppice.js')
+/** The logs of this release hold commands, and not their outcomes. */
+const OLD = await install(join(dir, 'released'), '0.2.0')
 
 async function newGroup(size: number, file = bareModule) {
   const group = await newMachineGroup(size, file)
@@ -90,7 +90,19 @@ async function newGroup(size: number, file = bareModule) {
     const db = await group.connect()
     return { calls: db.machine(app), work: () => app.pendingWork(db) }
   }
-  return { ...group, callsOf }
+  /** Starts the group with the old release, and makes these calls with its client. Resolves with their results. */
+  const logOld = async (...names: string[]): Promise<unknown[]> => {
+    await group.start(OLD.command)
+    const db = await OLD.client.connect([group.config], { timeout: '100s' })
+    const stored = pathToFileURL(join(dir, 'released/node_modules/app.mjs'))
+    writeFileSync(stored, MODULE)
+    const calls: Any = db.machine((await import(/* @vite-ignore */ stored.href)).app)
+    const results = []
+    for (const name of names) results.push(await calls[name]())
+    await db.close()
+    return results
+  }
+  return { ...group, callsOf, logOld }
 }
 
 test('calls that exceed their limits under load fail with the reason, and no other call fails', async () => {
@@ -212,48 +224,36 @@ test('a server tells the config servers for how long short commands hold up its 
   await until('a measured duration', async () => (await calls.short(), reported().some((ms) => ms >= 5 && ms < 350)))
 })
 
-test('a rolling upgrade keeps the old behavior and equal states until all members are upgraded', async () => {
+test('old entries replay with the old behavior, and new commands get the corrected one', async () => {
   const group = await newGroup(2, module)
-  await group.start(RELEASED)
+  expect(await group.logOld('identity', 'count')).toEqual([false, 1])
+  await group.start(COMMAND)
   const { calls } = await group.callsOf()
-  for (const i of [0, 1, 2]) {
-    expect(await calls.identity()).toBe(false)
-    await expect(calls.notData()).rejects.toThrow('pages[0]: a function is no data')
-    await group.equalStates()
-    await group.restart(i, COMMAND)
-  }
-  await until('the corrected behavior', async () => (await calls.identity()) === true)
+  expect([await calls.identity(), await calls.count()]).toEqual([true, 2])
   await group.equalStates()
-  await expect(group.restart(2, RELEASED)).rejects.toThrow(/log\/8/)
 })
 
-test.each((['0.4.0', '0.3.0'] as const).slice(0, rounds(1, 2)))(
-  'a group of %s gets this release and a new version under load, and counts each call once',
-  async (release) => {
-    const group = await newGroup(2, writeModule('rolled.mjs', MODULE))
-    await group.start(join(unpackPackages(join(dir, release), release), '@coppice/cli/dist/main.js'))
-    const { calls } = await group.callsOf()
-    const counts: number[] = [await calls.count()]
-    const load = async (): Promise<void> => {
-      for (; counts.at(-1)! < 1e6; await pause(100)) counts.push(await calls.count())
+test('a group of the previous release gets this release and a new version under load, and counts each call once', async () => {
+  const group = await newGroup(2, writeModule('rolled.mjs', MODULE))
+  await group.start((await install(join(dir, PREVIOUS), PREVIOUS)).command)
+  const { calls } = await group.callsOf()
+  const counts: number[] = [await calls.count()]
+  const load = async (): Promise<void> => {
+    for (; counts.at(-1)! < 1e6; await pause(100)) counts.push(await calls.count())
+  }
+  const roll = async (): Promise<void> => {
+    writeModule('rolled.mjs', MODULE.replace('version: 1', 'version: 2, upgrade: { 2: (s) => void (s.count += 1e6) }'))
+    for (const i of [0, 1, 2]) {
+      await group.restart(i, COMMAND)
+      await group.equalStates()
     }
-    const roll = async (): Promise<void> => {
-      writeModule(
-        'rolled.mjs',
-        MODULE.replace('version: 1', 'version: 2, upgrade: { 2: (s) => void (s.count += 1e6) }'),
-      )
-      for (const i of [0, 1, 2]) {
-        await group.restart(i, COMMAND)
-        await group.equalStates()
-      }
-    }
-    await Promise.all([load(), roll()])
-    expect(counts.map((count) => count % 1e6)).toEqual(counts.map((_, i) => i + 1))
-    for (const id of ['r1', 'r2'])
-      await until('the removal of the old code', () => !existsSync(join(group.dir, id, 'machine/app-1.mjs')))
-    expect([await calls.modules(), await calls.count()]).toEqual([1, counts.at(-1)! + 1])
-  },
-)
+  }
+  await Promise.all([load(), roll()])
+  expect(counts.map((count) => count % 1e6)).toEqual(counts.map((_, i) => i + 1))
+  for (const id of ['r1', 'r2'])
+    await until('the removal of the old code', () => !existsSync(join(group.dir, id, 'machine/app-1.mjs')))
+  expect([await calls.modules(), await calls.count()]).toEqual([1, counts.at(-1)! + 1])
+})
 
 test('a timer that kills its whole server is dead after the second time', async () => {
   const group = await newGroup(1)
@@ -283,11 +283,8 @@ test('a state that would fill the heap stops growing, and can shrink', async () 
 
 test('doctor names an entry of an earlier release that never finishes, and one command skips it', async () => {
   const group = await newGroup(2, module)
-  await group.start(RELEASED)
-  const before = await group.callsOf()
-  await before.calls.count()
   // The command hangs only in the replay. A server that hangs in it may or may not have written the entry before.
-  await before.calls.poison()
+  await group.logOld('count', 'poison')
   await group.start(...withReplayLimit('1s'), COMMAND)
   const [, index] = await until('a finding', async () => {
     const { out } = await group.coppice('doctor')
@@ -303,8 +300,7 @@ test('doctor names an entry of an earlier release that never finishes, and one c
 
 test('a slow entry of an earlier release that exceeds the replay limit replays with a higher limit', async () => {
   const group = await newGroup(1, module)
-  await group.start(RELEASED)
-  expect(await (await group.callsOf()).calls.slow()).toBe(1)
+  expect(await group.logOld('slow')).toEqual([1])
   const [, replica] = await group.start(...withReplayLimit('100ms'), COMMAND)
   await until('the switch', () => replica!.events.some(({ event }) => event === 'versionSwitched'))
   const { calls } = await group.callsOf()
@@ -315,7 +311,7 @@ test('a slow entry of an earlier release that exceeds the replay limit replays w
 
 test('entries of old log formats replay as their release ran them', async () => {
   const project = join(dir, 'released')
-  symlinkSync(releasedPackages, join(project, 'packages'))
+  symlinkSync(join(project, 'node_modules/@coppice'), join(project, 'packages'))
   const script = fileURLToPath(new URL('../../oracles/machine/main.mjs', import.meta.url))
   const ran = await runNode([script, '--released', project, '--commands', '2000'])
   expect(ran.out + ran.err).toMatch(/^Node\.js .*"differences":0}\n$/)

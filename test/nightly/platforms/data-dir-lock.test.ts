@@ -1,4 +1,4 @@
-// Two processes exclude each other from a data directory, whichever releases and versions of libuv they run.
+// Two processes exclude each other from a data directory, whether they run this release or the previous one, and on any libuv.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, type TestContext } f
 import { withoutSettings } from '../../kit/command.mjs'
 import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
 import { platformNamed } from '../../process/support/platforms.js'
+import { PREVIOUS } from '../../process/support/released-packages.js'
 import { unpackPackages } from '../../released/archive.mjs'
 
 /** The first libuv pads the name of an abstract socket, the second rejects a padded name, and the third takes both. */
@@ -18,7 +19,7 @@ const PROGRAM = `
 
 const project = new ForeignProject()
 const dirOf = (release: string) => (release === 'today' ? REPOSITORY : join(project.dir, release))
-beforeAll(() => ['0.1.0', '0.8.0'].forEach((release) => unpackPackages(dirOf(release), release)))
+beforeAll(() => void unpackPackages(dirOf(PREVIOUS), PREVIOUS))
 afterAll(() => project.remove())
 
 /** Starts a process that tries to lock `dir` and lives until the end of the test. Resolves with its result. */
@@ -36,16 +37,12 @@ async function lock(release: string, name: string, dir: string, { skip }: TestCo
   return String(output).trim()
 }
 
-const processes = ['today', '0.8.0', '0.1.0']
-  .flatMap((release) => NODES.map((node) => [release, node] as const))
-  // 0.8.0 cannot start there.
-  .filter(([release, node]) => release !== '0.8.0' || node !== 'Node 22.12')
+const processes = ['today', PREVIOUS].flatMap((release) => NODES.map((node) => [release, node] as const))
 
 test.for(processes)('a lock of %s (%s) excludes other processes', async ([release, node], context) => {
   const dir = mkdtempSync(join(project.dir, 'data-'))
   expect(await lock(release, node, dir, context)).toBe('locked')
-  // 0.1.0 knows only its own spelling of the abstract name. The store's lock file keeps that release out.
-  const others = processes.filter(([other]) => other === 'today' || (release === 'today' && other === '0.8.0'))
+  const others = processes.filter(([other]) => other === 'today' || release === 'today')
   for (const other of others) expect(await lock(...other, dir, context), other.join(', ')).toBe('DIRECTORY_IN_USE')
   // A holder that has started on a full disk has no socket in the directory.
   rmSync(join(dir, 'lock.held'), { recursive: true, force: true })

@@ -1,9 +1,8 @@
 // Runs the installed package on each platform in the table of docs/platforms.md.
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, test } from 'vitest'
 import { ForeignProject } from '../../process/support/foreign-project.js'
 import { platformNamed, PLATFORMS, runScenario } from '../../process/support/platforms.js'
 import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
-import { unpackPackages } from '../../released/archive.mjs'
 
 /** The row for arm64 alone needs about eight minutes of CPU time. */
 const SLOW = { timeout: 2 * INSTALL_MS }
@@ -24,16 +23,3 @@ test.for(PLATFORMS.map(({ name }) => name))('the package works on this platform:
   const node = (await platform.install(platform)) ?? skip(MISSING)
   await runScenario(platform, node, projects[platform.arch ?? 'x64'])
 })
-
-test.for(['Node 22.12', 'Debian 13'])(
-  'the test finds that 0.8.0 does not start on %s',
-  SLOW,
-  async (name, { skip }) => {
-    const platform = platformNamed(name)
-    const node = (await platform.install(platform)) ?? skip(MISSING)
-    const project = new ForeignProject()
-    onTestFinished(() => project.remove())
-    unpackPackages(project.dir, '0.8.0')
-    await expect(runScenario(platform, node, project, '@coppice/cli/bin/coppice.js')).rejects.toThrow('listen EINVAL')
-  },
-)

@@ -10,11 +10,12 @@ import { TestCa } from '../../conformance/tls-kit.js'
 import { COMMAND } from '../../kit/command.mjs'
 import { freeAddress, pause, until } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
+import { PREVIOUS } from '../../process/support/released-packages.js'
 import { STEP_MS, succeeds } from '../../process/support/sized-cluster.js'
 import { unpackPackages } from '../../released/archive.mjs'
 
 export const PROCEDURES = ['size1', 'size3', 'size5', 'replace', 'rotate', 'users', 'restore'] as const
-export type Procedure = (typeof PROCEDURES)[number] | 'upgrade'
+export type Procedure = (typeof PROCEDURES)[number] | 'upgrade' | 'hold' | 'downgrade'
 
 export interface Identity {
   readonly chain: string
@@ -47,6 +48,8 @@ export async function eventually(what: string, assert: () => unknown): Promise<v
 export class Site {
   hosts: Host[] = []
   size = 3
+  /** The URL that `init` has printed. */
+  url = ''
   token = ''
   /** Certificates of servers from CAs that have been dropped. */
   readonly oldServers: Identity[] = []
@@ -55,6 +58,9 @@ export class Site {
   readonly written: string[] = []
   protected readonly dir = mkdtempSync(join(tmpdir(), 'coppice-procedures-'))
   readonly #random: () => number
+  readonly #first: string
+  /** The prefix of every command on the hosts, which they share. It sets the hold. */
+  readonly #environment: string[] = []
   #command: string
   #port = ''
   #started = 0
@@ -63,8 +69,9 @@ export class Site {
   /** The hosts run `release` until they are upgraded. */
   constructor(random: () => number, release?: string) {
     this.#random = random
-    this.#command =
+    this.#first =
       release === undefined ? COMMAND : join(unpackPackages(this.dir, release), '@coppice/cli/bin/coppice.js')
+    this.#command = this.#first
     onTestFinished(async () => {
       await Promise.all(this.hosts.map((host) => host.remove()))
       rmSync(this.dir, { recursive: true })
@@ -73,7 +80,7 @@ export class Site {
 
   async start(flagsOf: (index: number) => string[] = () => []): Promise<void> {
     this.#port = (await freeAddress()).split(':')[1]!
-    this.token = JSON.parse(await this.add(['init', ...flagsOf(0)])).token
+    ;({ url: this.url, token: this.token } = JSON.parse(await this.add(['init', ...flagsOf(0)])))
     for (const index of [1, 2]) await this.join(...flagsOf(index))
     await this.untilWhole()
     const calls = {
@@ -97,7 +104,9 @@ export class Site {
       rotate: () => this.rotateCa(),
       users: () => this.#changeUsersCa(),
       restore: () => this.#restore(),
-      upgrade: () => this.#upgrade(),
+      upgrade: () => this.#install(COMMAND),
+      hold: () => this.#install(COMMAND, 'env', `COPPICE_HOLD_VERSION=${PREVIOUS}`),
+      downgrade: () => this.#install(this.#first),
     }[procedure]()
     await this.untilWhole()
     await this.write()
@@ -107,10 +116,10 @@ export class Site {
     const key = `written/${this.written.length}`
     await succeeds(this.running, 'kv', 'put', key, 'yes')
     this.written.push(key)
-    if (this.#command === COMMAND) await this.#checkQuota()
+    await this.#checkQuota()
   }
 
-  /** A quota is set once, as soon as the hosts run this release. It and its usage must outlast every procedure. */
+  /** A quota is set once. It and its usage must outlast every procedure. */
   async #checkQuota(): Promise<void> {
     if (!this.#hasQuota) await succeeds(this.running, 'quota', 'set', 'written/', '1MiB')
     this.#hasQuota = true
@@ -173,7 +182,7 @@ export class Site {
   }
 
   protected add(args: readonly string[], stdin?: string): Promise<string> {
-    const host = new Host([])
+    const host = new Host(this.#environment)
     host.command = this.#command
     this.hosts.push(host)
     this.#started++
@@ -203,12 +212,9 @@ export class Site {
   protected async rotateCa(): Promise<void> {
     const voter = this.pick(await this.voters())
     this.oldServers.push(...serversOf(voter).map(({ credentials }) => identityOf(credentials)))
-    const untilFollowed = (): Promise<void> => eventually('common CA', () => expect(this.trustedCas()).toHaveLength(1))
     await succeeds(voter, 'certs', 'rotate-ca')
-    // An idle config server of 0.7.0 does not recover if it misses the first step.
-    if (this.#command !== COMMAND) await untilFollowed()
     await succeeds(voter, 'certs', 'rotate-ca', '--drop-old')
-    await untilFollowed()
+    await eventually('common CA', () => expect(this.trustedCas()).toHaveLength(1))
   }
 
   /** The different sets of CAs that the servers trust. */
@@ -233,8 +239,9 @@ export class Site {
     while (this.hosts.length < this.size) await this.join()
   }
 
-  #upgrade(): Promise<void> {
-    this.#command = COMMAND
+  #install(command: string, ...environment: string[]): Promise<void> {
+    this.#command = command
+    this.#environment.splice(0, Infinity, ...environment)
     return this.restartAll()
   }
 }

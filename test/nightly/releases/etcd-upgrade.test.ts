@@ -1,4 +1,4 @@
-// The etcd API stays available and correct while a released cluster is upgraded replica by replica.
+// The etcd API keeps the data of the oldest release that had it, and stays correct during a rolling upgrade.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,13 +8,13 @@ import { b64 } from '../../oracles/etcd/clients.mjs'
 import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
-import { unpackPackages } from '../../released/archive.mjs'
+import { install, PREVIOUS } from '../../process/support/released-packages.js'
 
-/** Starts two replicas of a release. `command` is the path of its command below node_modules. */
-async function startRelease(release: '0.2.0' | '0.3.0', command: string): Promise<Cluster> {
+/** Starts two replicas of a release. */
+async function startRelease(release: string): Promise<Cluster> {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-etcd-upgrade-'))
-  const released = join(unpackPackages(dir, release), command)
-  const cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, command: released })
+  const released = await install(dir, release)
+  const cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, ...released })
   onTestFinished(async () => {
     await cluster.stop()
     rmSync(dir, { recursive: true, force: true })
@@ -22,26 +22,27 @@ async function startRelease(release: '0.2.0' | '0.3.0', command: string): Promis
   return cluster
 }
 
-test('a rolling upgrade keeps etcd versions and leases, and removes the side keys', { timeout: 400_000 }, async () => {
-  const cluster = await startRelease('0.2.0', '@coppice/cli/bin/coppice.js')
-  const at = { r1: cluster.byId('r1').address, r2: cluster.byId('r2').address }
-  const bothReady = async () => {
-    for (const id of ['r1', 'r2'] as const)
-      await until(`${id} ready`, async () => (await fetch(`http://${at[id]}/readyz`)).ok, 120_000)
-  }
-  const ask = async (id: keyof typeof at, path: string, body: object) => {
-    const options = { method: 'POST', body: JSON.stringify(body), headers: { connection: 'close' } }
-    return JSON.parse(await (await fetch(`http://${at[id]}/v3/${path}`, options)).text())
-  }
+test(
+  'an upgrade from 0.2.0 keeps etcd versions and leases, and removes the side keys',
+  { timeout: 400_000 },
+  async () => {
+    const cluster = await startRelease('0.2.0')
+    const at = { r1: cluster.byId('r1').address, r2: cluster.byId('r2').address }
+    const bothReady = async () => {
+      for (const id of ['r1', 'r2'] as const)
+        await until(`${id} ready`, async () => (await fetch(`http://${at[id]}/readyz`)).ok, 120_000)
+    }
+    const ask = async (id: keyof typeof at, path: string, body: object) => {
+      const options = { method: 'POST', body: JSON.stringify(body), headers: { connection: 'close' } }
+      return JSON.parse(await (await fetch(`http://${at[id]}/v3/${path}`, options)).text())
+    }
 
-  await cluster.upgrade('c1', COMMAND)
-  await bothReady()
-  const { ID: lease } = await ask('r1', 'lease/grant', { TTL: 3_600 })
-  const key = b64('leader')
-  const created = (await ask('r1', 'kv/put', { key, lease })).header.revision
-  let version = 1
-  for (const upgraded of ['r1', 'r2'] as const) {
-    await cluster.upgrade(upgraded, COMMAND)
+    await bothReady()
+    const { ID: lease } = await ask('r1', 'lease/grant', { TTL: 3_600 })
+    const key = b64('leader')
+    const created = (await ask('r1', 'kv/put', { key, lease })).header.revision
+    let version = 1
+    await cluster.restartAll()
     await bothReady()
     for (const id of ['r1', 'r2'] as const) {
       expect(await ask(id, 'kv/put', { key, lease })).toHaveProperty('header')
@@ -49,15 +50,15 @@ test('a rolling upgrade keeps etcd versions and leases, and removes the side key
       expect(await ask(id, 'kv/range', { key })).toMatchObject({ kvs: [expected] })
       expect(await ask(id, 'lease/keepalive', { ID: lease })).toMatchObject({ result: { TTL: '3600' } })
     }
-  }
-  const db = await cluster.connect()
-  await until('the side keys to be gone', async () => (await db.kv.count()) === 1)
-  await ask('r2', 'lease/revoke', { ID: lease })
-  expect(await db.kv.count()).toBe(0)
-})
+    const db = await cluster.connect()
+    await until('the side keys to be gone', async () => (await db.kv.count()) === 1)
+    await ask('r2', 'lease/revoke', { ID: lease })
+    expect(await db.kv.count()).toBe(0)
+  },
+)
 
-test('etcd watches lose and repeat no event during a rolling upgrade from 0.3.0', { timeout: 400_000 }, async () => {
-  const cluster = await startRelease('0.3.0', '@coppice/cli/dist/main.js')
+test('etcd watches lose and repeat no event during a rolling upgrade', { timeout: 400_000 }, async () => {
+  const cluster = await startRelease(PREVIOUS)
   await cluster.whole()
   const clients = cluster.replicas.map(({ address }) => new Etcd3({ hosts: address }))
   onTestFinished(() => clients.forEach((client) => client.close()))

@@ -1,17 +1,16 @@
-// The history of a cluster of real processes through an upgrade from 0.3.0, restarts, transfers between the releases, a
-// backup and a downgrade. Watches stay open throughout. The tests run in order, on one cluster.
+// The history of a cluster of real processes through an upgrade from 0.3.0, restarts and transfers. Watches
+// stay open from the upgrade on. The tests run in order, on one cluster.
 import { randomUUID } from 'node:crypto'
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { CompactedError, MAX_VALUE_BYTES } from '@coppice/protocol'
+import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
-import { runNode } from '../../kit/command.mjs'
 import { rounds, until } from '../../kit/index.mjs'
-import { unpackPackages } from '../../released/archive.mjs'
+import { install } from '../../process/support/released-packages.js'
 import { watchersOf, Writer, type Watcher } from '../../process/support/watchers.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-journal-'))
@@ -22,7 +21,6 @@ const VALUE_BYTES = 20_000
 const LARGE_BYTES = rounds(500_000, MAX_VALUE_BYTES)
 
 let cluster: Cluster
-let releasedCommand: string
 let db: Db
 let writer: Writer
 let watchers: Watcher[]
@@ -32,9 +30,20 @@ const versions: number[] = []
 let largeAt: number | undefined
 
 beforeAll(async () => {
-  releasedCommand = join(unpackPackages(dir, '0.3.0'), '@coppice/cli/dist/main.js')
+  const released = await install(dir, '0.3.0')
   cpSync(TODAY, RELEASED)
-  cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, scripts: { r1: RELEASED, r2: RELEASED } })
+  cluster = await Cluster.start({
+    configServers: 1,
+    replicas: 2,
+    wanted: 2,
+    scripts: { r1: RELEASED, r2: RELEASED },
+    ...released,
+  })
+  db = await cluster.connect()
+  await writeUntilCompacted()
+  for (const { command } of cluster.replicas) command[0] = TODAY
+  await cluster.restartAll()
+  await cluster.whole()
   db = await cluster.connect()
   watchers = await watchersOf(cluster, 'busy/', 3)
   writer = new Writer(db, 'busy/', 2, 20)
@@ -79,9 +88,9 @@ async function expectWholeHistory(): Promise<void> {
 }
 
 /** Makes a new replica the only member. It must copy a snapshot, and then serves every read. */
-async function moveTo(id: string, script: string): Promise<void> {
+async function moveTo(id: string): Promise<void> {
   const replica = await cluster.addReplica(id)
-  replica.command.splice(0, 3, script)
+  replica.command.splice(0, 3, TODAY)
   await replica.start()
   await until(`${id} to register`, async () => (await cluster.view()).state.servers.some((each) => each.id === id))
   await until(`${id} to take over`, () => cluster.admin.reconfigure([id], randomUUID()).then(({ ok }) => ok))
@@ -89,13 +98,8 @@ async function moveTo(id: string, script: string): Promise<void> {
   expect(replica.events).toContainEqual(expect.objectContaining({ event: 'transferDone', how: 'full' }))
 }
 
-test('a rolling upgrade from 0.3.0 keeps the history, and later snapshots do not hold it', async () => {
+test('the history in a snapshot of 0.3.0 is kept, and later snapshots do not hold it', async () => {
   await writeUntilCompacted()
-  for (const id of ['r1', 'r2']) {
-    await cluster.upgrade(id, TODAY)
-    await cluster.whole()
-    await writeUntilCompacted()
-  }
   await expectWholeHistory()
   const { events, dataDir } = cluster.byId('r2')
   expect(events.findLast(({ event }) => event === 'snapshotCommitted')!['bytes']).toBeLessThan(2 * VALUE_BYTES)
@@ -107,7 +111,7 @@ test('a new member receives the whole history, and still has it after it was kil
   while (versions.length < 150) await put()
   largeAt = (await db.kv.put('large', 'x'.repeat(LARGE_BYTES))).version
   await db.kv.delete('large')
-  await moveTo('r3', TODAY)
+  await moveTo('r3')
   await expectWholeHistory()
   await writeUntilCompacted()
   await cluster.byId('r3').kill()
@@ -115,45 +119,8 @@ test('a new member receives the whole history, and still has it after it was kil
   await expectWholeHistory()
 })
 
-test('0.3.0 restores a backup file with its history', async () => {
-  const file = join(dir, 'cluster.backup')
-  expect(await runNode([releasedCommand, '--config', cluster.addresses.join(), 'backup', file])).toMatchObject({
-    code: 0,
-  })
-  const restored = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1, command: releasedCommand })
-  try {
-    const [replica] = restored.replicas
-    await restored.beginAnew(replica!, async () => {
-      const args = ['restore', file, replica!.dataDir]
-      expect(await runNode([releasedCommand, ...args])).toMatchObject({ code: 0 })
-    })
-    await expectPastValues(await restored.connect())
-  } finally {
-    await restored.stop()
-  }
-})
-
-test('a member of 0.3.0 receives the history from the journal, and hands it back', async () => {
-  await moveTo('r4', RELEASED)
-  await expectWholeHistory()
-  await writeUntilCompacted()
-  await moveTo('r5', TODAY)
-  await expectWholeHistory()
-})
-
 test('the watches have received every change once', async () => {
   await writer.stop()
   for (const watcher of watchers) await watcher.finish(writer.written)
-  expect(cluster.replicas.map(({ id }) => count(id, 'historyLost'))).toEqual([0, 0, 0, 0, 0])
-})
-
-test('0.3.0 opens a store that has a journal, without the history before its snapshot', async () => {
-  await writeUntilCompacted()
-  await cluster.upgrade('r5', RELEASED)
-  expect(Number(await db.kv.get('bulk'))).toBe(versions.length - 1)
-  await expect(db.kv.get('bulk', { at: versions[1]! })).rejects.toThrow(CompactedError)
-  // 0.3.0 has taken no snapshot of its own, so the journal is still valid.
-  await put()
-  await cluster.upgrade('r5', TODAY)
-  await expectWholeHistory()
+  expect(cluster.replicas.map(({ id }) => count(id, 'historyLost'))).toEqual([0, 0, 0])
 })

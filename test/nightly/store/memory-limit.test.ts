@@ -25,14 +25,13 @@ function anonymousBytesOf(pid: number | undefined): number {
   }
 }
 
-async function startCapped(limitBytes: number, replicaFlags: string[] = []) {
+async function startCapped(limitBytes: number) {
   const script = fileURLToPath(new URL('../../process/support/capped-replica.mjs', import.meta.url))
   const cluster = await Cluster.start({
     configServers: 1,
     replicas: 1,
     wanted: 1,
     scripts: { r1: script },
-    replicaFlags,
   })
   onTestFinished(() => cluster.stop())
   writeFileSync(join(cluster.dir, 'memory.max'), String(limitBytes))
@@ -74,28 +73,24 @@ const DELETES = {
     submit(db, writing({ requestDeleteRange: { key: bytes('k/'), rangeEnd: bytes('k0'), prevKv: false } })),
   'the end of a lease': (db: Db) => submit(db, { kind: etcd.OP_ETCD_REVOKE, id: LEASE }),
 }
-const ALL_CASES = (Object.keys(DELETES) as (keyof typeof DELETES)[]).flatMap((how) =>
-  [500, 8_000, 400_000].map((valueBytes) => ({ how, valueBytes })),
-)
-const CASES = isSoak ? ALL_CASES : [ALL_CASES[0]!, ALL_CASES[4]!, ALL_CASES[8]!]
+/** Larger values are in files, and do not fill the memory. */
+const VALUE_BYTES = 500
 
 // Only Linux reports the memory of a cgroup.
 if (process.platform === 'linux')
   describe('a replica in a container', () => {
-    test.each(CASES)(
-      'stays below its limit when $how removes values of $valueBytes bytes that fill its memory',
-      async ({ how, valueBytes }) => {
+    test.each(Object.keys(DELETES) as (keyof typeof DELETES)[])(
+      'stays below its limit when %s removes values that fill its memory',
+      async (how) => {
         const limitBytes = 384 * MiB
-        // Large values fill the memory only while the version is held.
-        const flags = valueBytes < 512 ? [] : ['--hold-version', '0.6.0']
-        const { replica, memory, db } = await startCapped(limitBytes, flags)
+        const { replica, memory, db } = await startCapped(limitBytes)
         await submit(db, { kind: etcd.OP_ETCD_GRANT, id: LEASE, ttlSeconds: 3_600 })
-        const put = { value: new Uint8Array(valueBytes).fill(1), lease: LEASE, prevKv: false }
+        const put = { value: new Uint8Array(VALUE_BYTES).fill(1), lease: LEASE, prevKv: false }
         let count = 0
         const putMore = () => {
           const key = (): Uint8Array => bytes(`k/${count++}`)
           const step = () => ({ requestPut: { ...put, key: key(), ignoreValue: false, ignoreLease: false } })
-          return submit(db, writing(...Array.from({ length: Math.min(100, 800_000 / valueBytes) }, step)))
+          return submit(db, writing(...Array.from({ length: 100 }, step)))
         }
         const fill = async (): Promise<void> => {
           for (;;) {
@@ -113,7 +108,7 @@ if (process.platform === 'linux')
         await replica.kill()
         await replica.start()
         await write()
-        console.log(`${(count * valueBytes) >> 20} MiB of values; peak ${before >> 20}, then ${memory.peak >> 20} MiB`)
+        console.log(`${(count * VALUE_BYTES) >> 20} MiB of values; peak ${before >> 20}, then ${memory.peak >> 20} MiB`)
         expect(before).toBeGreaterThan(limitBytes / 2)
         expect(memory.peak).toBeLessThan(limitBytes)
       },
@@ -123,8 +118,6 @@ if (process.platform === 'linux')
     test('answers the heaviest form of every request below its limit', async () => {
       const limitBytes = (isSoak ? 2_048 : 768) * MiB
       const { cluster, replica, memory, db } = await startCapped(limitBytes)
-      // The group refuses its first request for a quota, and switches its format. Only `db.quotas` repeats such a request.
-      await db.quotas.delete('')
       let longest = { ms: 0, title: '' }
       const batches = heaviestRequests()
       for (let next = batches.next(); next.done !== true;) {

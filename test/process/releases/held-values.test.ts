@@ -1,17 +1,17 @@
-// A hold restricts only what its release cannot read, and 0.7.0 reads value files.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+// A hold restricts only what the previous release cannot read.
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { unpackPackages } from '../../released/archive.mjs'
 import { countOf, mibOf, upTo, ValueModel } from '../support/large-values.js'
+import { install, PREVIOUS } from '../support/released-packages.js'
 
-const HOLD = ['--hold-version', '0.7.0']
+const HOLD = ['--hold-version', PREVIOUS]
 
-test('a replica and a restore that are held at 0.7.0 use value files, which that release opens', async () => {
+test('a replica and a restore that are held use value files, which the previous release opens', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-held-values-'))
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
   const cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1, replicaFlags: HOLD })
@@ -30,12 +30,12 @@ test('a replica and a restore that are held at 0.7.0 use value files, which that
   await replica.start()
   await cluster.whole()
   expect(lines.filter((line) => line.includes('cannot read'))).toEqual([])
-  expect((await coppice('status')).out).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0; held at 0.7.0 by r1')
+  expect((await coppice('status')).out).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS} by r1`)
   const file = join(dir, 'backup')
   expect(await coppice('backup', file)).toMatchObject({ code: 0 })
-  expect(readFileSync(file).toString('latin1', 0, 17)).toBe('coppice backup 2\n')
 
-  await cluster.upgrade('r1', join(unpackPackages(dir, '0.7.0'), '@coppice/cli/dist/main.js'))
+  const { command } = await install(dir, PREVIOUS)
+  await cluster.upgrade('r1', command)
   await model.check(db)
 
   await cluster.beginAnew(replica, async () => {

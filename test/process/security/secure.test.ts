@@ -1,10 +1,11 @@
-// `coppice secure` on a cluster that runs, and was begun by the first released programs: its clients
+// `coppice secure` on a cluster that runs, and whose data the first release wrote: its clients
 // go on, first as they came, then with TLS and a token, and in the end nobody else does.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { unpackPackages } from '../../released/archive.mjs'
@@ -17,14 +18,11 @@ const open: Db[] = []
 let line: { url: string; token: string }
 
 beforeAll(async () => {
-  const released = new Dev(dataDir, join(unpackPackages(scratch), '@coppice/cli/bin/coppice.js'))
+  const command = join(unpackPackages(scratch, '0.1.0'), '@coppice/cli/bin/coppice.js')
+  const released = new Dev(dataDir, command)
   await released.start(['--spares', '0'])
-  expect(await released.coppice(['kv', 'put', 'before', 'the release', '--timeout', '60s'])).toMatchObject({ code: 0 })
-  // They are told apart from those that could have a certificate.
-  expect(await released.coppice(['secure'])).toMatchObject({
-    code: 4,
-    err: expect.stringContaining('does not support certificates'),
-  })
+  const put = [command, '--config', released.url, 'kv', 'put', 'before', 'the release', '--timeout', '60s']
+  expect(await runNode(put)).toMatchObject({ code: 0 })
   await released.signal('SIGTERM')
   await dev.start()
 }, 180_000)

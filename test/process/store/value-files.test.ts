@@ -1,5 +1,5 @@
-// Large values on real servers, compared with a plain map and its history: an upgrade from 0.6.0 with and without a hold,
-// kills, damage, transfers between the releases, and backups. The tests run in order, and share a cluster.
+// Large values on real servers, compared with a plain map and its history: the conversion of a store of 0.6.0,
+// kills, damage, transfers and backups. The tests run in order, and share a cluster.
 import { closeSync, mkdtempSync, openSync, readdirSync, rmSync, statSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,8 +9,8 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND, runNode } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { unpackPackages } from '../../released/archive.mjs'
 import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../support/large-values.js'
+import { install } from '../support/released-packages.js'
 
 /** 46 MiB, so that an idle replica takes a snapshot after each round of writes. */
 const KEYS = upTo(1_200)
@@ -20,15 +20,13 @@ const long = new ValueModel(700_000, 'long/')
 const dir = mkdtempSync(join(tmpdir(), 'coppice-values-'))
 const file = join(dir, 'backup')
 
-let released: string
 let cluster: Cluster
 let db: Db
 let r1: ServerProcess
 let r2: ServerProcess
 
 beforeAll(async () => {
-  released = join(unpackPackages(dir, '0.6.0'), '@coppice/cli/dist/main.js')
-  cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, command: released })
+  cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, ...(await install(dir, '0.6.0')) })
   ;[r1, r2] = cluster.replicas as [ServerProcess, ServerProcess]
   db = await cluster.connect()
   await model.write(db, KEYS)
@@ -75,18 +73,10 @@ function damage({ dataDir }: ServerProcess): void {
   }
 }
 
-test('a held replica keeps its values in memory, and 0.6.0 opens its store again', async () => {
-  await restart(r1, COMMAND, '--hold-version', '0.6.0')
-  const snapshots = countOf(r1, 'snapshotCommitted')
-  await model.write(db, KEYS)
-  await until('a snapshot', () => countOf(r1, 'snapshotCommitted') > snapshots)
-  expect(mibOf(r1, 'values')).toBe(0)
-  expect(await coppice('status')).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0, 0.6.0')
-  await restart(r1, released)
-})
-
 test('a store of 0.6.0 is converted while it serves, whenever it is killed, and gives up its old space', async () => {
   await r1.kill()
+  await cluster.restartAll(cluster.processes.filter((server) => server !== r1))
+  db = await cluster.connect()
   use(r1, COMMAND, '--value-cache', '256KiB')
   const writes = model.write(db, KEYS.slice(0, 100))
   for (const step of ['recovered', 'valuesMoved', 'snapshotCommitted']) {
@@ -107,22 +97,12 @@ test('a store of 0.6.0 is converted while it serves, whenever it is killed, and 
   await model.check(db)
   await model.checkHistory(db)
   await coppice('verify')
-  expect(await coppice('status')).toContain('downgrade: possible to 0.9.0, 0.8.0, 0.7.0\n')
-})
-
-test('0.6.0 refuses a converted store, but copies the state and the history from it', async () => {
-  await r1.kill()
-  expect((await use(r1, released).runToEnd()).messages).toContain('has store format 4')
-  await restart(r1, COMMAND, '--value-cache', '256KiB')
-  await wipe(r2, released)
-  await long.checkHistory(db)
-  await model.check(db)
-  await model.checkHistory(db)
 })
 
 test('a new member writes the values that it receives to its files', async () => {
   await wipe(r2, COMMAND)
   await long.check(db)
+  await long.checkHistory(db)
   await model.check(db)
   await model.checkHistory(db)
   await until('all values in files', () => mibOf(r2, 'values') > 45)
@@ -137,15 +117,8 @@ test('damaged values are never served, and are repaired from the other member', 
   expect(countOf(r1, 'valueLost')).toBe(0)
 })
 
-test('a backup is restored into value files, unless the version is held, and by 0.6.0', async () => {
-  // Only a held cluster writes a file that earlier releases read.
-  await restart(r2, COMMAND, '--hold-version', '0.9.0')
+test('a backup is restored into value files', async () => {
   await until('a backup', () => coppice('backup', file))
-  await restart(r2, COMMAND)
-  const [old, held] = [join(dir, 'old'), join(dir, 'held')]
-  expect(await runNode([released, 'restore', file, old])).toMatchObject({ code: 0 })
-  await coppice('restore', file, held, '--hold-version', '0.6.0')
-  expect(readdirSync(held)).not.toContain('values')
   await cluster.beginAnew(r1, () => coppice('restore', file, r1.dataDir))
   expect(mibOf(r1, 'values')).toBeGreaterThan(25)
   await model.check((db = await cluster.connect()))

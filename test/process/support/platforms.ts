@@ -110,7 +110,6 @@ export async function runScenario(
   platform: Platform,
   [node, ...args]: readonly string[],
   project: ForeignProject,
-  command = 'coppice/bin/coppice.js',
 ): Promise<void> {
   const { arch = 'x64', user = process.getuid!() } = platform
   const scenario = join(project.dir, 'scenario.mjs')
@@ -121,7 +120,7 @@ export async function runScenario(
   chmodSync(cwd, 0o777)
   const addresses = (await freePorts(arch === 'x64' ? 3 : 1)).map((port) => `127.0.0.1:${port}`)
   const { code, out, err } = await endOf(
-    spawn(node!, [...args, scenario, join(project.dir, 'node_modules', command), ...addresses], {
+    spawn(node!, [...args, scenario, join(project.dir, 'node_modules/coppice/bin/coppice.js'), ...addresses], {
       cwd,
       env: { ...withoutSettings(), HOME: cwd },
     }),

@@ -1,5 +1,4 @@
-// The data that a release since 0.2.0 wrote opens whole (test/released/*/write-data.mjs), and the HTTP routes and
-// metrics of that release are still served.
+// The data that a release wrote opens whole (test/released/*/write-data.mjs). first-data.test.ts opens that of 0.1.0.
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import {
@@ -19,7 +18,7 @@ import { join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { fileURLToPath } from 'node:url'
-import { copies, counter, latest, listOf, record, set, sharedText, text } from '@coppice/mergeable'
+import { counter, latest, listOf, openWorkspace, record, set, sharedText, text } from '@coppice/mergeable'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import * as z from 'zod'
@@ -37,10 +36,14 @@ import { shop } from '../../released/0.2.0/shop-2.mjs'
 import { shop as thirdShop } from '../../released/0.4.0/shop-3.mjs'
 import { unpackReleased } from '../../released/archive.mjs'
 import { Host } from './host.js'
+import { PREVIOUS } from './released-packages.js'
+import { layoutOf, succeeds } from './sized-cluster.js'
 
 const inRepository = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
 const COMMON = ['/', '/livez', '/readyz', '/status', '/figures', '/metrics', '/process', '/events', '/history']
 const ROUTES = { config: COMMON, replica: [...COMMON, '/locks', '/sessions', '/groups', '/backup', '/version'] }
+/** The changelog names the metrics that replace these. */
+const REMOVED_METRICS = ['coppice_room gauge', 'coppice_holds gauge']
 const ETCD_ROUTES = `kv/range kv/put kv/deleterange kv/txn kv/compaction watch lease/grant lease/keepalive lease/revoke
   lease/timetolive lease/leases kv/lease/revoke kv/lease/timetolive kv/lease/leases lock/lock lock/unlock
   election/campaign election/proclaim election/leader election/observe election/resign cluster/member/list
@@ -175,12 +178,12 @@ export function testDataOf(release: string): void {
   })
 
   test('a working copy sends its unsent edit once', async () => {
-    const shelf = await copies(db, { dir: join(scratch, 'copies') })
-    const trip = await shelf.open('trip', record({ tags: set(), cost: counter(), notes: text() }))
+    const workspace = await openWorkspace(db, { dir: join(scratch, 'copies') })
+    const trip = await workspace.open('trip', record({ tags: set(), cost: counter(), notes: text() }))
     const merged = { tags: ['sea', 'unsent'], cost: 42, notes: 'Bring a tent.\n' }
     expect(trip.view).toEqual(merged)
     expect(await trip.sync()).toMatchObject({ merged })
-    await shelf.close()
+    await workspace.close()
   })
 
   test('a state machine opens with its past versions, and keeps its timer and its pending effects', async () => {
@@ -202,20 +205,23 @@ export function testDataOf(release: string): void {
     expect(Object.fromEntries(mailed)).toMatchObject(facts.effectKeys ?? {})
   })
 
-  test.each(['config', 'replica'] as const)('a %s server has the routes and metrics of the release', async (role) => {
-    expect(await host.coppice(['backup', join(scratch, `${role}.backup`)])).toMatchObject({ code: 0 })
-    for (const path of ROUTES[role]) expect((await ask(addresses[role], path)).status, path).toBe(200)
-    const { body } = await ask(addresses[role], '/metrics')
-    expect(facts.metrics[role].filter((metric: string) => !body.includes(`# TYPE ${metric}\n`))).toEqual([])
-  })
+  if (release === PREVIOUS) {
+    test.each(['config', 'replica'] as const)('a %s server has the routes and metrics of the release', async (role) => {
+      expect(await host.coppice(['backup', join(scratch, `${role}.backup`)])).toMatchObject({ code: 0 })
+      for (const path of ROUTES[role]) expect((await ask(addresses[role], path)).status, path).toBe(200)
+      const { body } = await ask(addresses[role], '/metrics')
+      const missing = facts.metrics[role].filter((metric: string) => !body.includes(`# TYPE ${metric}\n`))
+      expect(missing.filter((metric: string) => !REMOVED_METRICS.includes(metric))).toEqual([])
+    })
 
-  test("every route of etcd's API is still there", async () => {
-    // The body is invalid: a route that exists rejects it at once, and starts no stream.
-    for (const path of ['v3', 'v3beta', 'v3alpha'].flatMap((prefix) =>
-      ETCD_ROUTES.map((route) => `/${prefix}/${route}`),
-    ))
-      expect((await ask(addresses.replica, path, [[]])).status, path).toBe(400)
-  })
+    test("every route of etcd's API is still there", async () => {
+      // The body is invalid: a route that exists rejects it at once, and starts no stream.
+      for (const path of ['v3', 'v3beta', 'v3alpha'].flatMap((prefix) =>
+        ETCD_ROUTES.map((route) => `/${prefix}/${route}`),
+      ))
+        expect((await ask(addresses.replica, path, [[]])).status, path).toBe(400)
+    })
+  }
 
   test('the backup file is verified and restored', async () => {
     const file = join(scratch, 'main.backup')
@@ -241,7 +247,7 @@ export function testDataOf(release: string): void {
   })
 
   test('a working copy sends its unsent edits of a sharedText and a listOf', async () => {
-    const workspace = await copies(db, { dir: join(scratch, 'copies') })
+    const workspace = await openWorkspace(db, { dir: join(scratch, 'copies') })
     const board = await workspace.open(
       'board',
       record({ story: sharedText(), cards: listOf(record({ title: latest() })) }),
@@ -277,7 +283,10 @@ export function testDataOf(release: string): void {
   if (release === '0.3.0') return
 
   // Only the writer of 0.4.0 reaches vkv/8, by a patch. A release needs 100,000 abandoned locks for that.
-  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7], '0.6.0': [9, 8], '0.7.0': [10, 8] }[release] ?? [11, 8]
+  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7], '0.6.0': [9, 8], '0.7.0': [10, 8] }[release] ?? [
+    release === '0.10.0' ? 12 : 11,
+    8,
+  ]
 
   test(`a state machine in log ${log} keeps its logged commands and its idempotency keys`, async () => {
     expect(facts.formats).toEqual(expect.arrayContaining([expect.stringMatching(`^vkv/${vkv}`), `shop/3 log/${log}`]))
@@ -434,17 +443,15 @@ export function testDataOf(release: string): void {
 
   if (release === '0.7.0') return
 
-  test('logged conditions with patterns keep their verdicts, and marked defaults may still be omitted', async () => {
+  test('logged conditions with patterns keep their verdicts, and values with marked defaults are readable', async () => {
     const texts = await db.kv.getMany(['jobs/keyed', 'jobs/matched', 'jobs/unmatched'])
     expect(texts).toEqual(facts.jobTexts)
     expect(texts.map((json) => JSON.parse(json!).state)).toEqual(['new', 'taken', 'new'])
     const job = z.object({ id: z.string().default(() => randomUUID()), state: z.string() })
     const jobs = db.kv.typed(job, { prefix: 'jobs/' })
-    const put = (key: string, options = {}) => jobs.put(key, { state: 'new' } as never, options)
-    expect(await put('keyed', { idempotencyKey: 'job-1' })).toMatchObject({ version: facts.keyedJob })
-    expect(await jobs.condPut('unmatched', { state: 'new' } as never, { id: 'a', state: 'taken' })).toMatchObject({
-      ok: true,
-    })
+    const stored = await jobs.get('unmatched')
+    expect(stored).toEqual(JSON.parse(facts.jobTexts[2]))
+    expect(await jobs.condPut('unmatched', stored, { id: 'a', state: 'taken' })).toMatchObject({ ok: true })
   })
 
   test('the stored timeline dates the key history across the outage', async () => {
@@ -496,5 +503,48 @@ export function testDataOf(release: string): void {
       groups: [{ group: 'main', standing: 'standby', completeUntil: expect.stringMatching(/^\d{4}-/), index: 10 }],
       missing: [],
     })
+  })
+
+  if (release === '0.9.0') return
+
+  test('quotas keep their limits and their usage, and a logged comparison of JSON its verdict', async () => {
+    expect(await db.quotas.list()).toEqual(facts.quotas)
+    expect(facts.quotas).toMatchObject([{ prefix: 'logs/' }, { prefix: 'uploads/' }])
+    await expect(db.kv.put('logs/2', 'more')).rejects.toMatchObject({ code: 'NO_SPACE' })
+    expect(await db.kv.json().get('json/order')).toEqual({ n: 1, state: 'paid' })
+    expect(readFileSync(join(scratch, 'main.backup')).toString('latin1', 0, 17)).toBe('coppice backup 3\n')
+  })
+
+  test('a group that has never switched its format keeps its state, and switches to the newest', async () => {
+    const { formats, draft, paid, token } = facts.firstFormat
+    expect(formats).toContain('vkv/3')
+    const dir = join(scratch, 'first-format')
+    for (const id of ['r1', 'r2', 'r3']) shortenOutage(join(dir, id))
+    await using client = await connect([await startServers(dir, ['c1', 'r1', 'r2', 'r3'])], { timeout: '60s' })
+    expect(await client.kv.getMany(['plan', 'lasting', 'bound'])).toEqual(['final', 'ten years', 'to a session'])
+    expect(await client.kv.get('plan', { at: draft })).toBe('draft')
+    expect(await client.kv.put('order/7', 'paid', { idempotencyKey: 'payment-7' })).toMatchObject({ version: paid })
+    await expect(client.lock('orders', { wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+    await using other = await client.lock('others')
+    expect(other.token).toBeGreaterThan(token)
+    await client.quotas.set('order/', '1MiB')
+  })
+
+  test('a demoted host stays a standby, and follows the host that has taken its place', async () => {
+    const [home, far] = [new Host([]), new Host([])]
+    onTestFinished(async () => void (await Promise.all([home.remove(), far.remove()])))
+    cpSync(join(scratch, 'moved/home'), home.dataDir, { recursive: true })
+    cpSync(join(scratch, 'moved/far'), far.dataDir, { recursive: true })
+    const voter = await freeAddress()
+    await far.start(['run', '--listen', voter])
+    await home.start(['run', '--listen', await freeAddress(), '--peers', `c2=${voter}`])
+    expect(await succeeds(far, 'kv', 'get', 'moved')).toContain('to the far host')
+    await succeeds(far, 'kv', 'put', 'later', 'on the standby too')
+    await until(
+      'the copy',
+      async () => (await home.coppice(['kv', 'get', 'later', '--stale'])).out.includes('too'),
+      120_000,
+    )
+    expect(await layoutOf(far)).toMatchObject({ voters: 'c2', main: 'r2' })
   })
 }

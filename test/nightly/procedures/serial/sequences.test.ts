@@ -12,7 +12,6 @@ import { RELEASES } from '../../../released/archive.mjs'
 import { eventually, identityOf, PROCEDURES, serversOf, Site, type Procedure } from '../site.js'
 
 const LENGTH = 5
-const ON_DROPPED_CA = 'the CAs that servers trust after a renewal'
 const REGROWTH: Procedure[] = ['size1', 'rotate', 'size3']
 
 /** Half of the sequences begin on the last release, and leave it after at most two procedures. */
@@ -33,7 +32,7 @@ async function play(procedures: readonly Procedure[], seed: number, release?: st
 async function renewAll(site: Site): Promise<void> {
   const [before, name] = [site.trustedCas(), `renewed-${site.written.length}.test`]
   const ran = await site.hosts[0]!.coppice(['certs', 'names', '--add', name])
-  expect(site.trustedCas(), ON_DROPPED_CA).toEqual(before)
+  expect(site.trustedCas(), 'the CAs that servers trust after a renewal').toEqual(before)
   expect(ran).toMatchObject({ code: 0 })
 }
 
@@ -92,13 +91,6 @@ describe.skipIf(process.platform !== 'linux')('procedures', { timeout: 10 * STEP
     ...seeds.map((seed): [Procedure[], number] => [draw(seed), seed]),
   ])('after %j with seed %i, old credentials are refused and the stated tolerance holds', async (procedures, seed) => {
     await verify(await play(procedures, seed, procedures.includes('upgrade') ? RELEASES.at(-1) : undefined))
-  })
-
-  test('returned voters of 0.7.0 renew with the dropped CA, and an upgrade heals them', async () => {
-    const site = await play(REGROWTH, 1, '0.7.0')
-    await expect(verify(site)).rejects.toThrow(ON_DROPPED_CA)
-    await site.run('upgrade')
-    await verify(site)
   })
 
   test.each(['aabbc', 'aabc'])('the advice for the zones %s makes the cluster survive a zone', async (zones) => {
