@@ -59,7 +59,8 @@ export function rootCommand(): Command {
         'after',
         `
 Settings come from flags, then COPPICE_OUTPUT, COPPICE_TIMEOUT, COPPICE_CONFIG (or COPPICE_URL), COPPICE_DATA, COPPICE_GROUP,
-COPPICE_ZONE, COPPICE_TOKEN and COPPICE_TOKEN_FILE, then ./coppice.json, then defaults. Data goes to stdout, everything else to stderr.
+COPPICE_ZONE, COPPICE_TOKEN and COPPICE_TOKEN_FILE, then ./coppice.json, then defaults. --config and --data each name the cluster,
+so either flag overrules the cluster and the token of the environment. Data goes to stdout, everything else to stderr.
 
 Exit codes: 0 ok, 1 error, 2 usage, 3 not found, 4 condition not met, 5 no quorum, 6 outcome unknown, 7 auth,
 8 incomplete (something was left out), 130 interrupted.

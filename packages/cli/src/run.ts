@@ -4,7 +4,7 @@ import { CommanderError, type Command } from 'commander'
 import { checkArguments, withArgumentsOnOneLine } from './base/arguments.js'
 import { isJsonWanted, note, paint } from './base/output.js'
 import { holdWarnings, takeWarnings, warn } from './base/warnings.js'
-import { warnOfDoubts, warnOfProgramFlags } from './convention/doubts.js'
+import { refuseDoubts } from './convention/doubts.js'
 import { applyConvention } from './convention/index.js'
 import { readLine } from './convention/line.js'
 import { withPrefixAsOption } from './convention/prefix.js'
@@ -15,34 +15,30 @@ import { rootCommand } from './root-command.js'
 export async function run(argv: readonly string[]): Promise<number> {
   const program = await programFor(argv.slice(2))
   const args = withPrefixAsOption(program, argv.slice(2))
+  const line = readLine(program, args)
+  // A line may be refused before commander has read its flags.
+  const flags = { output: line.options.findLast(({ option }) => option.long === '--output')?.value }
   program.hook('preAction', (_program, command) => {
     // With JSON output, stderr of a failed command is one JSON text. Servers and schedules do not end, so they warn now.
     const isEndless = command.options.some(({ long }) => long === '--log-level') || 'every' in command.opts()
-    if (isJsonWanted(program.opts()) && !isEndless) holdWarnings()
-    warnOfProgramFlags(program, args)
-    warnOfDoubts(readLine(program, args))
+    if (isJsonWanted(flags) && !isEndless) holdWarnings()
   })
   try {
     checkArguments(argv)
+    refuseDoubts(line, args)
     await program.parseAsync([...argv.slice(0, 2), ...args])
     for (const message of takeWarnings()) warn(message)
     return Number(process.exitCode ?? EXIT.ok)
   } catch (error) {
     const warnings = takeWarnings()
     if (error instanceof CommanderError) {
-      // --help, --version and an invalid value end the command before its action.
-      warnOfProgramFlags(program, args)
       if (error.exitCode === 0) return EXIT.ok
       // A command without its subcommand has printed its help.
       if (error.code !== 'commander.help') await suggest(argv.slice(2))
       return EXIT.usage
     }
     const message = withArgumentsOnOneLine(messageOf(error), argv)
-    note(
-      isJsonWanted(program.opts())
-        ? failureJson(error, warnings)
-        : `${paint('red', 'error:', process.stderr)} ${message}`,
-    )
+    note(isJsonWanted(flags) ? failureJson(error, warnings) : `${paint('red', 'error:', process.stderr)} ${message}`)
     sendResult({ failure: messageOf(error) })
     return exitCodeOf(error)
   }

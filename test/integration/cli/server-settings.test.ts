@@ -66,8 +66,6 @@ test('every setting is passed on to the servers that use it', async () => {
       new Proxy({ backupTo: dir }, { get: (values, name) => read.add(name) && Reflect.get(values, name) }),
       { id: 'r1', dataDir: dir },
     )
-    // This field is no setting. It names the durations that were given without a unit.
-    read.delete('unitless')
     expect(read).toEqual(new Set(SERVER_SETTINGS.filter(({ only = role }) => only === role).map(({ name }) => name)))
   }
 })

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { ExitError, EXIT, exitCodeOf } from '../../../packages/server/src/base/exit.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
+import { readFlags } from '../../../packages/cli/src/settings/stored-flags.js'
 import { CoppiceError, type ErrorCode, type Outcome } from '@coppice/protocol'
 
 function dirWith(config: string): string {
@@ -80,7 +81,7 @@ describe('settingsOf', () => {
     const env = {
       COPPICE_URL: url,
       COPPICE_TOKEN: 'mine',
-      COPPICE_GROUP: 'g',
+      COPPICE_GROUP: 'orders',
       COPPICE_OUTPUT: 'json',
       COPPICE_CONFIG: '',
     }
@@ -98,6 +99,22 @@ describe('settingsOf', () => {
     expect(problemOf(() => settingsOf({ tokenFile: '/nowhere' }, {}, empty)).message).toContain('/nowhere')
     writeFileSync(tokenFile, '\n')
     expect(problemOf(() => settingsOf({ tokenFile }, {}, empty)).message).toContain('is empty')
+  })
+
+  test('a duration without a unit is refused in every source', () => {
+    const problems = [
+      problemOf(() => settingsOf({ backupEvery: '3600' }, {}, empty)),
+      problemOf(() => settingsOf({}, { COPPICE_BACKUP_EVERY: '3600\n' }, empty)),
+      problemOf(() => settingsOf({}, {}, dirWith('{"timeout":3600}'))),
+      problemOf(() => settingsOf({}, { COPPICE_REPLAY_TIME_LIMIT: '3600' }, empty, 'host')),
+    ]
+    for (const { message } of problems) expect(message).toContain('write 3600s for seconds')
+  })
+
+  test('a stored interval without a unit keeps its meaning', () => {
+    const dir = dirWith('{}')
+    writeFileSync(join(dir, 'settings.json'), '{"backupEvery":"3600000"}')
+    expect(settingsOf(readFlags(dir), {}, empty).backupEvery).toBe(3_600_000)
   })
 
   test('a secret in a wrong place is not repeated in the error', () => {

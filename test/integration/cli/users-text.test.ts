@@ -162,12 +162,12 @@ test.for(texts(rounds(2, 200)).map((text, i) => [i, text] as const))(
   },
 )
 
-test('check-history warns that an empty file proves nothing', async () => {
+test('check-history refuses an empty file, which proves nothing', async () => {
   const file = join(dir, 'empty.jsonl')
   writeFileSync(file, '\n')
   expect(await coppice(['check-history', file])).toMatchObject({
-    code: 0,
-    err: expect.stringContaining('nothing was checked'),
+    code: 2,
+    err: expect.stringContaining('has no operations to check'),
   })
 })
 
@@ -198,10 +198,8 @@ test('pasting the command that kv del prints restores the deleted keys', async (
   for (const text of texts(rounds(3, 100))) {
     const prefix = `-${text}`
     await db.kv.put(`${prefix}/key`, 'kept')
-    const { err } = await coppice(['kv', 'del', '--yes', `--prefix=${prefix}`])
-    const pasted = argumentsOf(
-      /^(?:warning: a prefix is not a pattern.*\n)?to restore them: coppice (.*)\n$/.exec(err)![1]!,
-    )
+    const { err } = await coppice(['kv', 'del', '--yes', '--literal', `--prefix=${prefix}`])
+    const pasted = argumentsOf(/^to restore them: coppice (.*)\n$/.exec(err)![1]!)
     expect(await coppice([...pasted, '--yes']), err).toMatchObject({ code: 0 })
     expect(await db.kv.get(`${prefix}/key`), err).toBe('kept')
   }

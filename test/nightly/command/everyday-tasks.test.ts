@@ -176,24 +176,19 @@ test('locks lists the holders of a semaphore, and unlock releases one at a time'
   expect(await guess('locks pool -o json')).toBe('{"locks":[]}\n')
 })
 
-test('a duration without a unit keeps its meaning, and gets a warning from any source', async () => {
-  const put = await shell('coppice kv put brief x --ttl 60000', { COPPICE_TIMEOUT: '50000' })
-  expect(put).toMatchObject({ code: 0, out: expect.stringMatching(/^version \d+\n$/) as string })
-  expect(put.err).toMatch(/^warning: --ttl 60000 has no unit.*\nwarning: COPPICE_TIMEOUT 50000 has no unit.*\n$/)
-  expect((await db.kv.getEntry('brief'))?.ttlMs).toBeLessThanOrEqual(60_000)
+test('a duration without a unit is refused, and nothing is written', async () => {
   const dir = mkdtempSync(join(cwd, 'settings-'))
-  writeFileSync(join(dir, 'coppice.json'), '{"backupEvery":3600}')
   writeFileSync(join(dir, 'txn.json'), '{"then":[{"put":"brief","value":"y","ttl":60}]}')
-  const txn = await shell('cd "$DIR" && coppice txn txn.json', { DIR: dir, COPPICE_REPLAY_TIME_LIMIT: '30' })
-  expect(txn.err).toContain('COPPICE_REPLAY_TIME_LIMIT 30 has no unit')
-  expect(txn.err).toContain('coppice.json: backupEvery 3600 has no unit')
-  expect(txn.err).toContain('"ttl" 60 has no unit')
+  expect(await shell('coppice kv put brief x --ttl 60')).toMatchObject({ code: 2, err: expect.stringContaining('60s') })
+  expect(await shell('coppice kv put brief x', { COPPICE_TIMEOUT: '50000' })).toMatchObject({ code: 2 })
+  expect(await shell('coppice txn "$DIR/txn.json"', { DIR: dir })).toMatchObject({ code: 2 })
+  expect(await db.kv.has('brief')).toBe(false)
 })
 
-test('with JSON output, the error of a command with a warning is still one JSON text', async () => {
-  const { code, err } = await shell('coppice kv get missing --timeout 50000 -o json')
-  expect(code).toBe(3)
-  expect(JSON.parse(err)).toMatchObject({ error: { exitCode: 3 }, warnings: [expect.stringContaining('no unit')] })
+test('with JSON output, the refusal of a doubtful line is one JSON text', async () => {
+  const { code, err } = await shell("coppice kv ls 'app/*' -o json")
+  expect(code).toBe(2)
+  expect(JSON.parse(err)).toMatchObject({ error: { exitCode: 2 } })
 })
 
 test('kv get --prefix gives exact values in JSON, and exits with 3 if there is no key', async () => {

@@ -12,7 +12,7 @@ const dir = join(dirname(dev.dataDir), 'backups')
 beforeAll(() =>
   dev.start(['--config-servers', '1', '--spares', '0'], {
     COPPICE_BACKUP_TO: dir,
-    COPPICE_BACKUP_EVERY: '10000',
+    COPPICE_BACKUP_EVERY: '10s',
     COPPICE_BACKUP_KEEP: String(KEPT),
   }),
 )
@@ -45,12 +45,4 @@ test('replicas take backups, report the age of the newest one, and remove the ol
   expect(metrics).toMatch(/^coppice_backup_age_seconds\{.*\} \d/m)
   await until('older one gone', () => !backupsOf('r1').includes(first), 60_000)
   expect(backupsOf('r1').length).toBeLessThanOrEqual(KEPT + 1)
-})
-
-test('an interval without a unit gets a warning, and advice from doctor', async () => {
-  expect(dev.out).toContain('warning: COPPICE_BACKUP_EVERY 10000 has no unit')
-  const { out } = await dev.coppice(['doctor', '-o', 'json'])
-  expect(JSON.parse(out).findings).toContainEqual(
-    expect.objectContaining({ cause: expect.stringContaining('of r1 is 10000 without a unit'), isAdvice: true }),
-  )
 })

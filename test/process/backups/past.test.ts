@@ -126,7 +126,7 @@ test('if the point of a timestamp is not certain, undo refuses and lists version
   expect(await warned).toMatchObject({ message: expect.stringContaining('may be too early') })
 })
 
-test('undo selects among undated writes by log time, with a warning, if no restore has followed them', async () => {
+test('undo refuses a point among undated writes, even if no restore has followed them', async () => {
   const { version } = await db.kv.put('undated', 'good')
   await pause(1_000)
   const at = new Date().toISOString()
@@ -135,7 +135,8 @@ test('undo selects among undated writes by log time, with a warning, if no resto
   await restartAll(() => undefined)
   await restartAll(() => remove('timeline', 'r1', 'r2'))
   const undo = await coppice('kv', 'undo', 'undated', '--to', at, '--yes')
-  expect(undo).toMatchObject({ code: 0, err: expect.stringContaining(`warning: version ${version} is selected`) })
+  expect(undo).toMatchObject({ code: 4, err: expect.stringContaining(`between versions ${version} and`) })
+  expect(await db.kv.get('undated')).toBe('bad')
 })
 
 test.skipIf(etcdctl === undefined)(

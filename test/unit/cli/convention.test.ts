@@ -1,8 +1,8 @@
 // The convention of the command line holds in the whole tree of commands, including those that are added later.
 import type { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
-import { holdWarnings, takeWarnings } from '../../../packages/cli/src/base/warnings.js'
-import { warnOfDoubts, warnOfProgramFlags } from '../../../packages/cli/src/convention/doubts.js'
+import { refuseDoubts } from '../../../packages/cli/src/convention/doubts.js'
+import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { FOREIGN_COMMANDS } from '../../../packages/cli/src/convention/foreign.js'
 import { pathOf, readLine } from '../../../packages/cli/src/convention/line.js'
 import { withPrefixAsOption } from '../../../packages/cli/src/convention/prefix.js'
@@ -27,12 +27,7 @@ function parsed(line: string): { path: string; args: unknown[]; flags: Record<st
   return result!
 }
 
-function warningsOf(line: string): string[] {
-  holdWarnings()
-  warnOfProgramFlags(program, line.split(' '))
-  warnOfDoubts(readLine(program, line.split(' ')))
-  return takeWarnings()
-}
+const check = (line: string) => (): void => refuseDoubts(readLine(program, line.split(' ')), line.split(' '))
 
 test.each([[['ls', 'list']], [['rm', 'del', 'delete', 'remove']]])('%j work wherever one of them does', (words) => {
   const named = commands.filter((command) => words.includes(command.name()))
@@ -91,14 +86,15 @@ describe('a duration', () => {
     command.options.filter(({ required }) => required).map((option) => ({ command, option })),
   )
 
-  test('without a unit gets a warning in every option', () => {
+  test('without a unit is refused in every option', () => {
     const durations = options.filter(({ option }) => option.flags.endsWith('<duration>'))
     expect(durations.length).toBeGreaterThan(25)
     for (const { command, option } of durations) {
-      const line = `${lineOf(command) || 'status'} ${option.long}`
-      expect(warningsOf(`${line} 60`), line).toEqual([expect.stringContaining('means 60 milliseconds; write 60s')])
-      expect(warningsOf(`${line}=60`), line).toHaveLength(1)
-      expect([...warningsOf(`${line} 60ms`), ...warningsOf(`${line} 0`)], line).toEqual([])
+      const parse = (text: string) => () =>
+        option.parseArg === undefined ? settingsOf({ [option.attributeName()]: text }, {}) : option.parseArg(text, 0)
+      const line = `${lineOf(command)} ${option.long}`
+      expect(parse('60'), line).toThrow('write 60s for seconds, or 60ms')
+      expect(parse('60ms'), line).not.toThrow()
     }
   })
 
@@ -120,7 +116,7 @@ describe('a duration', () => {
   })
 
   test('is not looked for in the arguments of a child command', () => {
-    expect(warningsOf('lock a -- job --ttl 60')).toEqual([])
+    expect(parsed('lock a -- job --ttl 60').args).toEqual(['a', ['job', '--ttl', '60']])
   })
 })
 
@@ -130,22 +126,22 @@ test.each([
   ['backup keygen help', 'write ./help'],
   ['kv export all', 'write ./all'],
   ['locks ls', 'write --prefix ls'],
-])('%s warns that the word is not a subcommand', (line, advice) => {
-  expect(warningsOf(line)).toEqual([expect.stringContaining(advice)])
+])('%s is refused, because the word is not a subcommand', (line, advice) => {
+  expect(check(line)).toThrow(advice)
 })
 
 test.each(['backup ./status', 'backup monday', 'backup -', 'backup list', 'kv ls status', 'kv get list'])(
-  '%s gets no warning',
-  (line) => expect(warningsOf(line)).toEqual([]),
+  '%s is accepted',
+  (line) => expect(check(line)).not.toThrow(),
 )
 
 test.each([
-  ['lock a job --ttl 5s', '--ttl is taken by coppice'],
-  ['elect a job --data=d', '--data is taken by coppice'],
-  ['lock a job -o json -- more', '-o is taken by coppice'],
-  ['lock a job --version', '--version is taken by coppice'],
-  ['lock a job --help', '--help is taken by coppice'],
-  ['lock a git log -- file', '-- is taken by coppice'],
+  ['lock a job --ttl 5s', '--ttl may be meant for coppice'],
+  ['elect a job --data=d', '--data may be meant for coppice'],
+  ['lock a job -o json -- more', '-o may be meant for coppice'],
+  ['lock a job --version', '--version may be meant for coppice'],
+  ['lock a job --help', '--help may be meant for coppice'],
+  ['lock a git log -- file', '-- may be meant for coppice'],
   ['kv export users/', '--prefix users/'],
   ['kv export users:', '--prefix users:'],
   ['kv export /registry/pods/', '--prefix /registry/pods/'],
@@ -157,8 +153,8 @@ test.each([
   ['locks jobs/*', 'not a pattern'],
   ['kv del users/*', 'not a pattern'],
   ['kv get users/*', 'not a pattern'],
-])('%s warns that it may do something else than was meant', (line, advice) => {
-  expect(warningsOf(line)).toEqual([expect.stringContaining(advice)])
+])('%s is refused, because it may do something else than was meant', (line, advice) => {
+  expect(check(line)).toThrow(advice)
 })
 
 test.each([
@@ -169,8 +165,10 @@ test.each([
   'kv export /tmp/out',
   'kv export out/ --prefix users/',
   'kv put a* *',
+  'kv del --prefix dns/* --literal',
+  'kv get a* --literal',
   'kv get dns/*.example.com',
-])('%s is clear, and gets no warning', (line) => expect(warningsOf(line)).toEqual([]))
+])('%s is clear, and is accepted', (line) => expect(check(line)).not.toThrow())
 
 test.each([
   'user add ann:hunter2',

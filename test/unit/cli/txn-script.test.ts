@@ -22,7 +22,7 @@ test('lifetimes and an idempotency key are accepted', () => {
   const script = parseTxnScript(
     `{
       "idempotencyKey": "payment-7", "idempotencyTtl": "1h",
-      "then": [{ "put": "a", "value": "", "ttl": "5m" }, { "put": "b", "value": "", "ttl": 70, "session": 12 }],
+      "then": [{ "put": "a", "value": "", "ttl": "5m" }, { "put": "b", "value": "", "ttl": "70ms", "session": 12 }],
       "else": [{ "put": "c", "value": "", "session": 12 }]
     }`,
     'x.json',
@@ -48,6 +48,8 @@ test.each([
   ['a step that is none', '{"then":[{"get":"a"},{"inc":"b"}]}', /must be \{"put"[\s\S]*then\[1\]/],
   ['a put without a value', '{"then":[{"put":"a"}]}', /then\[0\]/],
   ['a ttl that is none', '{"then":[{"put":"a","value":"x","ttl":"soon"}]}', /"ttl" such as "5m"[\s\S]*then\[0\]/],
+  ['a ttl without a unit', '{"then":[{"put":"a","value":"x","ttl":60}]}', /"ttl" such as "5m"[\s\S]*then\[0\]/],
+  ['an idempotencyTtl without a unit', '{"idempotencyTtl":"60"}', /write 60s for seconds[\s\S]*idempotencyTtl/],
   ['a ttl of nothing', '{"then":[{"put":"a","value":"x","ttl":0}]}', /"ttl" such as "5m"[\s\S]*then\[0\]/],
   ['a session that is none', '{"then":[{"put":"a","value":"x","session":"me"}]}', /then\[0\]/],
   ['a ttl of a delete', '{"then":[{"delete":"a","ttl":5}]}', /then\[0\]/],

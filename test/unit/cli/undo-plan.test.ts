@@ -39,7 +39,8 @@ test('a moment is an index or a time ago', () => {
 
 test('a size is shown with its unit', () => {
   expect(['0', '12', '64MiB', '1.5 GiB', 7].map(parseSize)).toEqual([0, 12, 2 ** 26, 1.5 * 2 ** 30, 7])
-  expect(['64 MB', '', '-1', 'MiB'].map(parseSize)).toEqual([undefined, undefined, undefined, undefined])
+  expect(['1GB', '2 kB', '512Mi', '1.5Ti'].map(parseSize)).toEqual([1e9, 2_000, 2 ** 29, 1.5 * 2 ** 40])
+  expect(['64 mb', '', '-1', 'MiB'].map(parseSize)).toEqual([undefined, undefined, undefined, undefined])
 })
 
 test('a value is shown on one line, and a long one is cut', () => {

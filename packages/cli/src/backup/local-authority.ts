@@ -5,7 +5,7 @@ import type { BackupManifest } from '@coppice/protocol'
 import { readMachine } from '@coppice/server/internal/host'
 import type { Settings } from '../base/settings.js'
 import { readClusterFile } from '../dev/cluster-file.js'
-import { credentialsIn } from '../host/own-credentials.js'
+import { ownCredentials } from '../host/own-credentials.js'
 
 /**
  * Returns the cluster's CA for the backup's manifest. `ca` is empty for a cluster without TLS. `authority`, which
@@ -13,8 +13,7 @@ import { credentialsIn } from '../host/own-credentials.js'
  */
 export async function localAuthority(settings: Settings): Promise<Pick<BackupManifest, 'ca' | 'authority'>> {
   const data = resolve(settings.data)
-  // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.
-  const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(data) : undefined
+  const credentials = ownCredentials(settings)
   const ca = [...(settings.ca ?? credentials?.rootFingerprints ?? [])]
   if (credentials?.rootFingerprints.some((each) => ca.includes(each)) !== true) return { ca }
   const { Authority } = await import('@coppice/authority')

@@ -7,15 +7,20 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine } from '@coppice/server/internal/host'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
+import type { Actor } from './cluster-choice.js'
 import { settingsOf } from './settings.js'
 import type { Settings } from './settings.js'
 import { readClusterFile } from '../dev/cluster-file.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
+import { ownCredentials } from '../host/own-credentials.js'
 
 /** Returns the settings for a command, including the global options. */
-export function settingsFor(command: Command): Settings {
+export function settingsFor(command: Command, actor: Actor = 'client'): Settings {
   const options = command.optsWithGlobals()
-  const settings = { ...settingsOf(options), ...(options['stale'] === true && { isStale: true }) }
+  const settings = {
+    ...settingsOf(options, process.env, process.cwd(), actor),
+    ...(options['stale'] === true && { isStale: true }),
+  }
   return settings.group === DEFAULT_GROUP ? settings : { ...settings, namedGroup: settings.group }
 }
 
@@ -29,6 +34,11 @@ export function configAddresses(settings: Settings): readonly string[] {
   if (settings.config !== undefined) return settings.config.map((entry) => entry.slice(entry.indexOf('=') + 1))
   const cluster = devCluster(settings) ?? readMachine(settings.data)
   if (cluster !== undefined) return cluster.configServers.map(({ address }) => address)
+  if (settings.dataGiven)
+    throw new ExitError(
+      EXIT.usage,
+      `no cluster found in ${settings.data}. Give the directory of a host or of "coppice dev", or add the flag --config HOST:PORT,…`,
+    )
   throw new ExitError(
     EXIT.usage,
     `no cluster found in ${settings.data}, and --config is not set. Start one with "coppice dev", or give --config HOST:PORT,…`,
@@ -54,10 +64,9 @@ interface Way {
 export async function wayTo(settings: Settings): Promise<Way> {
   const { group, token, ca, addressMap, proxy } = settings
   if (proxy === true) return { options: { group, token, ca, addressMap, proxy }, dial: undefined }
-  const { credentialsIn } = await import('../host/own-credentials.js')
   const { reachOwnServers } = await import('../host/own-servers.js')
   await reachOwnServers(settings)
-  const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(settings.data) : undefined
+  const credentials = ownCredentials(settings)
   const options = { group, token, ca: ca ?? credentials?.roots, addressMap }
   if (credentials === undefined || token !== undefined) return { options, dial: undefined }
   const { secureDial } = await import('@coppice/runtime')

@@ -20,9 +20,18 @@ export function countOption(least: number): (text: string) => number {
   }
 }
 
+/** Returns the problem of a duration that is a bare number other than zero. Other tools read such a number as seconds. */
+export function unitAdvice(duration: string | number): string | undefined {
+  const text = String(duration).trim()
+  const isBare = /^\d+(\.\d+)?$/.test(text) && Number(text) > 0
+  return isBare ? `needs a unit: write ${text}s for seconds, or ${text}ms for milliseconds` : undefined
+}
+
 /** Parses a duration into milliseconds. */
 export function durationOption(text: string): number {
   const ms = positiveDuration(text)
+  const advice = unitAdvice(text)
+  if (advice !== undefined) throw new InvalidArgumentError(`The value ${advice}.`)
   if (ms !== undefined) return ms
   const problem = parseDuration(text) === 0 ? 'above zero' : 'such as 500ms, 10s or 2m'
   throw new InvalidArgumentError(`The value must be a duration ${problem}.`)
@@ -30,7 +39,7 @@ export function durationOption(text: string): number {
 
 /** Parses a time to wait, which may be zero, into milliseconds. */
 export function delayOption(text: string): number {
-  return parseDuration(text) ?? durationOption(text)
+  return parseDuration(text) === 0 ? 0 : durationOption(text)
 }
 
 /** Parses an option that takes a list and may be repeated. */

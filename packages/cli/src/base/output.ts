@@ -15,7 +15,7 @@ import {
 export type OutputFormat = 'table' | 'json'
 
 /** Whether the flags or the environment ask for JSON. Unlike reading all settings, this cannot fail. */
-export function isJsonWanted(flags: { readonly output?: string }): boolean {
+export function isJsonWanted(flags: { readonly output?: string | undefined }): boolean {
   return (flags.output ?? process.env['COPPICE_OUTPUT']?.trim()) === 'json'
 }
 

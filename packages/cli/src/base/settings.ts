@@ -1,29 +1,21 @@
 // Reads the settings, in this order of precedence: flags, COPPICE_* variables, ./coppice.json, defaults. An error names
-// the invalid setting and its source.
+// the invalid setting and its source. cluster-choice.ts combines the settings that name a cluster.
 import { existsSync } from 'node:fs'
 import { isName, parseClusterUrl } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import * as z from 'zod'
 import { hyphened, SERVER_SETTINGS, serverSettingsSchema, variableOf, type ServerSettings } from '../settings/table.js'
 import { durationSchema, listOf, textSchema } from '../settings/values.js'
+import { chooseCluster, DEFAULT_DATA_DIR, type Actor, type Cluster } from './cluster-choice.js'
 import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
 import { parseJsonText, readBytes, textOfFile } from './text-file.js'
 import { MAX_TOKEN_CHARS, readToken } from './token-file.js'
-import { isUnitless, warnIfUnitless } from './warnings.js'
 
 export const SETTINGS_FILE = 'coppice.json'
-export const DEFAULT_DATA_DIR = './coppice-data'
+const REPLAY_LIMIT = 'COPPICE_REPLAY_TIME_LIMIT'
 
 const addressesSchema = listOf('an address')
-/** The addresses of the config servers, and the other parts of a cluster URL. */
-interface Cluster {
-  readonly addresses: readonly string[]
-  readonly group?: string
-  readonly ca?: readonly string[]
-  readonly addressMap?: Readonly<Record<string, string>>
-  readonly proxy?: true
-}
 const clusterSchema = z.union([z.string(), z.array(z.string())]).transform((value, context): Cluster => {
   try {
     if (typeof value === 'string' && value.includes('://')) return inUrl(value.trim())
@@ -49,7 +41,6 @@ const settingsSchema = z.strictObject({
   ...serverSettingsSchema.shape,
 })
 const FIELDS = Object.keys(settingsSchema.shape) as (keyof z.infer<typeof settingsSchema>)[]
-const DURATIONS = FIELDS.filter((field) => settingsSchema.shape[field].unwrap() === durationSchema)
 /** Shorter names of flags, for the commands that deal only with backups. */
 const FLAG_ALIASES: Readonly<Record<string, string>> = {
   backupEncryptTo: 'encryptTo',
@@ -88,12 +79,15 @@ export interface Settings extends ServerSettings {
   readonly identity: string | undefined
   /** The history to take from a backup location that holds several. Only a flag sets it. */
   readonly backupCluster?: string | undefined
-  /** The names of the durations that were given without a unit, if any. */
-  readonly unitless?: readonly string[]
 }
 
 /** Merges the sources. Throws a usage error naming each wrong field. */
-export function settingsOf(flags: Readonly<Record<string, unknown>>, env = process.env, cwd = process.cwd()): Settings {
+export function settingsOf(
+  flags: Readonly<Record<string, unknown>>,
+  env = process.env,
+  cwd = process.cwd(),
+  actor: Actor = 'client',
+): Settings {
   const named = Object.fromEntries(
     FIELDS.map((field) => [field, flags[field] ?? flags[FLAG_ALIASES[field] ?? field]]).filter(
       ([, value]) => value !== undefined,
@@ -106,45 +100,40 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
   // Fall back to COPPICE_URL, the variable from which applications read the cluster's address.
   const isOfUrl = fromEnv['config'] === undefined && url !== ''
   if (isOfUrl) fromEnv['config'] = url
-  // The token in the environment belongs to COPPICE_URL and must not be sent to another cluster.
-  if (isOfUrl && named['config'] !== undefined && String(named['config']).trim() !== url) {
-    delete fromEnv['token']
-    delete fromEnv['tokenFile']
-  }
   const nameInEnv = (field: string): string => (field === 'config' && isOfUrl ? 'COPPICE_URL' : variableOf(field))
-  const fromFile = readFile(`${cwd}/${SETTINGS_FILE}`)
   const sources = [
-    check(fromFile, `./${SETTINGS_FILE}`, (field) => field),
-    check(fromEnv, 'environment', nameInEnv),
+    check(readFile(`${cwd}/${SETTINGS_FILE}`), `./${SETTINGS_FILE}`, (field) => field),
+    // COPPICE_TOKEN belongs to COPPICE_URL, even if COPPICE_CONFIG names another cluster.
+    { ...check(fromEnv, 'environment', nameInEnv), tokenCluster: isOfUrl ? undefined : clusterOfUrl(url) },
     check(named, 'flags', (field) => `--${hyphened(field)}`),
   ]
-  const typed = { ...(fromFile as Record<string, unknown>), ...fromEnv, ...named }
-  const unitless = DURATIONS.filter((field) => isUnitless(typed[field]))
-  // The convention of the command line warns of flags.
-  for (const field of unitless.filter((each) => !(each in named)))
-    warnIfUnitless(field in fromEnv ? variableOf(field) : `./${SETTINGS_FILE}: ${field}`, typed[field])
-  // The watchdog of user-defined machines reads this variable itself.
-  warnIfUnitless('COPPICE_REPLAY_TIME_LIMIT', env['COPPICE_REPLAY_TIME_LIMIT'])
-  const merged = Object.assign({}, ...sources) as (typeof sources)[number]
+  // The watchdog of user-defined machines reads this variable itself, but only when it replays a command.
+  if (actor !== 'client' && env[REPLAY_LIMIT]) check({ timeout: env[REPLAY_LIMIT] }, 'environment', () => REPLAY_LIMIT)
+  const merged = Object.assign({}, ...sources) as z.infer<typeof settingsSchema>
+  const { config, data, group, trusted } = chooseCluster(sources, actor)
   return {
     ...Object.fromEntries(SERVER_SETTINGS.map(({ name }) => [name, merged[name]])),
     output: merged.output ?? 'table',
     timeoutMs: merged.timeout,
-    config: merged.config?.addresses,
-    ca: merged.config?.ca,
-    addressMap: merged.config?.addressMap,
-    proxy: merged.config?.proxy,
-    data: merged.data ?? DEFAULT_DATA_DIR,
-    dataGiven: merged.data !== undefined,
-    group: merged.group ?? merged.config?.group ?? 'main',
-    ...((merged.group ?? merged.config?.group) !== undefined && { groupGiven: true }),
-    token: tokenOf(sources),
+    config: config?.addresses,
+    ca: config?.ca,
+    addressMap: config?.addressMap,
+    proxy: config?.proxy,
+    data: data ?? DEFAULT_DATA_DIR,
+    dataGiven: data !== undefined,
+    group: group ?? 'main',
+    ...(group !== undefined && { groupGiven: true }),
+    token: tokenOf(trusted),
     encryptTo: merged.backupEncryptTo,
     plaintextCaKey: merged.backupPlaintextCaKey ?? false,
     identity: merged.backupIdentity,
     backupCluster: flags['cluster'] as string | undefined,
-    ...(unitless.length === 0 ? {} : { unitless }),
   }
+}
+
+/** An invalid URL names a cluster that equals no other. */
+function clusterOfUrl(url: string): Cluster | undefined {
+  return url === '' ? undefined : (clusterSchema.safeParse(url).data ?? { addresses: [] })
 }
 
 function inUrl(url: string): Cluster {
@@ -177,9 +166,9 @@ function readFile(path: string): unknown {
   return existsSync(path) ? parseJsonText(textOfFile(readBytes(path), name), name) : {}
 }
 
-function check(value: unknown, source: string, nameOf: (field: string) => string): z.infer<typeof settingsSchema> {
+function check(value: unknown, source: string, nameOf: (field: string) => string) {
   const parsed = settingsSchema.safeParse(value)
-  if (parsed.success) return parsed.data
+  if (parsed.success) return { ...parsed.data, nameOf }
   const problems = parsed.error.issues.flatMap((issue) => {
     if (issue.code === 'unrecognized_keys')
       return issue.keys.map((key) => `unknown field "${key}"${similar(key)}; known: ${FIELDS.join(', ')}`)

@@ -1,9 +1,10 @@
-// Warns of the parts of a valid command line that probably do not mean what the user thinks.
-import type { Command } from 'commander'
+// Refuses a valid command line that probably does not mean what the user thinks. Each refusal says how to write both
+// meanings.
+import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { Option, type Command } from 'commander'
 import { shellWord } from '../base/command-line.js'
 import { onOneLine } from '../base/output.js'
-import { warn, warnIfUnitless } from '../base/warnings.js'
-import { pathOf, readLine, type Line } from './line.js'
+import { pathOf, type Line } from './line.js'
 
 /** Subcommands of this and of similar programs. */
 const VERBS = new Set(
@@ -11,66 +12,65 @@ const VERBS = new Set(
    rm run save schedule show snapshot start status stop take verify watch`.split(/\s+/),
 )
 
-/** Warns of the flags that follow the name of a program to run, but that it will not receive. */
-export function warnOfProgramFlags(program: Command, args: readonly string[]): void {
-  const { command, operands, options, unknownOptions } = readLine(program, args)
+/** Gives a command that selects keys by a prefix the switch that allows a `*` in it. */
+export function addLiteralOption(command: Command): void {
+  if (command.options.some(({ long }) => long === '--prefix'))
+    command.addOption(new Option('--literal', 'a * in the key or prefix is meant as that character'))
+}
+
+/** `line` is the reading of `args`. Throws a usage error. */
+export function refuseDoubts(line: Line, args: readonly string[]): void {
+  const doubt = programFlagIn(line, args) ?? patternIn(line) ?? prefixAsDirectoryIn(line) ?? subcommandIn(line)
+  if (doubt !== undefined) throw new ExitError(EXIT.usage, doubt)
+}
+
+/** A flag after the name of a program to run may be meant for either program. */
+function programFlagIn({ command, operands, options, unknownOptions }: Line, args: readonly string[]) {
   const name = operands[command.registeredArguments.findIndex((each) => each.name() === 'command')]
-  if (name === undefined) return
+  if (name === undefined) return undefined
   const help = unknownOptions.filter(({ text }) => text === '-h' || text === '--help')
-  const taken = [...options, ...help].filter(({ at }) => at > name.at)
+  const taken = [...options, ...help].find(({ at }) => at > name.at)
+  const separator = args.indexOf('--') > name.at ? '--' : undefined
   // The value of a flag may be a secret.
-  const flags = taken.map(({ text }) => /^--[^=]*|^-./.exec(text)![0])
-  if (flags.length === 0 && args.indexOf('--') > name.at) flags.push('--')
-  for (const flag of flags)
-    warn(
-      `${flag} is taken by coppice, and not passed to ${shellWord(name.text)}; put -- before the program to pass it on`,
-    )
+  const flag = taken === undefined ? separator : /^--[^=]*|^-./.exec(taken.text)![0]
+  if (flag === undefined) return undefined
+  const program = shellWord(name.text)
+  return `${flag} may be meant for coppice or for ${program}; write the flags of coppice first, then -- ${program} with its arguments`
 }
 
-export function warnOfDoubts(line: Line): void {
-  for (const { option, value } of line.options)
-    if (option.flags.endsWith('<duration>')) warnIfUnitless(option.long!, value)
-  warnOfPatterns(line)
-  warnOfPrefixAsDirectory(line)
-  warnOfSubcommand(line)
-}
-
-function warnOfPatterns({ command, operands, options }: Line): void {
+function patternIn({ command, operands, options }: Line): string | undefined {
+  const isGiven = options.some(({ option }) => option.long === '--literal')
+  if (isGiven || !command.options.some(({ long }) => long === '--literal')) return undefined
   const word = operands[0]?.text ?? ''
   const argument = command.registeredArguments[0]?.name()
   const prefixes = options.filter(({ option }) => option.long === '--prefix').map(({ value = '' }) => value)
-  if (argument === 'prefix') prefixes.push(word)
-  for (const prefix of prefixes.filter((each) => each.includes('*')))
-    warn(`a prefix is not a pattern, so the * in "${onOneLine(prefix)}" matches only itself; ${prefixAdvice(prefix)}`)
-  if (argument === 'key' && word.endsWith('*') && command.options.some(({ long }) => long === '--prefix'))
-    warn(`a key is not a pattern, so "${onOneLine(word)}" names one key; ${prefixAdvice(word)}`)
-}
-
-function prefixAdvice(pattern: string): string {
-  return `--prefix ${shellWord(pattern.slice(0, pattern.indexOf('*')))} selects all that begin with the text before the *`
+  if (argument === 'prefix' || (argument === 'key' && word.endsWith('*'))) prefixes.push(word)
+  const pattern = prefixes.find((each) => each.includes('*'))
+  if (pattern === undefined) return undefined
+  const prefix = shellWord(pattern.slice(0, pattern.indexOf('*')))
+  return `"${onOneLine(pattern)}" is not a pattern; write --prefix ${prefix} for all that begin with the text before the *, or add --literal if the * is part of the name`
 }
 
 /** The operand of consul's `kv export` is a prefix. */
-function warnOfPrefixAsDirectory({ command, operands, options }: Line): void {
-  if (pathOf(command).join(' ') !== 'kv export' || options.some(({ option }) => option.long === '--prefix')) return
+function prefixAsDirectoryIn({ command, operands, options }: Line): string | undefined {
+  const hasPrefix = options.some(({ option }) => option.long === '--prefix')
   const word = operands[0]?.text ?? ''
-  if (!/[/:*]$/.test(word) || /^\.\.?\//.test(word)) return
-  warn(
-    `"${onOneLine(word)}" is taken as the directory, and ALL keys are written into it; write "coppice kv export DIR --prefix ${shellWord(word.replace(/\*+$/, ''))}" if you mean a prefix, or add --prefix '' for all keys`,
-  )
+  if (pathOf(command).join(' ') !== 'kv export' || hasPrefix || !/[/:*]$/.test(word) || /^\.\.?\//.test(word))
+    return undefined
+  return `"${onOneLine(word)}" may be a prefix or the destination; write "coppice kv export FILE.jsonl --prefix ${shellWord(word.replace(/\*+$/, ''))}" for a prefix, or add --prefix '' to write all keys there`
 }
 
-function warnOfSubcommand({ command, operands }: Line): void {
+function subcommandIn({ command, operands }: Line): string | undefined {
   const word = operands[0]?.text
   const argument = command.registeredArguments[0]?.name()
-  if (word === undefined || argument === undefined || !looksLikeSubcommand(word, command)) return
+  if (word === undefined || argument === undefined || !looksLikeSubcommand(word, command)) return undefined
   const path = `coppice ${pathOf(command).join(' ')}`
-  const doubt = `"${word}" is not a subcommand of "${path}", and is taken as`
-  if (/\b(file|dir|directory|location)\b/.test(argument))
-    warn(`${doubt} a path; write ./${word} if you mean that, or see "${path} --help"`)
+  const doubt = `"${word}" is not a subcommand of "${path}"`
+  if (/\b(file|dir|directory|location|path)\b/.test(argument))
+    return `${doubt}; write ./${word} if you mean a path, or see "${path} --help"`
   // Below `kv`, the subcommand has already been given, so any word is an ordinary prefix.
-  else if (argument === 'prefix' && pathOf(command).length === 1)
-    warn(`${doubt} a prefix; write --prefix ${word} if you mean that, or "${path}" to list all`)
+  const isPrefix = argument === 'prefix' && pathOf(command).length === 1
+  return isPrefix ? `${doubt}; write --prefix ${word} if you mean a prefix, or "${path}" to list all` : undefined
 }
 
 function looksLikeSubcommand(word: string, command: Command): boolean {

@@ -1,6 +1,7 @@
 // The convention of the command line (docs/command.md#conventions). It is applied to the whole tree, so a new command
 // follows it by using the usual names: `ls`, `rm`, `--yes`, and the placeholders `prefix`, `duration`, `file` and `dir`.
 import type { Command } from 'commander'
+import { addLiteralOption } from './doubts.js'
 import { addPrefixOption } from './prefix.js'
 import { addSynonyms } from './synonyms.js'
 
@@ -11,6 +12,7 @@ export function applyConvention(parent: Command): Command {
   for (const command of parent.commands) {
     addSynonyms(command)
     addPrefixOption(command)
+    addLiteralOption(command)
     applyConvention(command)
   }
   return parent

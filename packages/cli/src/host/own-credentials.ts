@@ -4,7 +4,18 @@ import { join } from 'node:path'
 import type { Credentials } from '@coppice/runtime'
 import { readMachine, serverDirs } from '@coppice/server/internal/host'
 import { serverCredentials } from '@coppice/server/internal/security'
+import type { Settings } from '../base/settings.js'
 import { readClusterFile } from '../dev/cluster-file.js'
+
+/** If the cluster was selected by its address, the default data directory may belong to another cluster. */
+export function usesDataDir({ config, dataGiven }: Pick<Settings, 'config' | 'dataGiven'>): boolean {
+  return config === undefined || dataGiven
+}
+
+/** The certificate of a server of the selected cluster, if this host has one. */
+export function ownCredentials(settings: Pick<Settings, 'config' | 'data' | 'dataGiven'>): Credentials | undefined {
+  return usesDataDir(settings) ? credentialsIn(settings.data) : undefined
+}
 
 /** Returns undefined if no server with a certificate has its data in the directory. */
 export function credentialsIn(dataDir: string): Credentials | undefined {

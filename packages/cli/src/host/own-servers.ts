@@ -6,13 +6,14 @@ import { readMachine } from '@coppice/server/internal/host'
 import type { Settings } from '../base/settings.js'
 import { warn } from '../base/warnings.js'
 import { readFlags } from '../settings/stored-flags.js'
+import { usesDataDir } from './own-credentials.js'
 
 /** The data directories whose servers have been found on this host. */
 const found = new Set<string>()
 
-export async function reachOwnServers({ config, data, dataGiven, bind }: Settings): Promise<void> {
-  // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.
-  if ((config !== undefined && !dataGiven) || found.has(data)) return
+export async function reachOwnServers(settings: Settings): Promise<void> {
+  const { data, bind } = settings
+  if (!usesDataDir(settings) || found.has(data)) return
   const machine = readMachine(data)
   const bound = machine && (bind ?? storedBind(data))
   if (machine === undefined || typeof bound !== 'string') return

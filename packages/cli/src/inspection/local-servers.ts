@@ -11,6 +11,7 @@ import * as z from 'zod'
 import { shellWord } from '../base/command-line.js'
 import { devCluster } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
+import { usesDataDir } from '../host/own-credentials.js'
 import type { ClusterFile } from '../dev/cluster-file.js'
 import { HELD_DIR } from '../dev/breaking.js'
 
@@ -47,8 +48,7 @@ export interface ServerHere {
  * single server.
  */
 export async function serversHere(settings: Settings): Promise<readonly ServerHere[]> {
-  // If the cluster was selected by its address, ignore the default data directory, which may belong to another cluster.
-  if (settings.config !== undefined && !settings.dataGiven) return []
+  if (!usesDataDir(settings)) return []
   const { data } = settings
   const dev = devCluster(settings)
   return Promise.all(dev === undefined ? ofMachine(data) : ofDev(data, dev))

@@ -45,8 +45,8 @@ function timestampOf(text: string): Millis | undefined {
   const ms = Date.parse(`${day}T${time.replace(',', '.')}${offset}`)
   if (Number.isNaN(ms)) return undefined
   if (zone === '' && (localTimeOf(ms) !== time.slice(0, 5) || localTimeOf(ms) === localTimeOf(ms + HOUR_MS)))
-    warn(
-      `${text} is not a unique local time, and is taken as ${new Date(ms).toISOString()}; add an offset such as +01:00`,
+    throw new InvalidArgumentError(
+      'That local time is skipped or repeated by a change of the clocks; add an offset such as +01:00.',
     )
   return ms
 }
@@ -59,8 +59,6 @@ function localTimeOf(ms: Millis): string {
 interface Bounds {
   readonly earliest: Index
   readonly latest: Index
-  /** The latest one unless an older release has had an outage. */
-  readonly latestLikely: Index
 }
 
 /** Returns the index of a moment for a read. Warns if it is not certain. */
@@ -70,16 +68,10 @@ export async function indexOf(db: Db, moment: Moment): Promise<Index> {
   return bounds.earliest
 }
 
-/** Returns the index of a moment for a change of `prefix`. If it is likely to be wrong, throws an error that lists versions. */
+/** Returns the index of a moment for a change of `prefix`. If it is not certain, throws an error that lists versions. */
 export async function certainIndexOf(db: Db, moment: Moment, prefix: string): Promise<Index> {
   const bounds = await boundsOf(db, moment)
   if (bounds.earliest === bounds.latest) return bounds.earliest
-  if (bounds.earliest === bounds.latestLikely) {
-    warn(
-      `version ${bounds.earliest} is selected, which may be too early if all replicas were down at once before version ${bounds.latest}; releases before 0.8.0 did not record such outages`,
-    )
-    return bounds.earliest
-  }
   const versions = await versionsWithin(db, bounds, prefix)
   const advice =
     'Give a version instead, which selects the state right after that write; "coppice kv history KEY" shows the values.'
@@ -87,23 +79,29 @@ export async function certainIndexOf(db: Db, moment: Moment, prefix: string): Pr
 }
 
 function doubtOf({ earliest, latest }: Bounds): string {
-  return `that time lies between versions ${earliest} and ${latest}, because the length of a restore, an outage or an upgrade since then is not known`
+  return `that time lies between versions ${earliest} and ${latest}, because the cluster answers slowly, or does not know the length of a restore or an outage since then`
 }
 
 /** A timestamp is converted to an age by this host's clock. */
 async function boundsOf(db: Db, moment: Moment): Promise<Bounds> {
-  if ('index' in moment) return { earliest: moment.index, latest: moment.index, latestLikely: moment.index }
+  if ('index' in moment) return { earliest: moment.index, latest: moment.index }
   const unixMs = 'agoMs' in moment ? Date.now() - moment.agoMs : moment.unixMs
   const { indexesAgo } = await import('@coppice/vkv/internal')
-  for (let tries = 1; ; tries++) {
+  const ask = async (marginMs: Millis): Promise<Bounds & { tookMs: Millis }> => {
     const askedAt = Date.now()
-    const bounds = await indexesAgo(db, Math.ceil(Math.max(0, askedAt - unixMs)))
-    const tookMs = Date.now() - askedAt
-    // The first call also connects to a replica.
-    if (tries > 1 && tookMs <= PROMPT_MS) return bounds
-    if (tries < MAX_TRIES) continue
-    warn(`the cluster answers slowly, so the selected point may be up to ${tookMs} ms too late`)
-    return bounds
+    const bounds = await indexesAgo(db, Math.ceil(Math.max(0, askedAt - unixMs) + marginMs))
+    return { ...bounds, tookMs: Date.now() - askedAt }
+  }
+  // The first call also connects to a replica.
+  let answer = await ask(0)
+  for (let tries = 2; tries <= MAX_TRIES; tries++) {
+    answer = await ask(0)
+    if (answer.tookMs <= PROMPT_MS) return answer
+  }
+  // A slow answer may be too late by the time that it took. A question that is older by more than that is not.
+  for (let marginMs = 2 * answer.tookMs; ; marginMs *= 2) {
+    const { earliest, tookMs } = await ask(marginMs)
+    if (tookMs <= marginMs) return { earliest, latest: answer.latest }
   }
 }
 

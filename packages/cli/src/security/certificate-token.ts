@@ -10,7 +10,7 @@ import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import { configAddresses, withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import { credentialsIn } from '../host/own-credentials.js'
+import { ownCredentials } from '../host/own-credentials.js'
 
 const TIMEOUT_MS = 10_000
 
@@ -53,7 +53,7 @@ async function issue(
   directory: string,
   register: (tokens: Tokens, secret: string) => Promise<TokenSecret>,
 ): Promise<void> {
-  const credentials = credentialsIn(settings.data)
+  const credentials = ownCredentials(settings)
   if (credentials === undefined) {
     const advice = 'run it on a host of a secured cluster, with --data naming the data directory there'
     throw new ExitError(

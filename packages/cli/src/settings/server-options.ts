@@ -1,7 +1,6 @@
 // Translates server settings into the options of `serveConfig` and `serveReplica`.
 import type { ServeConfigOptions, ServeReplicaOptions } from '@coppice/server'
 import { COMMAND_FILE } from '../base/command-file.js'
-import type { Settings } from '../base/settings.js'
 import { readClientCa, storedClientCa } from '../security/client-ca.js'
 import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.js'
 
@@ -16,7 +15,7 @@ export function configOptionsOf(settings: ServerSettings): Partial<ServeConfigOp
 }
 
 export async function replicaOptionsOf(
-  settings: ServerSettings & Pick<Settings, 'unitless'>,
+  settings: ServerSettings,
   replica: Replica,
 ): Promise<Partial<ServeReplicaOptions>> {
   const { mergeables, backupTo } = settings
@@ -44,7 +43,6 @@ export async function replicaOptionsOf(
         : {
             dir: backupTo,
             everyMs: settings.backupEvery ?? BACKUP_EVERY_MS,
-            hasNoUnit: settings.unitless?.includes('backupEvery') === true || undefined,
             keep: settings.backupKeep ?? BACKUP_KEEP,
             encryptTo: settings.backupEncryptTo,
             plaintextCaKey: settings.backupPlaintextCaKey ?? false,

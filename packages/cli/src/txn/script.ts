@@ -4,7 +4,6 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import * as z from 'zod'
 import { durationSchema } from '../settings/values.js'
 import { parseJsonText } from '../base/text-file.js'
-import { warnIfUnitless } from '../base/warnings.js'
 
 // A string without lone surrogates. A lone surrogate cannot be encoded in UTF-8, so a different string would be stored.
 const textSchema = z.string().refine((text) => problemOfText(text) === undefined, {
@@ -35,12 +34,7 @@ const condition = z
     (part) => part.value === undefined || part.valueBase64 === undefined,
     'cannot have both "value" and "valueBase64"',
   )
-const duration = (name: string) =>
-  z.preprocess((value) => {
-    warnIfUnitless(name, value)
-    return value
-  }, durationSchema)
-const lifetime = { ttl: duration('"ttl"').optional(), session: z.int().min(1).optional() }
+const lifetime = { ttl: durationSchema.optional(), session: z.int().min(1).optional() }
 const put = z
   .strictObject({ put: key, ...text, ...lifetime })
   .refine(isOneValue, 'needs either "value" or "valueBase64"')
@@ -50,7 +44,7 @@ const step = z.union([put, z.strictObject({ delete: key }), z.strictObject({ get
 })
 const script = z.strictObject({
   idempotencyKey: textSchema.min(1).optional(),
-  idempotencyTtl: duration('"idempotencyTtl"').optional(),
+  idempotencyTtl: durationSchema.optional(),
   if: z.array(condition).default([]),
   // `then` is an array and not a function, so `await` does not mistake the script for a promise.
   // oxlint-disable-next-line unicorn/no-thenable

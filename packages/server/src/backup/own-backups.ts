@@ -18,8 +18,6 @@ export interface BackupOptions {
   readonly dir: string
   /** The interval between two backups, in milliseconds. */
   readonly everyMs: number
-  /** @internal Whether the user gave the interval without a unit. */
-  readonly hasNoUnit?: boolean | undefined
   /** The number of newest files to keep. */
   readonly keep: number
   /** The age public keys for which the files are encrypted. Encrypted files include the key of the cluster's CA. */
@@ -54,7 +52,6 @@ export class OwnBackups {
     this.#options = options
     this.status = {
       everyMs: options.everyMs,
-      hasNoUnit: options.hasNoUnit,
       isPlaintextInS3,
       sinceMs: Date.now(),
       failing: false,

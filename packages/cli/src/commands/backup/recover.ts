@@ -71,7 +71,7 @@ Examples:
   coppice recover /var/lib/coppice/c1 /var/lib/coppice/r1`,
     )
     .action(async (configDir: string | undefined, replicaDir: string | undefined, flags: RecoverFlags, command) => {
-      const given = settingsFor(command as Command)
+      const given = settingsFor(command as Command, 'host')
       const known = configDir === undefined ? readMachine(given.data) : undefined
       const hostSettings = await hostSettingsOf(command as Command, given, known)
       const { settings } = hostSettings

@@ -84,7 +84,7 @@ Examples:
 }
 
 async function runDev(command: Command): Promise<void> {
-  const settings = settingsFor(command)
+  const settings = settingsFor(command, 'host')
   const flags = command.opts<DevFlags>()
   const dataDir = resolve(settings.data)
   const serverFlags = {

@@ -66,7 +66,7 @@ Examples:
   coppice init --listen 10.0.0.1 --restore monday.backup`,
     )
     .action(async (flags: InitFlags, command: Command) => {
-      const settings = settingsFor(command)
+      const settings = settingsFor(command, 'host')
       const { runOptions, save } = await hostSettingsOf(command, settings)
       const dataDir = resolve(settings.data)
       if (!hasUnfinishedRestore(dataDir)) refuseSecondSetup(dataDir)

@@ -24,7 +24,12 @@ export function addInvite(program: Command): void {
     .addHelpText('after', '\nExample:\n  coppice invite --machines 1 --data /var/lib/coppice')
     .action(async (flags: InviteFlags, command: Command) => {
       // Here --machines is a number of hosts, and not the setting that names a directory of state machines.
-      const settings = settingsOf({ ...command.optsWithGlobals(), machines: undefined })
+      const settings = settingsOf(
+        { ...command.optsWithGlobals(), machines: undefined },
+        process.env,
+        process.cwd(),
+        'host',
+      )
       const dataDir = resolve(settings.data)
       const machine = readMachine(dataDir)
       const credentials = credentialsIn(dataDir)

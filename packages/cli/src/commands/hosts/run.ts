@@ -35,7 +35,7 @@ Examples:
   coppice run --data /var/lib/coppice --listen 10.1.0.1 --peers c1=10.1.0.1:7101,c2=10.1.0.2:7101,c3=10.1.0.3:7101`,
     )
     .action(async (flags: { listen?: Place; peers?: MachineServer[] }, command: Command) => {
-      const settings = settingsFor(command)
+      const settings = settingsFor(command, 'host')
       const dataDir = resolve(settings.data)
       const known = readMachine(dataDir)
       if (known === undefined)

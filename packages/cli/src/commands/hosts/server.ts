@@ -164,7 +164,7 @@ type Start = (settings: Settings, flags: ServerFlags, logger: Logger) => Promise
 async function serve(role: 'config' | 'replica', command: Command, start: Start): Promise<void> {
   // Nothing that a server writes is for other users.
   process.umask(0o077)
-  const settings = settingsFor(command)
+  const settings = settingsFor(command, role === 'replica' ? 'replica' : 'host')
   if (!settings.dataGiven)
     throw new ExitError(EXIT.usage, '--data is required: give a directory that only this server uses')
   try {

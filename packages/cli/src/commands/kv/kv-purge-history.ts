@@ -23,9 +23,9 @@ export function addPurgeHistory(kv: Command): void {
       'after',
       `
 No key changes. Reads, watches and "kv undo" can no longer go back before that point, and later backups lack those
-values. The command waits until the members have removed them from their logs, and warns if a new member could still
-receive some: with --before, they can share a block of the history with later values. A purge cannot be undone, and the
-group cannot return to a release before 0.8.0 afterwards.
+values. The command waits until the members have removed them from their logs, and exits with 8 if one has not done so in
+time. With --before, it warns if they share a block of the history with later values, which a new member would receive.
+A purge cannot be undone.
 
 Example:
   coppice kv purge-history --yes`,
@@ -44,10 +44,6 @@ Example:
       })
       const timeoutMs = settings.timeoutMs ?? DEFAULT_TIMEOUT_MS
       const { late, members } = await withAdmin(settings, timeoutMs, (admin) => awaitLogCuts(admin, oldest, timeoutMs))
-      if (late.length > 0)
-        warn(
-          `${late.join(', ')} may still send purged values to a new member, until a snapshot has been written there, which needs free disk space and release 0.9.0 or later`,
-        )
       const blockEnd = before && endOfMixedBlock(members, oldest)
       if (blockEnd !== undefined)
         warn(
@@ -55,6 +51,11 @@ Example:
         )
       if (settings.output === 'json') printJson({ before: oldest })
       else print(`dropped the history before version ${oldest}`)
+      if (late.length > 0)
+        throw new ExitError(
+          EXIT.incomplete,
+          `${late.join(', ')} may still send purged values to a new member, until a snapshot has been written there, which needs free disk space; repeat the command`,
+        )
     })
 }
 

@@ -1,19 +1,17 @@
 // coppice kv: the key-value store from a shell.
 import { definedOptions } from '@coppice/protocol'
-import { existsSync } from 'node:fs'
 import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
-import { InvalidArgumentError, type Command } from 'commander'
+import { InvalidArgumentError, Option, type Command } from 'commander'
 import { commandLike, shellOption } from '../../base/command-line.js'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption, durationOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { readBytes } from '../../base/text-file.js'
-import { warn } from '../../base/warnings.js'
 import { exportTree } from '../../kv/export.js'
 import { importTree } from '../../kv/import.js'
 import { jsonField } from '../../kv/show.js'
+import { valueOfArgument, valueOfFile } from '../../kv/value-argument.js'
 import { addDu } from './kv-du.js'
 import { addGet } from './kv-get.js'
 import { addDiff, addHistory } from './kv-history.js'
@@ -55,11 +53,7 @@ function addPut(kv: Command): void {
     .option('--file <path>', 'the value is the content of this file')
     .option('--if-version <n>', 'only if the key has this version; 0: only if it is missing', countOption(0))
     .option('--if-absent', 'only if the key is missing')
-    .option(
-      '--ttl <duration>',
-      'the key expires after this time (default: never); "keep" keeps its current expiry',
-      ttlOption,
-    )
+    .addOption(ttlOption())
     .option('--idempotency-key <name>', 'write only once, even if any client repeats the command with this key')
     .addHelpText(
       'after',
@@ -73,10 +67,9 @@ function addPut(kv: Command): void {
         command: Command,
       ) => {
         const settings = settingsFor(command)
-        const bytes = valueOf(value, flags.file)
-        // consul reads @FILE as the content of that file.
-        if (value?.startsWith('@') === true && existsSync(value.slice(1)))
-          warn('a value that begins with @ is stored as it is; use --file to store the content of the file')
+        if ((value === undefined) === (flags.file === undefined))
+          throw new ExitError(EXIT.usage, 'give either a value or --file; the value - reads stdin')
+        const bytes = await (value === undefined ? valueOfFile(flags.file!) : valueOfArgument(value))
         const { ifVersion, ifAbsent, ttl, idempotencyKey } = flags
         const options = definedOptions({ ttl, idempotencyKey, ifVersion, ifAbsent })
         const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.put(key, bytes, options))
@@ -95,6 +88,7 @@ function addCondPut(kv: Command): void {
     .argument('[next]', 'the new value; - reads stdin; omit it with --delete')
     .option('--absent', 'only if the key is missing')
     .option('--delete', 'delete the key instead of writing it')
+    .addOption(ttlOption().conflicts('delete'))
     .addHelpText(
       'after',
       '\nExamples:\n  coppice kv cond-put leader a b\n  coppice kv cond-put leader --absent a\n  coppice kv cond-put leader b --delete',
@@ -104,7 +98,7 @@ function addCondPut(kv: Command): void {
         key: string,
         first: string,
         second: string | undefined,
-        flags: { absent?: boolean; delete?: boolean },
+        flags: { absent?: boolean; delete?: boolean; ttl?: number | 'keep' },
         command: Command,
       ) => {
         const settings = settingsFor(command)
@@ -114,8 +108,10 @@ function addCondPut(kv: Command): void {
         if (flags.delete === true ? next !== undefined : next === undefined)
           throw new ExitError(EXIT.usage, 'give the expected value, followed by either the new value or --delete')
         const from = expected === undefined ? undefined : Buffer.from(expected)
-        const to = next === undefined ? undefined : valueOf(next, undefined)
-        const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.condPut(key, from, to))
+        const to = next === undefined ? undefined : await valueOfArgument(next)
+        const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) =>
+          db.kv.bytes.condPut(key, from, to, { ttl: flags.ttl }),
+        )
         showConditional(settings.output === 'json', key, result)
       },
     )
@@ -202,7 +198,7 @@ async function deletePrefix(settings: Settings, prefix: string, command: Command
   if (deleted === 0) throw new ExitError(EXIT.notFound, `no key begins with ${JSON.stringify(prefix)}`)
   if (settings.output === 'json') return
   print(`deleted ${deleted} ${deleted === 1 ? 'key' : 'keys'}, version ${version}`)
-  const undo = `kv undo ${shellOption('--prefix', prefix)} --to ${first - 1}`
+  const undo = `kv undo ${shellOption('--prefix', prefix)} --to ${first - 1}${prefix.includes('*') ? ' --literal' : ''}`
   note(`to restore them: ${commandLike(command, undo, settings.group)}`)
 }
 
@@ -259,15 +255,9 @@ Example:
     })
 }
 
-function ttlOption(text: string): number | 'keep' {
-  return text === 'keep' ? text : durationOption(text)
-}
-
-function valueOf(value: string | undefined, file: string | undefined): Buffer {
-  if ((value === undefined) === (file === undefined))
-    throw new ExitError(EXIT.usage, 'give either a value or --file; the value - reads stdin')
-  if (value !== undefined && value !== '-') return Buffer.from(value)
-  return readBytes(file ?? '-')
+function ttlOption(): Option {
+  const help = 'the key expires after this time (default: never); "keep" keeps its current expiry'
+  return new Option('--ttl <duration>', help).argParser((text) => (text === 'keep' ? text : durationOption(text)))
 }
 
 type Conditional =

@@ -15,7 +15,7 @@ export function addQuota(program: Command): void {
     .command('set')
     .description('set or change the quota of a prefix')
     .argument('<key-prefix>', "the prefix; '' limits the whole group")
-    .argument('<size>', 'the limit, such as 512MiB or 1GiB', limitOption)
+    .argument('<size>', 'the limit, such as 512MiB or 1GB', limitOption)
     .addHelpText(
       'after',
       `

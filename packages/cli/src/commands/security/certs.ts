@@ -12,7 +12,7 @@ import { urlOf } from '../../security/join-line.js'
 import { oldCaClients, oldCaTable } from '../../security/old-ca-clients.js'
 import { trustOf } from '../../security/trust.js'
 import { addClientCa } from './client-ca.js'
-import { credentialsIn } from '../../host/own-credentials.js'
+import { ownCredentials } from '../../host/own-credentials.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 
@@ -45,7 +45,7 @@ Example:
     .command('ca')
     .description('print the CA certificates as PEM, for HTTPS clients such as Prometheus and curl')
     .addHelpText('after', '\nExample:\n  coppice certs ca --data /var/lib/coppice > coppice-ca.pem')
-    .action((_flags, command: Command) => print(ownCredentials(settingsFor(command)).roots.trim()))
+    .action((_flags, command: Command) => print(requireCredentials(settingsFor(command)).roots.trim()))
   certs
     .command('names')
     .description("show or change the additional names in the servers' certificates, such as a load balancer's")
@@ -60,7 +60,7 @@ Example:
   coppice certs names --data /var/lib/coppice --add coppice.example.com`,
     )
     .action(async (flags: NamesFlags, command: Command) => changeOrListNames(settingsFor(command), flags))
-  addClientCa(certs, ownCredentials)
+  addClientCa(certs, requireCredentials)
   certs
     .command('rotate-ca')
     .description("replace the cluster's CA while the cluster keeps serving")
@@ -87,14 +87,14 @@ Examples:
     .action(async (flags: RotateFlags, command: Command) => rotate(settingsFor(command), flags))
 }
 
-function ownCredentials({ data }: Settings): Credentials {
-  const credentials = credentialsIn(data)
+function requireCredentials(settings: Settings): Credentials {
+  const credentials = ownCredentials(settings)
   if (credentials !== undefined) return credentials
-  throw new ExitError(EXIT.usage, `--data: ${data} is not the data directory of a host of a secured cluster`)
+  throw new ExitError(EXIT.usage, `--data: ${settings.data} is not the data directory of a host of a secured cluster`)
 }
 
 async function changeOrListNames(settings: Settings, change: NamesFlags): Promise<void> {
-  const credentials = ownCredentials(settings)
+  const credentials = requireCredentials(settings)
   const { changeNames } = await import('@coppice/authority')
   const { state } = await groupOf(settings)
   const configServers = state.configServers.map(({ address }) => address)
@@ -191,7 +191,7 @@ function forJson({ id, address, certificate }: { id: string; address: string; ce
 }
 
 async function rotate(settings: Settings, { dropOld = false, force = false, without }: RotateFlags): Promise<void> {
-  const credentials = credentialsIn(settings.data)
+  const credentials = ownCredentials(settings)
   if (credentials?.name.role !== 'config')
     throw new ExitError(
       EXIT.usage,

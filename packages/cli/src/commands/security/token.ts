@@ -15,7 +15,7 @@ import {
   type ChangedToken,
 } from '../../security/token-changes.js'
 import { urlOf } from '../../security/join-line.js'
-import { credentialsIn } from '../../host/own-credentials.js'
+import { ownCredentials } from '../../host/own-credentials.js'
 
 const TIMEOUT_MS = 10_000
 /** The scopes that users can request. Only `init` and `invite` create tokens with the scope `join`. */
@@ -72,10 +72,6 @@ Examples:
   COPPICE_TOKEN=$(coppice token create --scope read) node app.mjs`,
     )
     .action(async (name: string | undefined, flags: CreateFlags, command: Command) => {
-      for (const prefix of flags.prefix?.filter((each) => each.endsWith('*')) ?? [])
-        note(
-          `a prefix is not a pattern: this token covers names that begin with ${JSON.stringify(prefix)}, star included`,
-        )
       const settings = settingsFor(command)
       const wanted = { id: name, scopes: flags.scope, prefixes: flags.prefix, expiresIn: flags.expires }
       if (flags.certificate !== undefined) {
@@ -142,7 +138,7 @@ async function printSecret(settings: Settings, { secret, token, groups }: Change
   // Print a current URL, because the one that "coppice init" printed names only the first host.
   const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
   const addresses = state.configServers.map(({ address }) => address)
-  const rootFingerprints = settings.ca ?? credentialsIn(settings.data)?.rootFingerprints ?? []
+  const rootFingerprints = settings.ca ?? ownCredentials(settings)?.rootFingerprints ?? []
   const url = urlOf(addresses, { rootFingerprints }, groups[0])
   if (settings.output === 'json') return printJson({ ...token, token: secret, url, groups })
   note(`applications reach the cluster with COPPICE_URL='${url}'`)

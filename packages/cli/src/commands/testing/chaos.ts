@@ -19,7 +19,7 @@ export function addChaos(program: Command): void {
       '\nExamples:\n  coppice chaos kill r1\n  coppice chaos kill r1 --no-restart && coppice chaos resume r1',
     )
     .action(async (name: string, flags: { restart: boolean }, command: Command) => {
-      const settings = settingsFor(command)
+      const settings = settingsFor(command, 'host')
       const target = await targetOf(settings, name)
       killProcess(settings.data, target, !flags.restart)
       report(settings, target, 'killed')
@@ -29,7 +29,7 @@ export function addChaos(program: Command): void {
     .description('suspend a server with SIGSTOP; its connections stay open')
     .argument('<id>', 'the id of a config server or replica, or "primary"')
     .action(async (name: string, _flags, command: Command) => {
-      const settings = settingsFor(command)
+      const settings = settingsFor(command, 'host')
       const target = await targetOf(settings, name)
       pauseProcess(target)
       report(settings, target, 'paused')
@@ -39,7 +39,7 @@ export function addChaos(program: Command): void {
     .description('resume a paused server, or restart one that was killed with --no-restart')
     .argument('<id>', 'the id of a config server or replica')
     .action(async (name: string, _flags, command: Command) => {
-      const settings = settingsFor(command)
+      const settings = settingsFor(command, 'host')
       const target = await targetOf(settings, name)
       report(settings, target, letGoOn(settings.data, target) ? 'resumed' : 'starts again')
     })

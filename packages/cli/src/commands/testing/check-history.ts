@@ -4,7 +4,6 @@ import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { note, paint, print, printJson } from '../../base/output.js'
 import { fileName, jsonProblem, readText } from '../../base/text-file.js'
-import { warn } from '../../base/warnings.js'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 
@@ -35,7 +34,7 @@ has passed (1). A history that cannot be read is a usage error (2) that names th
         if (!(error instanceof HistoryError)) throw error
         throw new ExitError(EXIT.usage, `${fileName(file)}: ${error.message}${hint(text, error.line)}`)
       }
-      if (operations.length === 0) warn(`${fileName(file)} has no operations, so nothing was checked`)
+      if (operations.length === 0) throw new ExitError(EXIT.usage, `${fileName(file)} has no operations to check`)
       const deadline = performance.now() + (settings.timeoutMs ?? DEFAULT_TIMEOUT_MS)
       const result = checkHistory(operations, { budget: () => performance.now() < deadline })
       const json = settings.output === 'json'

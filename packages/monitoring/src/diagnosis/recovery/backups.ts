@@ -1,19 +1,13 @@
 // Finds scheduled backups that fail, are overdue or are not encrypted, and backups of other clusters in the same location.
 import { listOf, type Finding } from '../finding.js'
 import type { InspectedCluster } from '../view/inspection.js'
-import { backupIntervalFindings } from './backup-interval.js'
 
 const NAME = 'backup'
 /** A backup is overdue after two backup intervals plus this many ms, which allow time for writing it. */
 const GRACE_MS = 10 * 60_000
 
 export function backupFindings(cluster: InspectedCluster): Finding[] {
-  return [
-    ...foreignBackups(cluster),
-    ...failingBackups(cluster),
-    ...backupIntervalFindings(cluster),
-    ...unencryptedBackups(cluster),
-  ]
+  return [...foreignBackups(cluster), ...failingBackups(cluster), ...unencryptedBackups(cluster)]
 }
 
 function unencryptedBackups({ servers }: InspectedCluster): Finding[] {

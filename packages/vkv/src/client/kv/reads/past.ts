@@ -134,8 +134,6 @@ export async function* versionsOf<K, V>(
 export interface IndexBounds {
   readonly earliest: Index
   readonly latest: Index
-  /** The latest one if the group had no outage that its members have not recorded, as releases before 0.8.0 do not. */
-  readonly latestLikely: Index
 }
 
 export async function boundsAgo(
@@ -147,7 +145,7 @@ export async function boundsAgo(
   const { r } = await askPast(clerk, encodeIndexAgo(ms), budget, options, `${ms / 1_000} s ago`)
   const earliest = r.u53()
   const next = (): Index => (r.at < r.end ? r.u53() : earliest)
-  return { earliest, latest: next(), latestLikely: next() }
+  return { earliest, latest: next() }
 }
 
 /** The upper bound of each clerk's last warning, so that polling does not repeat it. */
