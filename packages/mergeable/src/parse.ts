@@ -1,6 +1,6 @@
 // Parses a type expression such as `map<record{cost:counter,tags:set}>`.
 import { MergeError } from './errors.js'
-import { isLegacy } from './compat/legacy-rules.js'
+import { isLegacy } from './replay/legacy-rules.js'
 import type { MergeType } from './merge-type.js'
 import { sharedText } from './text/shared-text.js'
 import { text } from './text/text.js'

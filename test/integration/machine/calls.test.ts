@@ -99,7 +99,7 @@ test('a refused call reaches its continuation, or becomes a dead effect', async 
     { name: '$call', payload: { command: 'hearWhenOpen' }, error: 'closed' },
   ])
   await calls.open()
-  expect(await shop.reviveEffects(db, [dead[1]!.id])).toBe(1)
+  expect(await shop.retryDeadEffects(db, [dead[1]!.id])).toBe(1)
   expect((await answers(4)).at(-1)).toEqual({ input: { n: 7 }, result: 1 })
   expect(await there.machine(bank).paid()).toEqual([7])
   await cluster.close()

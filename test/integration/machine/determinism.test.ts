@@ -1,4 +1,6 @@
 // A command has the same result on every host and after every snapshot, or it fails with an error that names the cause.
+import { execFileSync } from 'node:child_process'
+import os from 'node:os'
 import { command, defineMachine, guardCapturedFunctions, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
@@ -7,16 +9,15 @@ import { hosted } from '../../unit/machine/hosted.js'
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 
 /** A replica whose command `run` and query `ask` both execute `code`. */
-function running(code: (s: Any, context: Any) => unknown, initial: () => object = () => ({})) {
-  const replica = hosted(
-    defineMachine({
-      name: 'app',
-      version: 1,
-      initial,
-      commands: { run: command((s: Any, _, context): Any => code(s, context)) },
-      queries: { ask: query((s: Any, _, context): Any => code(s, context)) },
-    }),
-  )
+function running(code: (s: Any, context: Any) => unknown, initial: () => object = () => ({}), variant?: string) {
+  const machine: Any = defineMachine({
+    name: 'app',
+    version: 1,
+    initial,
+    commands: { run: command((s: Any, _, context): Any => code(s, context)) },
+    queries: { ask: query((s: Any, _, context): Any => code(s, context)) },
+  })
+  const replica = hosted(variant === undefined ? machine : machine[variant])
   return Object.assign(replica, { run: () => replica.do('run', undefined) })
 }
 
@@ -73,8 +74,65 @@ test.each<[string, (s: Any) => unknown, string]>([
 test("on a server, a Math.random that a library has captured uses the context's generator", () => {
   guardCapturedFunctions()
   const { random } = Math
-  expect(running(() => random()).run()).toEqual(running((_, context) => context.random()).run())
+  const seeded = (code: (s: Any, context: Any) => unknown) => running(code, undefined, 'inSimulation').run()
+  expect(seeded(() => random())).toEqual(seeded((_, context) => context.random()))
   expect(random()).toBeLessThan(1)
+})
+
+const DRAWS: [string, (s: Any, context: Any) => unknown][] = [
+  ['Math.random()', () => Math.random()],
+  ['crypto.randomUUID()', () => crypto.randomUUID()],
+  ['context.random()', (_, context) => context.random()],
+  ['context.id()', (_, context) => context.id()],
+]
+
+test.each(DRAWS)('%s differs between two groups with the same log, except in a simulation', (_, draw) => {
+  const drawn = (variant?: string) => new Set([1, 2].map(() => running(draw, undefined, variant).run().value))
+  expect([drawn().size, drawn('inDevelopment').size, drawn('inSimulation').size]).toEqual([2, 2, 1])
+})
+
+test('the random numbers of a query differ between two groups with the same log', () => {
+  const [one, two] = [1, 2].map(() => running(() => Math.random()).ask('ask', undefined).value)
+  expect(one).not.toBe(two)
+})
+
+const { bigint: savedClock } = (guardCapturedFunctions(), process.hrtime)
+
+test.each<[string, () => unknown]>([
+  ['process.uptime', () => process.uptime()],
+  ['process.cpuUsage', () => process.cpuUsage()],
+  ['process.hrtime.bigint', () => savedClock()],
+  ['os.uptime', () => os.uptime()],
+  ['performance.timeOrigin', () => performance.timeOrigin],
+  ['performance.mark', () => performance.mark('start').startTime],
+  ['Event.timeStamp', () => new Event('tick').timeStamp],
+  ['File.lastModified', () => new File([], 'name').lastModified],
+])('the clock %s is forbidden in a command, and works outside it', (name, read) => {
+  expect(running(read).run()).toMatchObject({ code: 'FORBIDDEN', message: expect.stringContaining(`run uses ${name}`) })
+  expect(read()).toBeDefined()
+})
+
+test("Temporal.Now gives a command the context's time in UTC", () => {
+  // Node 20 has Temporal behind this flag.
+  const flags = 'Temporal' in globalThis ? [] : ['--harmony-temporal']
+  const program = `
+    import { startEmbedded } from '@coppice/embedded'
+    import { command, defineMachine } from '@coppice/machine'
+    const read = (_, __, { now }) => [
+      Temporal.Now.instant().epochMilliseconds - now,
+      Temporal.Now.zonedDateTimeISO('Asia/Tokyo').epochMilliseconds - now,
+      Temporal.Now.plainDateTimeISO().hour - new Date(now).getUTCHours(),
+    ]
+    const machine = defineMachine({ name: 'app', version: 1, initial: () => ({}), commands: { read: command(read) } })
+    const cluster = await startEmbedded({ machine, replicas: 1 })
+    const calls = (await cluster.connect()).machine(machine)
+    await calls.read()
+    await cluster.advance('1h')
+    console.log(JSON.stringify(await calls.read()))
+    await cluster.close()`
+  const env = { ...process.env, TZ: 'America/St_Johns' }
+  const printed = execFileSync(process.execPath, [...flags, '--input-type=module', '-e', program], { env })
+  expect(JSON.parse(String(printed))).toEqual([0, 0, 0])
 })
 
 test("Intl formats the context's time by default", () => {

@@ -48,7 +48,7 @@ test('workers share the effects, each effect has one key, and failed effects are
   ])
   expect([...keysOf.keys()].sort((a, b) => a - b)).toEqual(Array.from({ length: 20 }, (_, i) => i + 1))
   expect([...keysOf.values()].every((keys) => keys.size === 1)).toBe(true)
-  expect(await orders.reviveEffects(first)).toBe(1)
+  expect(await orders.retryDeadEffects(first)).toBe(1)
   await Promise.all(workers.map((worker) => worker.close()))
   await cluster.close()
 })

@@ -174,15 +174,6 @@ test('input that is sent unparsed leaves out the fields that the schema ignores'
   expect(unparsed?.[1]).toEqual({ all: [{ keepDays: null }] })
 })
 
-test('a group below log format 5, which takes no unparsed input, gets the parsed one', async () => {
-  const commands = { echo: command(upload, (_: object, each) => each) }
-  const definition = { name: 'echo', version: 1, initial: () => ({}), commands }
-  const replica = hosted(defineMachine(definition), { logFormat: 2 })
-  const clerk = { random: () => 0, submit: async (operation: Uint8Array) => replica.submit(operation) }
-  const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
-  expect(await calls.echo({ keepDays: null })).toEqual({})
-})
-
 test('an older module gets the new defaults, but not in place of a value that its caller has given', () => {
   const older = z.object({
     keepDays: z
@@ -412,23 +403,6 @@ test('a replica validates marked input and its marks', () => {
   take([{ sku: 'tea', cents: 2 }, [['sku'], ['a', 'b']], [['cents'], ['a', 1]]])()
   expect(replica.state.taken).toEqual([{ sku: 'tea', cents: 200 }])
 })
-
-test.each([undefined, 'key'])(
-  'a group that takes no marks is asked once, and keeps a local time (key: %s)',
-  async (key) => {
-    useNewYork()
-    const commands = { echo: command(z.object({ at, today, keepDays }), (_: object, each) => each) }
-    const definition = { name: 'echo', version: 1, initial: () => ({}), commands }
-    const replica = hosted(defineMachine(definition), { logFormat: 6 })
-    const clerk = { random: () => 0, submit: vi.fn(async (operation: Uint8Array) => replica.submit(operation)) }
-    const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
-    for (const requests of [2, 3]) {
-      const echoed = await calls.echo({ at: AT, today: '', keepDays: null }, key ? { idempotencyKey: key } : {})
-      expect(echoed).toEqual({ at: new Date(AT), today: expect.stringMatching(/^\d{4}/) })
-      expect(clerk.submit).toHaveBeenCalledTimes(requests)
-    }
-  },
-)
 
 test('a caller may erase a field whose default a replica may not draw', async () => {
   const id = z

@@ -83,7 +83,7 @@ test('calls of a group to itself run once each while a failed continuation is re
   await expect.poll(() => shop.deadEffects(db)).toHaveLength(1)
   await calls.calm()
   const many = Array.from({ length: 150 }, (_, n) => ['main', 'note', n])
-  await Promise.all([calls.call(many), shop.reviveEffects(db), calls.call(many)])
+  await Promise.all([calls.call(many), shop.retryDeadEffects(db), calls.call(many)])
   await expect.poll(calls.notes).toBe(300)
   await expect.poll(calls.answers).toHaveLength(301)
   await cluster.close()

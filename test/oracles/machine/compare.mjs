@@ -57,7 +57,7 @@ function checkReply(reply, expected, mayReject) {
 export function compareSeed(seed, newReplica, counts) {
   const r = randomFrom(seed ^ 0x5eed)
   const isDevelopment = seed % 32 === 0
-  const aliases = seed % 10 === 5 ? 'reject' : seed % 32 === 0 ? 'copy' : undefined
+  const aliases = seed % 20 === 5 ? 'reject' : seed % 20 === 15 ? undefined : 'copy'
   const logFormat = seed % 6 === 3 ? 7 : 8
   const main = newReplica(seed, {
     logFormat,
@@ -72,7 +72,7 @@ export function compareSeed(seed, newReplica, counts) {
   let snapshot
   for (let i = 0; i < COMMANDS_PER_SEED; i++) {
     const input = { seed: r.int(2 ** 32), isPortable: false }
-    const expected = onPlainData(state, input, false, aliases === 'reject')
+    const expected = onPlainData(state, input, false, aliases !== 'copy')
     const name = RUN_NAMES[i % RUN_NAMES.length]
     const reply = main.call(name, input)
     counts.commands++

@@ -1,6 +1,6 @@
 // One object in two places of the state. The oracle checks that `aliases: 'reject'` finds exactly these commands.
 import { command, defineMachine, query } from '@coppice/machine'
-import { afterEach, expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { hosted } from './hosted.js'
 
 const shop = (options: { aliases?: 'reject' | 'copy' } = {}) =>
@@ -25,34 +25,60 @@ const shop = (options: { aliases?: 'reject' | 'copy' } = {}) =>
     queries: { queue: query((s) => s.queue) },
   })
 
-const spyOnWarnings = () => vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-afterEach(() => void vi.restoreAllMocks())
+const ALIAS = 'the object is also stored elsewhere'
+
+test.each([{}, { aliases: 'reject' }] as const)(
+  'with %o, an alias fails with its path and a move succeeds',
+  (options) => {
+    const replica = hosted(shop(options))
+    for (const name of ['place', 'enqueue'])
+      expect(replica.do(name, undefined)).toMatchObject({
+        code: 'NOT_DATA',
+        message: expect.stringContaining(`${name}: state.queue[0]: ${ALIAS}`),
+      })
+    expect(replica.do('moveAll', undefined).kind).toBe('done')
+    expect(replica.ask('queue', undefined).value).toEqual([{ isPaid: false }])
+  },
+)
 
 test.each([
-  [{}, 1],
-  [{ aliases: 'copy' }, 0],
-] as const)('with the options %o, an alias is copied and causes %d warnings', (options, count) => {
-  const warnings = spyOnWarnings()
-  const replica = hosted(shop(options))
+  ["with aliases: 'copy'", { aliases: 'copy' }, 8],
+  ['in an entry of log format 6', {}, 6],
+] as const)('%s, an alias becomes a copy', (_, options, logFormat) => {
+  const replica = hosted(shop(options), { logFormat })
   for (const name of ['place', 'place', 'pay']) expect(replica.do(name, undefined).kind).toBe('done')
   expect(replica.ask('queue', undefined).value).toEqual([{ isPaid: false }, { isPaid: false }])
-  expect(warnings.mock.calls).toEqual(Array(count).fill([expect.stringMatching(/^place .* state\.queue .*"aliases"/)]))
 })
 
-test('with aliases rejected, an alias fails with its path and a move succeeds', () => {
-  spyOnWarnings()
-  const replica = hosted(shop({ aliases: 'reject' }))
-  for (const name of ['place', 'enqueue'])
-    expect(replica.do(name, undefined)).toMatchObject({
-      code: 'NOT_DATA',
-      message: expect.stringContaining(`${name}: state.queue[0]: the object is also stored elsewhere`),
-    })
-  expect(replica.do('moveAll', undefined).kind).toBe('done')
-  expect(replica.ask('queue', undefined).value).toEqual([{ isPaid: false }])
+const board = (options: { aliases?: 'reject' | 'copy' } = {}) =>
+  defineMachine({
+    name: 'board',
+    version: 1,
+    ...options,
+    initial: () => ({ rows: Array<number[]>(2).fill([]) }),
+    commands: { mark: command((s) => s.rows[0]!.push(1)) },
+  })
+
+test.each([{}, { aliases: 'reject' }] as const)(
+  'with %o, a new group refuses an alias in its initial state',
+  (options) => {
+    expect(() => hosted(board(options))).toThrow(`state.rows[1]: ${ALIAS}`)
+  },
+)
+
+test('a stored group whose initial state has an alias opens and runs commands', () => {
+  const replica = hosted(board(), { from: hosted(board({ aliases: 'copy' })).capture(), index: 1 })
+  expect(replica.do('mark', undefined).kind).toBe('done')
+  expect(replica.state).toEqual({ rows: [[1], []] })
 })
 
-test('with aliases rejected, an alias in the initial state fails the start', () => {
-  const initial = () => ({ rows: Array(2).fill([]) })
-  const board = defineMachine({ name: 'board', version: 1, aliases: 'reject', initial, commands: {} })
-  expect(() => hosted(board)).toThrow('state.rows[1]: the object is also stored elsewhere')
+test('an upgrade step that stores an alias fails and changes nothing', () => {
+  const first = shop()
+  const upgrade = { 2: (s: { byId: Map<number, object>; queue: object[] }) => void s.queue.push(s.byId.get(1)!) }
+  const replica = hosted(
+    defineMachine({ ...(first.versions[0] as never as object), version: 2, upgrade } as never, first),
+  )
+  replica.use('shop/2')
+  expect(replica.problem).toContain('the upgrade to shop/2 has failed')
+  expect(replica.ask('queue', undefined).value).toEqual([])
 })

@@ -25,8 +25,8 @@ const app = defineMachine({
 })
 
 /** A primary and a backup whose wall clock is wrong. Every call checks that both have the same reply and state. */
-function newGroup(logFormat = 7) {
-  const [primary, backup] = [app(nodeBytes), app(nodeBytes)] as [StateMachine, StateMachine]
+function newGroup(logFormat = 7, make: Any = app) {
+  const [primary, backup] = [make(nodeBytes), make(nodeBytes)] as [StateMachine, StateMachine]
   const log = { index: 0, elapsedMs: 0, originMs: START }
   primary.supervision!.attach!({ originMs: () => log.originMs, random: Math.random })
   backup.supervision!.attach!({ originMs: () => 5, random: Math.random })
@@ -77,11 +77,12 @@ test('a group that is ahead of the wall clock runs at half speed until it agrees
 })
 
 test('Date, Math.random and randomUUID come from the context', () => {
-  const [one, two] = [newGroup(), newGroup()]
+  const seeded = () => newGroup(7, (app as Any).inSimulation)
+  const [one, two] = [seeded(), seeded()]
   const uuid = /^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/
   const result = one.call('globals')
   expect(result).toEqual([0, 0, two.call('random'), expect.stringMatching(uuid)])
-  expect(newGroup().call('globals')[3]).not.toBe(result[3])
+  expect(seeded().call('globals')[3]).not.toBe(result[3])
 })
 
 test('queries in the same millisecond get different random numbers', () => {

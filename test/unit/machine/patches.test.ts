@@ -92,7 +92,14 @@ test('a backup has the state of plain JavaScript after moves, aliases, reorderin
     rearrange(state, seed)
     if (seed % 8 === 0) throw new Error('halfway')
   })
-  const definition: Any = { name: 'app', version: 1, initial, commands: { run }, queries: { all: query(print) } }
+  const definition: Any = {
+    name: 'app',
+    version: 1,
+    initial,
+    aliases: 'copy',
+    commands: { run },
+    queries: { all: query(print) },
+  }
   for (let round = 0; round < rounds(4, 40); round++) {
     const { call, ask } = newPair([definition], { maxDrafts: round % 2 ? 3 : 1_000 })
     let plain = initial()

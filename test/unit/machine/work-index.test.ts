@@ -80,7 +80,10 @@ test('a lease that ends without a report counts as an attempt, and its effect is
   expect([take(), take()]).toEqual([[1], [2]])
   tick(100)
   expect(take()).toEqual([])
-  expect(ask('$dead')).toMatchObject([{ tries: 2, error: expect.stringContaining('worker was lost') }, { tries: 2 }])
+  expect(ask('$dead').effects).toMatchObject([
+    { tries: 2, error: expect.stringContaining('worker was lost') },
+    { tries: 2 },
+  ])
 })
 
 test('an expired idempotency key is freed without further calls, even behind one that lives longer', () => {
@@ -99,9 +102,9 @@ test('an effect that was given up for a lost worker is complete if that worker r
     while (take().length > 0);
     tick(100)
   }
-  const [first, second] = ask('$dead')
+  const [first, second] = ask('$dead').effects
   call('$done', [first.id])
-  expect(ask('$dead')).toEqual([second])
+  expect(ask('$dead').effects).toEqual([second])
   call('$revive')
   expect(ask('$pending')).toMatchObject([{ id: second.id, state: 'waiting', tries: 0 }])
 })

@@ -166,9 +166,8 @@ test('identity survives in a list whose elements have come from different versio
 test('a first sync whose answer was lost before a migration is merged once, with the edits that follow it', async () => {
   const { store, devices, ada } = await twoCopies(text())
   ada.edit((memo) => memo.set('one two'))
-  // The first request only asks the group to upgrade.
   let requests = 0
-  store.fault = () => (++requests === 2 ? 'answerLost' : undefined)
+  store.fault = () => (++requests === 1 ? 'answerLost' : undefined)
   await expect(ada.sync()).rejects.toMatchObject({ code: 'UNAVAILABLE' })
   expect(await store.view('key')).toBe('one two')
   ada.edit((memo) => memo.set('two three'))

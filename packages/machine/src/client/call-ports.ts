@@ -13,7 +13,7 @@ export interface CallOptions {
   readonly ordered?: boolean | undefined
   /**
    * For a command: if a call with this key has succeeded, from any process, the command does not run again and the call
-   * returns the earlier result. At most 1,024 characters.
+   * returns the earlier result. With another input, it fails with IDEMPOTENCY_CONFLICT. At most 1,024 characters.
    */
   readonly idempotencyKey?: string | undefined
   /** How long the group remembers `idempotencyKey`. Default: '24h'. */
@@ -43,6 +43,8 @@ export interface Caller {
 export interface CallPorts extends Caller {
   readonly clerk: ClerkLike
   readonly bytes: BytesPort
+  /** Returns a short hash of a text that resists collisions. */
+  readonly digest: (text: string) => string
 }
 
 export function clerkOptions({ signal, timeout, failFast }: CallOptions = {}): ClerkCallOptions {

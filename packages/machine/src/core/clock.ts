@@ -1,5 +1,5 @@
 // The group's clock. The log's time only counts what has certainly passed, so it falls behind with each failover and
-// stands still between a backup and its restore. Since log format 6, the primary corrects the difference from its wall
+// stands still between a backup and its restore. From log format 6 on, the primary corrects the difference from its wall
 // clock, and notes each correction in the log record.
 import { INDEXES_OF_A_LIFE, Reader, Writer, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import type { LocalInputs } from '@coppice/replica'

@@ -18,12 +18,9 @@ export type CommandName<Name extends string, Names extends string> = string exte
 export interface Context<Names extends string = string> {
   /** The time of the log entry, in milliseconds since 1970. It follows the primary's clock, and never decreases. */
   readonly now: Millis
-  /**
-   * Returns a uniformly distributed number in [0, 1). The client that calls the command can predict the number, so do
-   * not use it as a secret.
-   */
+  /** Returns a uniformly distributed number in [0, 1). Outside `simulate`, it is cryptographically secure. */
   random(): number
-  /** Returns a string that is unique within the group. */
+  /** Returns a string that is unique within the group, and has 128 random bits. */
   id(): string
   /**
    * Runs a command after `delay`, even across restarts and failovers. A delay of 0 or less means at once. If the command
@@ -55,7 +52,9 @@ export const STREAM_PUBLISHED = 0
 export const STREAM_EFFECTS = 1
 
 /** The context of a built-in command. */
-export interface WorkContext extends Pick<Context, 'now' | 'id' | 'cancel'> {
+export interface WorkContext extends Pick<Context, 'now' | 'cancel'> {
+  /** Returns a string that is unique within the group, and predictable. */
+  serial(): string
   retryTimer(timer: string): boolean
   addCall(call: GroupCall, isEnvelope: boolean): void
   addEffect(id: string, effect: Effect): void

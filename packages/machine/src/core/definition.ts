@@ -92,7 +92,7 @@ export interface Definition<
   readonly timeLimit?: Duration
   /**
    * The treatment of a command that stores one object in two places of the state. With 'reject', the command fails with
-   * NOT_DATA. With 'copy', later commands see two independent objects. The default is to copy and log a warning.
+   * NOT_DATA. With 'copy', later commands see two independent objects. Default: 'reject'.
    */
   readonly aliases?: 'reject' | 'copy'
 }

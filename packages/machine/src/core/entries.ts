@@ -2,14 +2,14 @@
 import { assert, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { ChangeSink, LocalInputs, TimerRun } from '@coppice/replica'
 import { correctedShift, decodeStamp, encodeStamp, nextStamp, nowAt, shiftOf } from './clock.js'
-import { hasExpiredKey, SCANNING_TAKE, sweepKeys } from './compat/unindexed-work.js'
+import { hasExpiredKey, SCANNING_TAKE, sweepKeys } from './replay/unindexed-work.js'
 import { copyOf } from './data/copy.js'
 import type { Data } from './data/data.js'
 import { pooled } from './data/pooled.js'
 import { resolveMarks, type MarkedInput } from './run/marked-input.js'
 import { commandInput, withDefaults } from './run/defaults.js'
 import { checkedCommand, namedIn, type AnyCommand } from './definition.js'
-import { MAX_KEYS, ONCE, recallReply, rememberReply, type KeyedCall } from './work/idempotency.js'
+import { hasOtherInput, MAX_KEYS, ONCE, recallReply, rememberReply, type KeyedCall } from './work/idempotency.js'
 import { TAKE } from './work/leases.js'
 import { OUTBOX_COMMANDS } from './work/outbox.js'
 import { KIND_PUBLISHED } from './outcomes.js'
@@ -388,13 +388,17 @@ export class Entries {
   }
 
   /** Runs a call unless its idempotency key is known, and returns its reply. */
-  #runOnce([key, ttlMs, bytes]: KeyedCall, position: Position, changes: ChangeSink): Uint8Array {
+  #runOnce([key, ttlMs, bytes, fingerprints = []]: KeyedCall, position: Position, changes: ChangeSink): Uint8Array {
     const port = this.#ports.bytes
     const invocation = this.#invocationOf({ ...decodeCall(bytes, port), nonce: position.nonce }, bytes)
     const { name: command } = invocation
     const now = nowAt(this.#holder.root, position.elapsedMs)
     const known = recallReply(this.#holder.root, key, now)
-    if (known?.command === command) return known.reply
+    if (known?.command === command) {
+      if (!hasOtherInput(known, fingerprints)) return known.reply
+      const message = `${command}: the idempotency key was already used with another input, and that call was applied`
+      return failedReply({ name: 'StateError', message, code: 'IDEMPOTENCY_CONFLICT' }, port)
+    }
     if (known !== undefined) {
       const message = `${command}: the idempotency key was already used for a call of ${known.command}`
       return failedReply({ name: 'StateError', message, code: 'INVALID_ARGUMENT' }, port)
@@ -409,7 +413,8 @@ export class Entries {
     if (!isDone(reply)) return reply
     this.#holder.update((root) => {
       if (!indexesWork) sweepKeys(root, now)
-      rememberReply(root, key, { command, reply, until: now + ttlMs })
+      const inputs = indexesWork && fingerprints.length > 0 ? { inputs: fingerprints.join() } : {}
+      rememberReply(root, key, { command, reply, until: now + ttlMs, ...inputs })
     })
     this.lastChange = position.index
     return reply

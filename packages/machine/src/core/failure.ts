@@ -3,7 +3,7 @@ import { MAX_STORED_REPLY_BYTES, Writer, type BytesPort } from '@coppice/protoco
 import { copyOf } from './data/copy.js'
 import { describe, isObject, putOwn, type Data } from './data/data.js'
 import { Encoder } from './data/encode.js'
-import { legacyMessageOf } from './data/legacy-messages.js'
+import { legacyMessageOf } from './replay/legacy-messages.js'
 
 /** An error as it is sent to the caller. */
 export interface Failure {

@@ -1,7 +1,7 @@
 // The services that a machine needs from its host process.
 import type { BytesPort, DeployedCode, Index, Millis } from '@coppice/protocol'
 import type { Outcomes } from '@coppice/replica'
-import type { LogRules } from './compat/log-rules.js'
+import type { LogRules } from './replay/log-rules.js'
 
 /** The replacements for the clock and the randomness of the host. */
 export interface Sources {
@@ -101,8 +101,8 @@ export interface MachinePorts {
   readonly watchdog: Watchdog | undefined
   /** Logs a programming error in a command, with its stack trace. */
   readonly report: (message: string) => void
-  /** Called when a command has stored an object below `path` that the state also contains elsewhere. */
-  readonly onAlias?: ((command: string, path: string) => void) | undefined
+  /** Returns an unpredictable number in [0, 1). Undefined in a simulation, where the log seeds the random numbers. */
+  readonly random?: (() => number) | undefined
   /**
    * Overrides `Transaction.maxDrafts`, the number of copy-on-write views that a command keeps, so that tests can reach
    * that limit with small states.

@@ -58,14 +58,13 @@ export class RootHolder {
   }
 
   /** Makes an internal change, which runs no user code. */
-  update(change: (root: Root) => void, aliasRule?: AliasRule): Commit {
+  update(change: (root: Root) => void, aliasRule?: AliasRule): void {
     const transaction = new Transaction(this.root)
     change(transaction.root.view as Root)
     const commit = new Commit(transaction, false, aliasRule)
     if (this.outcomes.isOpen) this.outcomes.patch(patchOf(commit, this.#port, false))
     this.install(commit)
     transaction.close()
-    return commit
   }
 
   applyPatch(patch: Uint8Array): void {

@@ -126,6 +126,8 @@ export interface Caller {
 export interface RememberedReply {
   readonly command: string
   readonly reply: Uint8Array
+  /** The fingerprints of the call's input, joined by commas. Absent if the call had none. */
+  readonly inputs?: string
   /** The value of `context.now` at which the key expires. */
   readonly until: Millis
 }

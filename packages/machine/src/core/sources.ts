@@ -1,11 +1,15 @@
-// The time and the randomness that user code gets from `Date`, `Math.random` and `crypto.randomUUID`.
-import { SeededRandom, type Millis } from '@coppice/protocol'
-import type { Sources } from './ports.js'
+// The time and the randomness that user code gets from its context, `Date`, `Math.random` and `crypto.randomUUID`.
+import { SeededRandom } from '@coppice/protocol'
+import type { GuardScope, MachinePorts, Sources } from './ports.js'
 
-/** Returns the sources of a query or an upgrade step, which have no generator in their context. */
-export function sourcesAt(now: Millis, seed: number): Sources {
+/**
+ * Returns the random numbers of one run of user code. They come from `seed` only where a second run must draw the same
+ * numbers: in a simulation, and in the log formats in which every replica runs the commands.
+ */
+export function generatorOf({ random }: MachinePorts, { rules }: GuardScope, seed: number): () => number {
+  if (random !== undefined && rules.records === 'outcomes') return random
   let generator: SeededRandom | undefined
-  return { now, random: () => (generator ??= new SeededRandom(Math.abs(Math.floor(seed)))).next() }
+  return () => (generator ??= new SeededRandom(Math.abs(Math.floor(seed)))).next()
 }
 
 /** Returns a version 4 UUID. The bits of `unique` are mixed in, because two commands can have the same random seed. */

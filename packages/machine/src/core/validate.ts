@@ -1,6 +1,6 @@
 // Validates commands and queries before they enter the log or are answered.
 import { DecodeError } from '@coppice/protocol'
-import type { LogRules } from './compat/log-rules.js'
+import type { LogRules } from './replay/log-rules.js'
 import type { Data } from './data/data.js'
 import { namedIn, parseInput, titleOf, type AnyDefinition } from './definition.js'
 import { textOf } from './failure.js'

@@ -16,8 +16,7 @@ const SET_CLOCK = 2
  */
 export const RAW_INPUT = '$raw:'
 /**
- * The prefix of a call with a `MarkedInput`. A server before 0.8.0 refuses it as an unknown name. A command may have it
- * only if the log holds outcomes, because no older member then runs the entry.
+ * The prefix of a call with a `MarkedInput`. A command may have it only if the log holds outcomes.
  */
 export const MARKED_INPUT = `${RAW_INPUT}$marked:`
 

@@ -12,6 +12,9 @@ export class ForbiddenError extends Error {
   readonly code = 'FORBIDDEN'
 }
 
+/** The advice for code that reads a clock. */
+export const TIME = 'use context.now, the time of the log'
+
 /** The user code that is running now. `scope` is undefined outside user code. */
 export const running: { scope: GuardScope | undefined } = { scope: undefined }
 

@@ -1,15 +1,15 @@
 // Keeps user code deterministic. While it runs, the time and random numbers come from the log, timers and the network
 // throw a ForbiddenError, and dates and locales behave the same on every host.
 import { promiseHooks } from 'node:v8'
-import { LEGACY } from '../core/data/legacy-messages.js'
+import { LEGACY } from '../core/replay/legacy-messages.js'
 import type { Guard, GuardScope } from '../core/ports.js'
 import { uuidOf } from '../core/sources.js'
+import { guardClocks } from './clocks.js'
 import { cloneState } from './clone.js'
-import { forbidden, running, sourced } from './forbidden.js'
+import { forbidden, running, sourced, TIME } from './forbidden.js'
 import { fixedDate, fixedIntl, patchPrototypes } from './locale.js'
 import { enterCallerZone, inTimeZone, leaveCallerZone } from './time-zones.js'
 
-const TIME = 'use context.now, the time of the log'
 const RANDOM = 'use context.random() or context.id()'
 const LATER = 'use context.after(), or context.emit() for work outside the machine'
 const EXIT = 'throw an error instead'
@@ -126,6 +126,7 @@ let guardsCaptured = false
 export function guardCapturedFunctions(): void {
   if (guardsCaptured) return
   guardsCaptured = true
+  guardClocks()
   const { random, now } = readGlobals()
   Math.random = () => (running.scope?.rules.hasStrictGuard === true ? RESTRICTED.random() : random())
   Date.now = () => (running.scope?.rules.hasStrictGuard === true ? RESTRICTED.now() : now())
@@ -159,6 +160,7 @@ function runNested<T>(scope: GuardScope, task: () => T): T {
 function run<T>(scope: GuardScope, task: () => T): T {
   if (running.scope !== undefined) return runNested(scope, task)
   patchPrototypes()
+  guardClocks()
   const { Date: hostDate, Intl: hostIntl, structuredClone: hostClone } = globalThis
   const host = readGlobals()
   running.scope = scope

@@ -5,8 +5,8 @@ import type { MakeMachine } from '@coppice/replica/server'
 import type { AnyDefinition } from '../core/definition.js'
 import { DefinedMachine } from '../core/machine.js'
 import type { Watchdog } from '../core/ports.js'
-import { aliasWarnings } from './alias-warnings.js'
 import { identifyFiles, identifyFunctions } from './code-identity.js'
+import { secureRandom } from './entropy.js'
 import { guard } from './guard.js'
 import { sendCalls } from './send-calls.js'
 import { retainCode, type StoredCode } from './stored-code.js'
@@ -27,16 +27,13 @@ export function hostStored(
   code: StoredCode | undefined,
 ): ReturnType<typeof hostVersions> {
   let shared: Watchdog | undefined
-  const warned = new Set<string>()
   const factory = (isDevelopment: boolean, isSimulation: boolean, from = 0) => {
     const make = (bytes: BytesPort, report = warn): StateMachine => {
       const watchdog = isSimulation ? undefined : (shared ??= newWatchdog())
-      // In development mode, emit a process warning instead of calling `report`. A simulation treats every report as a
-      // finding, and an embedded cluster has no log by default.
-      const onAlias = aliasWarnings(warned, isDevelopment ? warn : report)
+      const random = isSimulation ? undefined : secureRandom
       const retain = code && ((version?: string) => retainCode(code, version, report))
       const identify = code === undefined ? identifyFunctions(deployed.at(-1)!) : identifyFiles(code)
-      const ports = { bytes, guard, watchdog, report, onAlias, isDevelopment, isSimulation, retain, identify }
+      const ports = { bytes, guard, watchdog, report, random, isDevelopment, isSimulation, retain, identify }
       return new DefinedMachine(versions.slice(from), ports, deployed.slice(from))
     }
     return Object.assign(make, { whileLeading: sendCalls })

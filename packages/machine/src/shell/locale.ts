@@ -2,13 +2,12 @@
 // The prototype methods are wrapped once per process, because swapping dozens of them for every command would be slow.
 // Outside user code, the wrappers call the original methods. So do those of dates in a caller's zone (time-zones.ts).
 import { stateError } from '../core/data/data.js'
-import { forbidden, running, sourced } from './forbidden.js'
+import { forbidden, running, sourced, TIME } from './forbidden.js'
 import { enterCallerZone } from './time-zones.js'
 
 type Method = (this: never, ...args: unknown[]) => unknown
 
 const LOCALE = 'en-US'
-const TIME = 'use context.now, the time of the log'
 /**
  * The longest array that user code may fill. V8 cannot interrupt `Array.prototype.fill`, and ends the process if the
  * array does not fit into the heap.

@@ -1,4 +1,5 @@
 // The services of this process that calls to a machine use.
+import { createHash } from 'node:crypto'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { holdProcess, nodeBytes } from '@coppice/runtime'
 import type { Caller, CallPorts } from '../client/call-ports.js'
@@ -6,4 +7,11 @@ import { localTimeZone } from './time-zones.js'
 
 const THIS_PROCESS: Caller = { wallMs: Date.now, timeZone: localTimeZone, hold: holdProcess }
 
-export const portsOf = (clerk: ClerkLike, caller = THIS_PROCESS): CallPorts => ({ clerk, bytes: nodeBytes, ...caller })
+const digest = (text: string): string => createHash('sha256').update(text).digest().toString('base64', 0, 12)
+
+export const portsOf = (clerk: ClerkLike, caller = THIS_PROCESS): CallPorts => ({
+  clerk,
+  bytes: nodeBytes,
+  digest,
+  ...caller,
+})

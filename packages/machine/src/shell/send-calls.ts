@@ -1,11 +1,12 @@
 // Runs the courier in the primary's process. The courier delivers the calls that commands make to other groups.
 import { connectClerk, type Clerk } from '@coppice/clerk'
 import type { Leading } from '@coppice/replica/server'
-import { clearTimeout, nodeBytes, setTimeout } from '@coppice/runtime'
+import { clearTimeout, setTimeout } from '@coppice/runtime'
 import type { CallPorts } from '../client/call-ports.js'
 import { startCourier } from '../client/courier.js'
 import type { EffectWorker } from '../client/effects.js'
 import { OWN_GROUP } from '../core/work/sent-calls.js'
+import { portsOf } from './ports.js'
 
 const RETRY_MS = 1_000
 
@@ -21,11 +22,7 @@ export function sendCalls({ group, configServers, dial, warn }: Leading): () => 
     clerk.catch(() => clerks.delete(name))
     return clerk
   }
-  const to = async (name: string): Promise<CallPorts> => ({
-    clerk: await clerkOf(name === OWN_GROUP ? group : name),
-    bytes: nodeBytes,
-    wallMs: Date.now,
-  })
+  const to = async (name: string): Promise<CallPorts> => portsOf(await clerkOf(name === OWN_GROUP ? group : name))
   const onError = (error: unknown): void => {
     if (!ending.signal.aborted) warn(`calls to other groups are delayed: ${(error as Error).message}`)
   }

@@ -1,6 +1,6 @@
 // Counters. A merge adds up the changes of both sides.
 import { invalid, MergeError } from '../errors.js'
-import { isLegacy } from '../compat/legacy-rules.js'
+import { isLegacy } from '../replay/legacy-rules.js'
 import { fieldsOf, mergeType, type MergeType } from '../merge-type.js'
 import { MESSAGES } from '../messages.js'
 

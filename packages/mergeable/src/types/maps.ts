@@ -3,7 +3,7 @@
 import { isWellFormed } from '../elements/element.js'
 import { SortedMap } from '../elements/sorted-map.js'
 import { invalid, within } from '../errors.js'
-import { isLegacy } from '../compat/legacy-rules.js'
+import { isLegacy } from '../replay/legacy-rules.js'
 import { type Editing, fieldsOf, mergeType, type MergeType, objectOf, type Stamps, storedText } from '../merge-type.js'
 import { MESSAGES } from '../messages.js'
 import type { Container } from '../structure/traits.js'

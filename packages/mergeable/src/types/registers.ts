@@ -2,7 +2,7 @@
 import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
 import { compare, isSame, sortedUnique } from '../elements/order.js'
 import { invalid } from '../errors.js'
-import { isLegacy } from '../compat/legacy-rules.js'
+import { isLegacy } from '../replay/legacy-rules.js'
 import { fieldsOf, mergeType, type MergeType, writeToken } from '../merge-type.js'
 import { MESSAGES } from '../messages.js'
 import { type Relation, relationType } from './relation.js'

@@ -6,7 +6,7 @@ import type { Element } from '../elements/element.js'
 import { longestIncreasing } from '../elements/increasing.js'
 import { compare, keyOf } from '../elements/order.js'
 import { MergeError } from '../errors.js'
-import { isLegacy } from '../compat/legacy-rules.js'
+import { isLegacy } from '../replay/legacy-rules.js'
 import { MESSAGES } from '../messages.js'
 
 type Sequence = readonly Element[]

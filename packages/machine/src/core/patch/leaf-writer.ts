@@ -1,6 +1,6 @@
 // Encodes the parts of a patch (format.ts) that are not containers: primitives, dates, byte arrays, keys and paths.
 import type { BytesPort, Writer } from '@coppice/protocol'
-import { writeSplice } from '../compat/splice.js'
+import { writeSplice } from '../replay/splice.js'
 import { isBuffer } from '../data/bytes.js'
 import { Encoder, TAG } from '../data/encode.js'
 import { isLong, type Place, type Reads, type Sequence } from '../state/reads.js'

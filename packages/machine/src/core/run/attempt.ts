@@ -1,7 +1,7 @@
 // One run of user code in a transaction. The run either yields a commit or fails; it never changes the state itself.
 import type { AnyDefinition } from '../definition.js'
 import { failureOf, legacyFailureOf, textOf } from '../failure.js'
-import { LegacyDraft } from '../compat/drafts/draft.js'
+import { LegacyDraft } from '../replay/drafts/draft.js'
 import type { MachinePorts } from '../ports.js'
 import type { Root } from '../root.js'
 import { Commit, type AliasRule } from '../state/commit.js'
@@ -35,7 +35,9 @@ export function openRoot(transaction: Transaction, { rules }: TaskScope): { root
   return { root: legacy.wrap(transaction.root.view) as Root, legacy }
 }
 
-export const aliasRuleOf = (aliases: AnyDefinition['aliases']): AliasRule => aliases ?? 'report'
+/** Entries that every replica runs were written when copying was the default, and must replay in that way. */
+export const aliasRuleOf = (aliases: AnyDefinition['aliases'], { rules }: TaskScope): AliasRule =>
+  aliases ?? (rules.records === 'outcomes' ? 'reject' : 'copy')
 
 /** Validates the transaction's changes. Returns undefined if there are none. */
 export function commitOf(
@@ -47,7 +49,7 @@ export function commitOf(
   scope.beginStoring?.()
   legacy?.finish()
   const commit =
-    legacy === undefined ? new Commit(transaction, true, aliasRuleOf(aliases)) : new Commit(transaction, false)
+    legacy === undefined ? new Commit(transaction, true, aliasRuleOf(aliases, scope)) : new Commit(transaction, false)
   return transaction.root.isDirty ? commit : undefined
 }
 

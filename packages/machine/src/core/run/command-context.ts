@@ -4,7 +4,6 @@ import {
   MAX_TOPIC_BYTES,
   MAX_VALUE_BYTES,
   problemOfText,
-  SeededRandom,
   type BytesPort,
   type Duration,
   type Millis,
@@ -13,9 +12,9 @@ import { STREAM_EFFECTS, STREAM_PUBLISHED, type Context, type WorkContext } from
 import { copyOf } from '../data/copy.js'
 import { describe, MAX_LEAF_BYTES, StateError, stateError, type Data } from '../data/data.js'
 import { encodeData, encodedSize } from '../data/encode.js'
-import { formerly, LEGACY } from '../data/legacy-messages.js'
+import { formerly, LEGACY } from '../replay/legacy-messages.js'
 import { pooled } from '../data/pooled.js'
-import type { LegacyDraft } from '../compat/drafts/draft.js'
+import type { LegacyDraft } from '../replay/drafts/draft.js'
 import type { RootHolder } from '../root-holder.js'
 import type { Effect, GroupCall, Root } from '../root.js'
 import { addCall } from '../work/sent-calls.js'
@@ -26,6 +25,7 @@ import type { Due } from '../work/work-index.js'
 
 export class CommandContext implements Context, WorkContext {
   readonly now: Millis
+  readonly random: () => number
   readonly #published: { readonly stream: number; readonly topic: string; readonly value: Data }[] = []
   readonly #position: Position
   readonly #timers: Timers
@@ -34,12 +34,12 @@ export class CommandContext implements Context, WorkContext {
   readonly #legacy: LegacyDraft | undefined
   /** Undefined before log format 7. */
   readonly #holder: RootHolder | undefined
-  #random: SeededRandom | undefined
   #ids = 0
 
   constructor(
     position: Position,
     now: Millis,
+    random: () => number,
     timers: Timers,
     root: Pick<Root, 'outbox' | 'stamp'>,
     port: BytesPort,
@@ -47,18 +47,13 @@ export class CommandContext implements Context, WorkContext {
     holder: RootHolder | undefined,
   ) {
     this.now = now
+    this.random = random
     this.#holder = holder
     this.#position = position
     this.#timers = timers
     this.#root = root
     this.#port = port
     this.#legacy = legacy
-  }
-
-  random(): number {
-    const { index, nonce } = this.#position
-    this.#random ??= new SeededRandom((index * 0x9e37 + nonce) % Number.MAX_SAFE_INTEGER)
-    return this.#random.next()
   }
 
   /** See `Sources.unique`. */
@@ -68,17 +63,27 @@ export class CommandContext implements Context, WorkContext {
   }
 
   id(): string {
+    // In older log formats, every replica runs the command, and the id is only the serial.
+    if (this.#holder === undefined) return this.serial()
+    const word = (): string =>
+      Math.floor(this.random() * 2 ** 32)
+        .toString(36)
+        .padStart(7, '0')
+    return `${this.serial()}-${word()}${word()}${word()}${word()}`
+  }
+
+  serial(): string {
     const { index, part } = this.#position
     const entry = part === 0 ? index.toString(36) : `${index.toString(36)}.${part.toString(36)}`
     return `${entry}-${(this.#ids++).toString(36)}`
   }
 
   after(delay: Duration, command: string, input?: Data): string {
-    return this.#timers.set(this.id(), delay, command, input, false)
+    return this.#timers.set(this.serial(), delay, command, input, false)
   }
 
   every(period: Duration, command: string, input?: Data): string {
-    return this.#timers.set(this.id(), period, command, input, true)
+    return this.#timers.set(this.serial(), period, command, input, true)
   }
 
   cancel(timer: string): boolean {
@@ -100,7 +105,7 @@ export class CommandContext implements Context, WorkContext {
     if (this.#holder !== undefined && this.sizeOf(copy) > MAX_LEAF_BYTES)
       throw stateError('TOO_LARGE', `the payload of ${name} is above the limit of ${MAX_LEAF_BYTES} bytes`)
     const identity = this.#root.stamp?.identity
-    const id = identity === undefined ? this.id() : `${this.id()}-${identity}`
+    const id = identity === undefined ? this.serial() : `${this.serial()}-${identity}`
     this.addEffect(id, { name, payload: copy, tries: 0, notBefore: this.now })
   }
 

@@ -9,6 +9,7 @@ import type { MachinePorts } from '../ports.js'
 import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from '../root-holder.js'
 import { runTwice } from './run-twice.js'
+import { generatorOf } from '../sources.js'
 import type { Commit } from '../state/commit.js'
 import { Transaction } from '../state/transaction.js'
 import type { Outcome, Position, Task, TaskScope } from '../task.js'
@@ -93,7 +94,7 @@ export class CommandTask implements Task {
   #run(transaction: Transaction, scope: TaskScope): Outcome {
     const { name, command, input, isBuiltIn = false } = this.#invocation
     const { invariant, commands } = this.#definition
-    const { elapsedMs } = this.#position
+    const { index, nonce, elapsedMs } = this.#position
     const { bytes } = this.#ports
     const { root, legacy } = openRoot(transaction, scope)
     const timers = new Timers(root, elapsedMs + shiftOf(this.#holder.root), commands, scope.rules)
@@ -101,6 +102,7 @@ export class CommandTask implements Task {
     const context = new CommandContext(
       this.#position,
       now,
+      generatorOf(this.#ports, scope, (index * 0x9e37 + nonce) % Number.MAX_SAFE_INTEGER),
       timers,
       root,
       bytes,

@@ -10,7 +10,7 @@ import { resolveMarks, type MarkedInput } from './marked-input.js'
 import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from '../root-holder.js'
 import type { Root } from '../root.js'
-import { sourcesAt } from '../sources.js'
+import { generatorOf } from '../sources.js'
 import { Transaction } from '../state/transaction.js'
 import type { Outcome, Task, TaskScope } from '../task.js'
 import { decodeQuery, doneReply, formOf } from '../wire.js'
@@ -34,7 +34,7 @@ export function queryTask(
     if (query === undefined) throw stateError('INVALID_ARGUMENT', `the machine has no query ${JSON.stringify(name)}`)
     const { input } = unused ?? decode()
     unused = undefined
-    scope.sources = sourcesAt(now, seed)
+    scope.sources = { now, random: generatorOf(ports, scope, seed) }
     checkSynchronous(name, query.look)
     const result = (isRaw ? parsingQuery(name, query) : query).look(
       builtIn === undefined ? root.state : { root, port: ports.bytes },

@@ -1,7 +1,7 @@
 // The task that upgrades the state to a newer version of the machine, whole or not at all.
 import type { Index, Millis } from '@coppice/protocol'
 import { aliasRuleOf, commitOf, failed, openRoot } from './attempt.js'
-import type { LegacyDraft } from '../compat/drafts/draft.js'
+import type { LegacyDraft } from '../replay/drafts/draft.js'
 import { describe, isObject, isPlain, StateError, stateError } from '../data/data.js'
 import { timeLimitOf, titleOf, type AnyDefinition } from '../definition.js'
 import { textOf } from '../failure.js'
@@ -11,7 +11,7 @@ import { checkDeterministic, checkSynchronous } from './promises.js'
 import { imageOf, type RootHolder } from '../root-holder.js'
 import type { Root } from '../root.js'
 import { checkInvariant } from './run-command.js'
-import { sourcesAt } from '../sources.js'
+import { generatorOf } from '../sources.js'
 import { Commit } from '../state/commit.js'
 import { draftOf } from '../state/draft.js'
 import { thaw } from '../state/thaw.js'
@@ -94,9 +94,7 @@ export class UpgradeTask implements Task {
     const parts = new WeakSet(isObject(root.state) ? Object.values(root.state).filter(isObject) : [])
     this.#runSteps(root, scope, (value) => !parts.has(value))
     return scope.untimed(() => {
-      const check = new Commit(new Transaction(before), true, aliasRuleOf(this.#definition.aliases))
-      check.validate(root.state)
-      if (check.alias !== undefined) this.#ports.onAlias?.(this.name, check.alias)
+      new Commit(new Transaction(before), true, aliasRuleOf(this.#definition.aliases, scope)).validate(root.state)
       let bytes = 0
       const image = Array.from(imageOf(root, this.#ports.bytes), (piece) => {
         if ((bytes += piece.length) <= MAX_RESULT_BYTES) return piece.slice()
@@ -109,7 +107,8 @@ export class UpgradeTask implements Task {
   /** `isNew` tells whether the steps have created a value that is a property of the state. */
   #runSteps(root: Root, scope: TaskScope, isNew: (value: object) => boolean, legacy?: LegacyDraft): void {
     const { version, upgrade = {}, invariant, initial } = this.#definition
-    if (scope.rules.hasWallClock) scope.sources = sourcesAt(this.#now, this.#now + this.index)
+    const now = this.#now
+    if (scope.rules.hasWallClock) scope.sources = { now, random: generatorOf(this.#ports, scope, now + this.index) }
     for (let step = root.version + 1; step <= version; step++) {
       checkSynchronous(`upgrade step ${step}`, upgrade[step])
       const result = upgrade[step]?.(root.state)

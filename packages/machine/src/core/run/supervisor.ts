@@ -1,7 +1,7 @@
 // Runs commands, queries and upgrade steps under time and memory limits, and commits their changes.
 import type { Millis } from '@coppice/protocol'
-import { NotedAborts, withStackReserve } from '../compat/aborts.js'
-import { NEWEST_RULES } from '../compat/log-rules.js'
+import { NotedAborts, withStackReserve } from '../replay/aborts.js'
+import { NEWEST_RULES } from '../replay/log-rules.js'
 import type { MachinePorts, Overrun, Watchdog } from '../ports.js'
 import type { Commit } from '../state/commit.js'
 import type { Outcome, Task, TaskScope } from '../task.js'
@@ -123,8 +123,7 @@ export class Supervisor {
     }
     // No task has run, because the process was paused until the time limit had passed. Try again.
     if (outcomes.length === 0) return this.run(taskAt)
-    outcomes.forEach(({ report, isLocal, reply, commit }, i) => {
-      if (commit?.alias !== undefined) this.#ports.onAlias?.(tasks[i]!.name, commit.alias)
+    outcomes.forEach(({ report, isLocal, reply }, i) => {
       if (report !== undefined) this.#ports.report(report)
       if (notesAborts && isLocal === true) this.aborts.note(tasks[i]!, reply)
     })

@@ -36,11 +36,8 @@ import {
 import type { Reads } from './reads.js'
 import type { Transaction } from './transaction.js'
 
-/**
- * How to handle an object that the new state would contain twice: copy it, copy it and set `Commit.alias` ('report'),
- * or throw ('reject').
- */
-export type AliasRule = 'copy' | 'report' | 'reject'
+/** How to handle an object that the new state would contain twice: copy it, or throw. */
+export type AliasRule = 'copy' | 'reject'
 
 /**
  * The maximum size of a collection. V8 throws when a Map that has had deletions grows much beyond this size, and
@@ -65,12 +62,7 @@ export class Commit implements Change, Settlement {
   addedBytes: number
   /** True if the command has stored a byte array in the application's state. */
   storesBytes = false
-  /**
-   * Set if the command stored an object that the state also contains elsewhere. The value is the path of the top-level
-   * property that received the copy, such as `state.queue`.
-   */
-  alias: string | undefined
-  #aliasRule: AliasRule
+  readonly #aliasRule: AliasRule
   /**
    * The new objects that this commit has copied so far. They are tracked only to detect an object that is stored twice.
    */
@@ -194,20 +186,13 @@ export class Commit implements Change, Settlement {
     const draft = this.#transaction.draftOf(value)
     if (draft?.claim() === true) return this.#settle(draft)
     if (this.#aliasRule === 'copy' || this.#ancestors.includes(value)) return this.copy(value)
-    // If only a descendant of this object is shared (`isSplit`), do not report an alias here. Copying the object
-    // reaches that descendant, whose path is more useful in the report.
-    if (draft === undefined ? this.#copied.some((each) => each.has(value)) : !draft.isSplit) this.#onAlias(value)
-    else if ((this.#copied.at(-1)?.size ?? Infinity) < MAX_ENTRIES) this.#copied.at(-1)!.add(value)
+    // If only a descendant of this object is shared (`isSplit`), do not throw here. Copying the object
+    // reaches that descendant, whose path is more useful in the message.
+    if (draft === undefined ? this.#copied.some((each) => each.has(value)) : !draft.isSplit)
+      throw new NoDataError(this.#path, ALIAS)
+    if ((this.#copied.at(-1)?.size ?? Infinity) < MAX_ENTRIES) this.#copied.at(-1)!.add(value)
     else this.#copied.push(new Set([value]))
     return this.copy(value)
-  }
-
-  #onAlias(value: object): void {
-    if (this.#aliasRule === 'reject') throw new NoDataError(this.#path, ALIAS)
-    // Do not warn about dates and byte arrays: programs often share them, and rarely change them in place.
-    if (isDate(value) || value instanceof Uint8Array) return
-    this.alias = pathOf('', this.#keys.slice(0, 2))
-    this.#aliasRule = 'copy'
   }
 
   #primitive(value: unknown): unknown {

@@ -44,13 +44,13 @@ export interface Take {
   readonly names: readonly string[]
   readonly most: number
   readonly forMs: Millis
-  /** The number of attempts that the worker allows. Workers before release 0.5.0 do not send it. */
+  /** The number of attempts that the worker allows. Stored entries may lack it. */
   readonly tries?: number
   /** Also takes effects that are leased or backing off, because their previous worker is known to be gone. */
   readonly takesOver?: boolean
-  /** Whether no other effect runs in the worker's process. Absent if the worker cannot tell, as before release 0.6.0. */
+  /** Whether no other effect runs in the worker's process. Absent if the worker cannot tell. */
   readonly isAlone?: boolean
-  /** Identifies the worker's process. Workers before release 0.7.0 do not send it, and count as one process. */
+  /** Identifies the worker's process. Workers without it count as one process. */
   readonly process?: number
   /** Whether no handler runs in the worker's process, although others may start. */
   readonly isIdle?: boolean

@@ -65,8 +65,8 @@ interface Inspected {
 /** A page of dead effects has at most this size. A larger effect has a page of its own. */
 const MAX_PAGE_BYTES = 8 * 1024 * 1024
 
-/** Returns the page that begins at `offset`. Clients before release 0.5.0 send no offset, and get the whole list. */
-function listDead({ root, port }: Inspected, offset: number | undefined) {
+/** Returns the page that begins at `offset`. */
+function listDead({ root, port }: Inspected, offset = 0) {
   const all = Array.from(root.outbox.dead, ([id, { name, payload, tries, error }]) => ({
     id,
     name,
@@ -74,7 +74,6 @@ function listDead({ root, port }: Inspected, offset: number | undefined) {
     tries,
     error,
   }))
-  if (offset === undefined) return all
   let bytes = 0
   const end = all.findIndex(
     (each, i) => i >= offset && (bytes += encodedSize(each, port)) > MAX_PAGE_BYTES && i > offset,

@@ -81,7 +81,7 @@ export function addCall(
   outbox: Outbox,
   group: string,
   call: SentCall,
-  context: Pick<WorkContext, 'id' | 'now' | 'addEffect'>,
+  context: Pick<WorkContext, 'serial' | 'now' | 'addEffect'>,
 ): void {
   outbox.calls ??= { last: 0, rows: new Map() }
   const { calls } = outbox
@@ -89,7 +89,7 @@ export function addCall(
   calls.last++
   if (queue !== undefined) return void queue.set(calls.last, call)
   calls.rows.set(group, new Map([[calls.last, call]]))
-  context.addEffect(context.id(), { name: DELIVER, payload: { group }, tries: 0, notBefore: context.now })
+  context.addEffect(context.serial(), { name: DELIVER, payload: { group }, tries: 0, notBefore: context.now })
 }
 
 /** Returns the dead-letter record of a failed call, which is stored until an operator retries the call. */
@@ -123,13 +123,13 @@ export function answeredCalls(
 export function nextCalls(
   { calls, dead }: Outbox,
   { group, finished, since, index }: Settled,
-  context: Pick<WorkContext, 'id'>,
+  context: Pick<WorkContext, 'serial'>,
 ): NextCalls | undefined {
   const queue = calls?.rows.get(group)
   if (queue === undefined) return undefined
   for (const { number, dead: effect } of finished) {
     queue.delete(number)
-    if (effect !== undefined) dead.set(context.id(), effect)
+    if (effect !== undefined) dead.set(context.serial(), effect)
   }
   if (queue.size === 0) {
     calls!.rows.delete(group)

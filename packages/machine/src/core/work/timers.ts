@@ -1,9 +1,9 @@
 // Commands that run later. Timers are part of the state.
 import { backoffMs, parseDuration, positiveDuration, type Duration, type Millis } from '@coppice/protocol'
-import type { LogRules } from '../compat/log-rules.js'
+import type { LogRules } from '../replay/log-rules.js'
 import { copyOf } from '../data/copy.js'
 import { StateError, type Data } from '../data/data.js'
-import { formerly, LEGACY } from '../data/legacy-messages.js'
+import { formerly, LEGACY } from '../replay/legacy-messages.js'
 import { parseInput, type AnyDefinition } from '../definition.js'
 import type { Timer } from '../root.js'
 

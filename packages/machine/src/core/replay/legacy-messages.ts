@@ -1,5 +1,5 @@
-// The error messages of log formats before 5. Replies are part of the replicated state, so in a group that still has
-// members of release 0.2.0, every member must produce the same message as 0.2.0. These sentences must never change.
+// The error messages of log formats before 5. Replies are part of the replicated state, so an old entry must replay with
+// the message that it first had. These sentences must never change.
 
 const messages = new WeakMap<object, string>()
 
