@@ -2,7 +2,7 @@
 import { DEFAULT_PARAMS, Durations, type ConfigState, type Params } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { dashboard } from '../../../packages/cli/src/alerts/dashboard.js'
-import { alertRules, deprecatedRules } from '../../../packages/cli/src/alerts/rules.js'
+import { alertRules } from '../../../packages/cli/src/alerts/rules.js'
 import { rulesFile, rulesYaml } from '../../../packages/cli/src/alerts/rules-file.js'
 import type { ServerStats } from '../../../packages/monitoring/src/metrics/stats.js'
 import { metricsOf } from '../../../packages/monitoring/src/metrics/server-metrics.js'
@@ -142,11 +142,11 @@ test('the rules name no cluster or group, so they survive a restore', () => {
   expect(rulesYaml(alertRules(stateWith()))).not.toMatch(/abc|main/)
 })
 
-test('the alert names of earlier releases still exist', () => {
+test('the alerts keep the names that routes and silences match', () => {
   const rules = alertRules(stateWith())
   const released =
-    'NoPrimary NoConfigLeader MemberMissing ManyFailovers MemberLags FillsUp NoSpace CertificateEnds BackupOld'
-  expect([...rules, ...deprecatedRules(rules)].map(({ alert }) => alert)).toEqual(
+    'NoPrimary NoConfigLeader MemberMissing ManyFailovers MemberLags FillingUp NoSpace CertificateExpiring BackupOld'
+  expect(rules.map(({ alert }) => alert)).toEqual(
     expect.arrayContaining(released.split(' ').map((name) => `Coppice${name}`)),
   )
 })

@@ -1,10 +1,9 @@
 // A rolling restart: its order, the successor of the primary, the operator's command, and what it waits for.
 import { describe, expect, it } from 'vitest'
 import type { AdminClient } from '@coppice/clerk'
-import { DEFAULT_PARAMS, STATE_DIFFERS } from '@coppice/protocol'
+import { DEFAULT_PARAMS, remarksOf } from '@coppice/protocol'
 import type { ConfigState, GroupStats, ProcessStatus } from '@coppice/protocol'
 import { ExitError } from '../../../packages/server/src/base/exit.js'
-import { KnowsOneGroup } from '../../../packages/cli/src/groups/ask-groups.js'
 import { blockersOf, type Health } from '../../../packages/cli/src/restart/readiness.js'
 import { successorOf, targetsOf } from '../../../packages/cli/src/restart/order.js'
 import type { Target } from '../../../packages/cli/src/restart/order.js'
@@ -120,19 +119,20 @@ describe('a restart', () => {
   it.each([
     ['c2 does not answer. 2 of 3 config servers are up', 'c2', 'silent'],
     ['the config service has no leader', 'c1', { role: 'configsvc' }],
-    ['config server c3: no leader is known', 'c3', { note: 'no leader is known' }],
+    ['config server c3: no leader is known', 'c3', remarksOf([{ code: 'no-leader', message: 'no leader is known' }])],
     ['r3 does not answer. Group main fails over', 'r3', 'silent'],
     ['member r3 holds no lease', 'r3', { lease: 'none' }],
     ['member r1 is backup of epoch 6, not yet backup of epoch 7', 'r1', { epoch: 6 }],
-    ['member r2: sealed for epoch 8', 'r2', { note: 'sealed for epoch 8' }],
+    ['member r2: sealed for epoch 8', 'r2', remarksOf([{ code: 'sealed', message: 'sealed for epoch 8' }])],
     ['member r1 is behind the primary', 'r2', { commitIndex: 50_000, durableIndex: 50_000 }],
   ] as const)('waits while %s', async (reason, id, change) => {
     expect(await problems((c) => c.changed.set(id, change))).toContain(reason)
   })
-  it('does not wait for diverged state, which a corrected state machine cures', async () => {
-    const note = `${STATE_DIFFERS} that of r1, first by the command draw at index 7`
-    expect(await problems((c) => c.changed.set('r2', { note }))).toBe('')
-    expect(await problems((c) => c.changed.set('r2', { note: `r2 is short of room; ${note}` }))).toBe(
+  it('does not wait for a failed upgrade, which a corrected state machine cures', async () => {
+    const failed = { code: 'upgrade-failed', message: 'the upgrade to desk/3 has failed' }
+    const full = { code: 'no-space', message: 'r2 is short of room' }
+    expect(await problems((c) => c.changed.set('r2', remarksOf([failed])))).toBe('')
+    expect(await problems((c) => c.changed.set('r2', remarksOf([full, failed])))).toBe(
       'member r2: r2 is short of room',
     )
   })
@@ -156,13 +156,12 @@ describe('a restart of a cluster with several groups', () => {
   it('does not wait for a group that has never formed', async () => {
     expect(await problemsWith({ epoch: 0, serving: 0, hasPrimary: 0 })).toEqual([])
   })
-  it('waits for the list of groups, unless the config servers can host only one', async () => {
+  it('waits for the list of groups', async () => {
     const cluster = new FakeCluster()
     const failing = async (error: Error): Promise<readonly string[]> => {
       cluster.groupStats = () => Promise.reject(error)
       return (await cluster.checkHealth()).problems
     }
-    expect(await failing(new KnowsOneGroup(1, 'c1 runs a version that can host only one group'))).toEqual([])
     expect(await failing(new ExitError(5, 'c1 does not answer'))).toEqual(['c1 does not answer'])
   })
 })

@@ -1,6 +1,6 @@
 // Several groups of one cluster in the config service: which servers they have, how they end, and that a
 // name is used once.
-import { GROUPS_PROTOCOL, storeIdWithin } from '@coppice/protocol'
+import { storeIdWithin } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
 import { Network } from './network.js'
 
@@ -66,51 +66,14 @@ describe('config servers of an older version', () => {
         : [],
     )
 
-  it('an older config server keeps replicas from joining a second group, and is named', () => {
-    const net = new Network({ replicas: 3 })
-    net.untilActive(['r1', 'r2', 'r3'])
-    const old = ['c1', 'c2', 'c3'].find((id) => id !== net.leader!.id)!
-    net.speaks.set(old, GROUPS_PROTOCOL - 1)
-    net.runFor(1_000)
-    joinOther(net)
-    net.runFor(2_000)
-    expect(net.newestByGroup.has('other')).toBe(false)
-    const why = `a server cannot join a second group while any config server runs an older version: upgrade ${old}`
-    expect(refusals(net)).toContain(why)
-    expect(net.leader!.core!.stats.noSecondGroup).toBe(why)
-    net.speaks.delete(old)
-    net.runUntil(() => serversOf(net).length === 1, 5_000, 'r4 in group other')
-    expect(net.leader!.core!.stats.noSecondGroup).toBeUndefined()
-  })
-
-  it('a config server that is down may be older, so a second group waits for it', () => {
+  it('a replica joins a second group while a config server is down', () => {
     const net = new Network({ replicas: 3 })
     net.untilActive(['r1', 'r2', 'r3'])
     const down = net.leader!.id
     net.crash(down)
     net.untilOtherLeads(down, 10_000)
     joinOther(net)
-    net.runFor(2_000)
-    expect(net.newestByGroup.has('other')).toBe(false)
-    expect(refusals(net)).toContain(
-      `a server can join a second group only when all config servers respond: start or replace ${down}`,
-    )
-    net.restart(down)
     net.runUntil(() => serversOf(net).length === 1, 5_000, 'r4 in group other')
-  })
-
-  it('an older config server is not added while replicas are in several groups', () => {
-    const net = new Network({ replicas: 3 })
-    net.untilActive(['r1', 'r2', 'r3'])
-    joinOther(net)
-    net.runUntil(() => serversOf(net).length === 1, 5_000, 'r4 in group other')
-    net.joinConfig('c4')
-    net.speaks.set('c4', GROUPS_PROTOCOL - 1)
-    expect(net.change({ add: { id: 'c4', address: 'c4:1' }, remove: null })).toMatchObject({
-      ok: false,
-      message:
-        'c4 runs an older version, which supports only one group per server: upgrade it first; nothing was changed',
-    })
   })
 })
 

@@ -1,6 +1,6 @@
 // A layout outlasts its hosts (PROTOCOL P10), hosts change their roles (F8), and the leader stays near the members (P5).
 import { foundingRegister } from '@coppice/configsvc'
-import { configurationOf, DEFAULT_PARAMS, STANDBY_PROTOCOL, type ClusterSize } from '@coppice/protocol'
+import { configurationOf, DEFAULT_PARAMS, type ClusterSize } from '@coppice/protocol'
 import { registeredReplicas } from '@coppice/protocol/internal/helpers'
 import { describe, expect, test } from 'vitest'
 import { Network } from './network.js'
@@ -89,17 +89,6 @@ describe("the host that takes a removed host's vote", () => {
     expect(net.main!.members).toEqual(NEAR)
     expect(configurationOf(net.main!)).not.toHaveProperty('standbys')
   })
-})
-
-test('a vacant place is not stored while a config server runs an earlier release', () => {
-  const net = withFarVoter()
-  net.runFor(3_000)
-  net.speaks.set(net.leader!.id === 'c1' ? 'c2' : 'c1', STANDBY_PROTOCOL)
-  net.crash('r3')
-  net.runFor(3_000)
-  expect(net.unregister('r3')).toMatchObject({ ok: true })
-  expect(net.main).not.toHaveProperty('vacantStandbys')
-  expect(net.setRoles(['r2'], false)).toMatchObject({ ok: false, message: expect.stringContaining('0.10.0') })
 })
 
 test.each([

@@ -1,5 +1,5 @@
 // A group returns to the members that an operator has named (PROTOCOL P9), and keeps its standbys (2.9).
-import { configurationOf, STANDBY_PROTOCOL } from '@coppice/protocol'
+import { configurationOf } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { Network } from './network.js'
 
@@ -75,30 +75,6 @@ test.each([
   [['r9'], 'unknown server r9'],
 ])('the standbys %s are refused', (standbys, reason) => {
   expect(running().setStandbys(NEAR, standbys)).toMatchObject({ ok: false, message: expect.stringContaining(reason) })
-})
-
-test('a standby is refused while a config server or a replica runs an earlier release', () => {
-  const net = running()
-  const older = [[...net.configs.keys()].find((id) => id !== net.leader!.id)!, 'r2']
-  for (const id of older) net.speaks.set(id, STANDBY_PROTOCOL - 1)
-  net.runFor(3_000)
-  const message = `a standby needs version 0.9.0 on every server: upgrade ${older.join(', ')} first`
-  expect(net.setStandbys(NEAR, ['r3'])).toMatchObject({ ok: false, message })
-})
-
-test('beside an older voter the register names no members, and the group still returns to them', () => {
-  const net = running(4)
-  const older = [...net.configs.keys()].find((id) => id !== net.leader!.id)!
-  net.speaks.set(older, STANDBY_PROTOCOL - 1)
-  net.runFor(3_000)
-  net.reconfigure([...NEAR, 'r4'])
-  net.crash('r4')
-  net.untilActive([...NEAR, 'r3'])
-  expect(net.main).not.toHaveProperty('preferred')
-  net.speaks.delete(older)
-  net.restart('r4')
-  net.untilActive([...NEAR, 'r4'])
-  expect(net.main!.preferred).toEqual([...NEAR, 'r4'])
 })
 
 test('a new leader stores the named members while the former leader is down', () => {

@@ -71,7 +71,7 @@ describe('operators', () => {
       },
       out: { reply: (_: number, m: { result?: unknown }) => answers.push(m.result), event: () => undefined },
     } as unknown as ControllerHost
-    const operators = new Operators(host, () => undefined)
+    const operators = new Operators(host)
     const request = { kind: 'admin', requestId: 1, group: 'main' } as const
     operators.add(1, { ...request, adminId: 'a', to: ['unknown'] })
     operators.add(1, { ...request, adminId: 'b', to: [name(1)] })

@@ -1,5 +1,4 @@
 // The members of a group follow the size of the cluster (PROTOCOL P9).
-import { SIZE_PROTOCOL } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { Network } from './network.js'
 
@@ -51,12 +50,4 @@ test('a group keeps the members that an operator has chosen, until it is told to
   expect(net.main).not.toHaveProperty('followsSize')
   net.setSize(3)
   net.untilActive(THREE)
-})
-
-test('a size is refused while a config server cannot store it', () => {
-  const net = running(3, 3)
-  const older = ['c1', 'c2', 'c3'].find((id) => net.configs.get(id)!.core!.view.isLeader === false)!
-  net.speaks.set(older, SIZE_PROTOCOL - 1)
-  net.runFor(3_000)
-  expect(net.setSize(3)).toMatchObject({ ok: false, message: expect.stringContaining(`upgrade ${older} first`) })
 })

@@ -1,5 +1,5 @@
 // An operator's bounds for the failure timeout (PROTOCOL 2.8).
-import { asKnownBy, timeoutsOf } from '@coppice/protocol'
+import { timeoutsOf } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { Network } from './network.js'
 
@@ -65,33 +65,13 @@ test.each([
   expect(timeoutsOf(net.main!)).toEqual(before)
 })
 
-test('the register has a field that 0.3.0 does not know only while bounds are set', () => {
+test('the register has a field for the bounds only while they are set', () => {
   const net = running()
   net.setTimeouts({ failMs: 2_000 })
   expect(net.main).not.toHaveProperty('timeouts')
   net.setTimeouts({ slowMs: 80 })
-  const answer = { kind: 'groupAnswer', requestId: 1, leader: 'c1', state: net.main! } as const
-  expect(answer.state.timeouts).toEqual({ slowMs: 80 })
-  expect(asKnownBy(answer, 8)).not.toHaveProperty('state.timeouts')
+  expect(net.main!.timeouts).toEqual({ slowMs: 80 })
   net.setTimeouts({ reset: true })
   expect(net.main).not.toHaveProperty('timeouts')
   expect(net.main!.params.failMs).toBe(2_000)
-})
-
-test('bounds are refused while a config server runs an older release', () => {
-  const net = running(3)
-  for (const id of ['c1', 'c2', 'c3']) net.speaks.set(id, 8)
-  net.runFor(500)
-  expect(net.setTimeouts({ slowMs: 80 })).toMatchObject({ ok: false, message: expect.stringContaining('upgrade c') })
-})
-
-test('a held config service refuses bounds, and accepts the failure timeout, which older releases read', () => {
-  const net = new Network({ configs: 1, replicas: 3, holdVersion: '0.3.0' })
-  net.untilActive(['r1', 'r2', 'r3'])
-  expect(net.setTimeouts({ slowMs: 80 })).toMatchObject({
-    ok: false,
-    message: expect.stringMatching(/0.3.0 cannot read.*--hold-version/),
-  })
-  expect(net.setTimeouts({ failMs: 2_000, reset: true })).toMatchObject({ ok: true })
-  expect(net.main).not.toHaveProperty('timeouts')
 })

@@ -1,5 +1,5 @@
 // Which replicas the member list names, and when a replica counts as cut off.
-import { asKnownBy, configurationOf, type ConfigState, type Message } from '@coppice/protocol'
+import { configurationOf, type ConfigState } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { isCutOffBy } from '../../../packages/replica/src/shell/host/cut-off.js'
 
@@ -21,12 +21,6 @@ test.each([
   ['the failure is older than the history', 'ab ba', 3, 'abc', 'c'],
 ])('the configuration names the absent members when %s', (_, epochs, wanted, registered, absent) => {
   expect(after(epochs, wanted, registered).absent ?? []).toEqual([...absent])
-})
-
-test.each(['grant', 'answer', 'activate', 'config'])('an older peer gets no absent members in %s', (kind) => {
-  const message = { kind, configuration: after('abc ab', 3, 'abc') } as Message
-  expect(asKnownBy(message, 11)).toHaveProperty('configuration.absent')
-  expect(asKnownBy(message, 10)).not.toHaveProperty('configuration.absent')
 })
 
 test('only the links that a replica uses can show that it is cut off', () => {

@@ -3,7 +3,7 @@
 import { findingsOf, problemsOf, restartBlockersOf, describeFinding } from '@coppice/monitoring/diagnostics'
 import { describeTolerance, toleranceOf } from '@coppice/monitoring/internal/helpers'
 import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/monitoring/diagnostics'
-import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, STATE_DIFFERS, UPGRADE_FAILED } from '@coppice/protocol'
+import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, remarksOf } from '@coppice/protocol'
 import type { ConfigState, Liveness, ProcessStatus } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
@@ -121,16 +121,10 @@ test.each([
   ['config-servers', 'c2', 'coppice server configsvc --id c2', cluster({ c2: dead('ended', 'nothing listens') })],
   ['disk', 'r3', 'Free some space', cluster({ r3: { status: { freeDiskBytes: 1_000 } } })],
   [
-    'states-differ',
-    'r1',
-    'coppice replica replace r2 r4',
-    cluster({ r1: { status: { note: `${STATE_DIFFERS} that of r2, first by the command draw at index 7` } } }),
-  ],
-  [
     'upgrade',
     'desk/2',
     'coppice restart',
-    cluster({ r1: { status: { note: `${UPGRADE_FAILED} desk/3 has failed, and the group goes on with desk/2` } } }),
+    cluster({ r1: { status: remarksOf([{ code: 'upgrade-failed', message: 'the upgrade to desk/3 has failed, and the group goes on with desk/2' }]) } }),
   ],
   ['clock', 'r2', 'timedatectl', cluster({ r2: { more: { clockAheadMs: -3_600_000 } } })],
   ['link', 'r1', 'nc -vz', cluster({ r1: { vitals: { links: [unreached('r3')] } } })],
@@ -353,7 +347,7 @@ test('doctor, status and restart agree for every set of servers that are down or
   }
 })
 
-test.each(['poisoned-entry', 'state-differs', 'upgrade-failed'])(
+test.each(['poisoned-entry', 'upgrade-failed'])(
   'status reports the condition %s as doctor does',
   (code) => {
     const conditions = [{ code, message: 'it has failed', index: 7, server: 'r2' }]

@@ -1,6 +1,6 @@
 // What `coppice status` says when servers are missing.
 import { problemsOf, type ServerSummary } from '@coppice/monitoring/diagnostics'
-import { DEFAULT_PARAMS, STORE_NOT_KNOWN } from '@coppice/protocol'
+import { DEFAULT_PARAMS, remarksOf } from '@coppice/protocol'
 import type { ConfigState, Liveness } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
@@ -169,7 +169,7 @@ function emptied(seen: ServerSummary[], ...ids: string[]): ServerSummary[] {
   return seen.map((each) => {
     if (!ids.includes(each.id)) return each
     if (each.kind === 'replica') return { ...each, role: 'spare', epoch: 0 }
-    return { ...each, role: 'configsvc', note: `the store of ${each.id} ${STORE_NOT_KNOWN}, so it has no vote` }
+    return { ...each, role: 'configsvc', ...remarksOf([{ code: 'unknown-store', message: `${each.id} has no vote` }]) }
   })
 }
 

@@ -1,5 +1,5 @@
 // Whether a server has room, and when it will have none.
-import { asKnownBy, FREE_DISK_WATERMARK_BYTES, fullIn, shortageOf, type Message } from '@coppice/protocol'
+import { FREE_DISK_WATERMARK_BYTES, fullIn, shortageOf } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
 const MiB = 1024 * 1024
@@ -34,11 +34,4 @@ test('there is no forecast from few samples or without a change', () => {
   expect(fullIn([])).toBeUndefined()
   expect(fullIn([9, 8, 7].map((freeBytes, at) => ({ at, freeBytes })))).toBeUndefined()
   expect(fullIn(Array.from({ length: 9 }, (_, at) => ({ at, freeBytes: 7 })))).toBeUndefined()
-})
-
-test('older clients see a lack of space as an overload', () => {
-  const shared = { of: 'requests', clerkId: 7, firstId: 1, count: 1, expected: 1, epoch: 1, primary: 'r1' } as const
-  const refused: Message = { kind: 'refused', reason: 'noSpace', message: 'no room', ...shared }
-  expect(asKnownBy(refused, 5)).toMatchObject({ reason: 'overloaded', message: 'no room' })
-  expect(asKnownBy(refused, 6)).toBe(refused)
 })

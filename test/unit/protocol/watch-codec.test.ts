@@ -2,7 +2,6 @@
 import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
 import {
-  asKnownBy,
   DecodeError,
   decodeMessage,
   encodeMessage,
@@ -131,19 +130,17 @@ test('a topic or a window above its limit is rejected', () => {
   expect(() => decoded({ ...watch, credit: 2 ** 40 })).toThrow('window')
 })
 
-test('a watch of topics only keeps its flag, and reaches a replica of wire version 8 as an ordinary watch', () => {
+test('a watch of topics only keeps its flag', () => {
   const topic = Uint8Array.of(1, 2)
   const ordinary: WatchMessage = { kind: 'watch', watchId: 1, stream: 0, exact: true, topic, from: 5, credit: 9 }
   const message: WatchMessage = { ...ordinary, topicsOnly: true }
   expect(decodeMessage(new Uint8Array(encodeMessage(message, nodeText)), link, nodeText)).toEqual(message)
-  expect(encodeMessage(asKnownBy(message, 8)!, nodeText)).toEqual(encodeMessage(ordinary, nodeText))
 })
 
-test('a watch keeps its view, which has a limited size and is never sent to a replica of wire version 9', () => {
+test('a watch keeps its view, which has a limited size', () => {
   const [topic, view] = [Uint8Array.of(1, 2), Uint8Array.of(3)]
   const message: WatchMessage = { kind: 'watch', watchId: 1, stream: 0, exact: true, topic, from: 5, credit: 9, view }
   const received = (sent: WatchMessage) => decodeMessage(new Uint8Array(encodeMessage(sent, nodeText)), link, nodeText)
   expect(received(message)).toEqual(message)
   expect(() => received({ ...message, view: new Uint8Array(MAX_TOPIC_BYTES + 1) })).toThrow('view')
-  expect(asKnownBy(message, 9)).toBeUndefined()
 })

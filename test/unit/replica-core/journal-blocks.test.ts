@@ -1,12 +1,13 @@
-// A journal without a disk: order, floor and scans, and the portable captures of the deprecated ChangeLog.
+// A journal without a disk: order, floor and scans, and its portable form.
 import { describe, expect, test } from 'vitest'
 import { changeIndex, changeTopicEnd, CHANGE_HEADER_BYTES, readChanges } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import { ChangeLog } from '@coppice/replica'
+import { appendPortable, Journal, PortableChunks, PortableHistory } from '@coppice/replica'
+import { PIECE_CHANGES } from '../../../packages/replica/src/core/journal/pieces.js'
 
 const utf8 = new TextEncoder()
 
-function add(log: ChangeLog, index: number, topic: string, payload: string | Uint8Array = ''): void {
+function add(log: Journal, index: number, topic: string, payload: string | Uint8Array = ''): void {
   const t = utf8.encode(topic)
   const p = typeof payload === 'string' ? utf8.encode(payload) : payload
   log.index = index
@@ -14,9 +15,9 @@ function add(log: ChangeLog, index: number, topic: string, payload: string | Uin
 }
 
 /** Everything in it from `from` on, as text. */
-function changesIn(log: ChangeLog, from = log.floor): string[] {
+function changesIn(log: Journal, from = log.floor): string[] {
   const seen: string[] = []
-  log.scan(log.seek(from), log.end, Infinity, (chunk, start, end, index) => {
+  log.scan(log.seek(from)!, log.end, Infinity, (chunk, start, end, index) => {
     const topicEnd = changeTopicEnd(chunk, start)
     const text = Buffer.from(chunk.subarray(start + CHANGE_HEADER_BYTES, topicEnd)).toString()
     seen.push(`${index}:${text}=${Buffer.from(chunk.subarray(topicEnd, end)).toString().slice(0, 8)}`)
@@ -25,19 +26,24 @@ function changesIn(log: ChangeLog, from = log.floor): string[] {
   return seen
 }
 
-function copyOf(log: ChangeLog, pieceBytes: number, limit: number): ChangeLog {
-  const capture = log.capture()
-  const copy = new ChangeLog(limit)
-  const loader = copy.loader()
-  for (let piece = capture.next(pieceBytes); piece !== undefined; piece = capture.next(pieceBytes))
-    loader.add(piece.slice())
-  loader.finish(log.floor)
+/** Copies the changes that `log` has now, in the portable form. `between` runs after each piece. */
+function copyOf(log: Journal, limit: number, between = (): void => {}): Journal {
+  const { floor } = log
+  const history = new PortableHistory(log.mark(0))
+  const chunks = new PortableChunks()
+  for (let number = 0; number < history.pieces; number++) {
+    const piece = history.piece(number, history.blockOf(number)?.bytes)
+    if (piece[0] === PIECE_CHANGES) chunks.add(piece.slice(1))
+    between()
+  }
+  const copy = Object.assign(new Journal(limit), { floor })
+  for (const change of chunks.take(floor)) appendPortable(copy, change)
   return copy
 }
 
 describe('changes', () => {
   test('a scan visits every change in order across blocks', () => {
-    const log = new ChangeLog(1_000_000)
+    const log = new Journal(1_000_000)
     for (let i = 1; i <= 20_000; i++) add(log, i, `k${i % 7}`, `v${i}`)
     expect(changesIn(log)).toEqual(Array.from({ length: 20_000 }, (_, i) => `${i + 1}:k${(i + 1) % 7}=v${i + 1}`))
     expect(changesIn(log, 19_999)).toEqual(['19999:k0=v19999', '20000:k1=v20000'])
@@ -45,7 +51,7 @@ describe('changes', () => {
   })
 
   test('the floor rises with what is dropped, and nothing above it is missing', () => {
-    const log = new ChangeLog(4_000)
+    const log = new Journal(4_000)
     for (let i = 1; i <= 1_000; i++) {
       add(log, i, 'key', `${i}`)
       const kept = changesIn(log)
@@ -57,7 +63,7 @@ describe('changes', () => {
   })
 
   test('the floor is above an entry of which only a part is left', () => {
-    const log = new ChangeLog(4_000)
+    const log = new Journal(4_000)
     for (let n = 0; n < 200; n++) add(log, 7, `key${n}`, 'x'.repeat(40))
     expect(log.floor).toBe(8)
     expect(changesIn(log)).toEqual([])
@@ -66,13 +72,13 @@ describe('changes', () => {
   })
 
   test('a large change has a block of its own that is never overwritten', () => {
-    const log = new ChangeLog(3 * 1024 * 1024)
+    const log = new Journal(3 * 1024 * 1024)
     const large = new Uint8Array(300_000).fill(65)
     const lent: Uint8Array[] = []
     for (let i = 1; i <= 40; i++) {
       add(log, i, 'small', `${i}`)
       add(log, i, 'large', large)
-      log.scan(log.seek(i), log.end, Infinity, (chunk, start, end) => {
+      log.scan(log.seek(i)!, log.end, Infinity, (chunk, start, end) => {
         if (end - start > 200_000) lent.push(chunk.subarray(start, end))
         return true
       })
@@ -84,7 +90,7 @@ describe('changes', () => {
   })
 
   test('a scan continues where it has stopped', () => {
-    const log = new ChangeLog(100_000)
+    const log = new Journal(100_000)
     for (let i = 1; i <= 500; i++) add(log, i, 'k', `${i}`)
     const seen: number[] = []
     let at = log.start
@@ -98,14 +104,14 @@ describe('changes', () => {
 })
 
 describe('captures', () => {
-  test.each([17, 200, 100_000])('a copy from pieces of %i bytes is equal and stays equal', (pieceBytes) => {
-    const log = new ChangeLog(20_000)
-    const entry = (to: ChangeLog, i: number): void => {
+  test('a copy is equal and stays equal', () => {
+    const log = new Journal(20_000)
+    const entry = (to: Journal, i: number): void => {
       add(to, i, `k${i % 5}`, 'v'.repeat((i * 37) % 200))
       if (i % 50 === 0) add(to, i, 'large', 'L'.repeat(3_000))
     }
     for (let i = 1; i <= 700; i++) entry(log, i)
-    const copy = copyOf(log, pieceBytes, 20_000)
+    const copy = copyOf(log, 20_000)
     expect(copy.hash(nodeBytes)).toBe(log.hash(nodeBytes))
     for (let i = 701; i <= 1_500; i++) {
       entry(log, i)
@@ -117,19 +123,13 @@ describe('captures', () => {
   })
 
   test('a capture is not affected by later changes', () => {
-    const log = new ChangeLog(8_000)
+    const log = new Journal(8_000)
     for (let i = 1; i <= 300; i++) add(log, i, 'key', `${i}`)
     const before = log.hash(nodeBytes)
-    const { floor } = log
-    const capture = log.capture()
-    const copy = new ChangeLog(8_000)
-    const loader = copy.loader()
     let i = 300
-    for (let piece = capture.next(100); piece !== undefined; piece = capture.next(100)) {
-      loader.add(piece.slice())
-      for (let n = 0; n < 20; n++) add(log, ++i, 'key', `${i}`)
-    }
-    loader.finish(floor)
+    const copy = copyOf(log, 8_000, () => {
+      for (let n = 0; n < 200; n++) add(log, ++i, 'key', `${i}`)
+    })
     expect(copy.hash(nodeBytes)).toBe(before)
   })
 })

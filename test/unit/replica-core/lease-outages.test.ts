@@ -6,9 +6,8 @@ import { bytes } from '../vkv/machine-help.js'
 import { change } from './harness/setup.js'
 import { StoreClient } from './harness/store-client.js'
 
-/** An old config leader keeps the group at its version. */
 function withLease(ttlSeconds: number, version = 'vkv/11', servers = {}) {
-  const client = new StoreClient(version === 'vkv/11' ? servers : { ...servers, configSpeaks: 3 }, version)
+  const client = new StoreClient(servers, version)
   client.submit([etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds })])
   const { c } = client.setup
   const hasEnded = (id = 'a'): boolean => (c.server(id).machine as unknown as KvMachine).counts.sessions === 0

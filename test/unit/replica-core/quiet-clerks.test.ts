@@ -68,14 +68,6 @@ test('the primary denies a renewal that was forwarded before its token was revok
   expect(app.received.at(-1)!.message).toMatchObject({ reason: 'denied', message: 'token app was revoked' })
 })
 
-test('a member redirects renewals to a primary of an older release', () => {
-  const { s, app, request, lastSent, deliver } = start()
-  deliver('a', 'b', lastSent('commit'), 10)
-  s.c.input('b', { kind: 'client', connection: app.connection, version: NEWEST_PROTOCOL, message: request(1) })
-  s.c.run(50)
-  expect(app.received.at(-1)!.message).toMatchObject({ reason: 'moved', primary: 'a' })
-})
-
 test('a member tells of new epochs, and names the member that has just joined when it is removed', () => {
   const { s, app } = start()
   for (const members of [

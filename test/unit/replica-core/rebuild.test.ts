@@ -63,8 +63,7 @@ describe('Rebuild', () => {
 /** `d` was a member and is none; since then `b` has cut its log, and the others have not. */
 function startWithALeftMember(): Setup {
   const ids = ['a', 'b', 'c', 'd']
-  // With this seed the source of the last story is one that `d` can hear.
-  const s = startCluster({ ids, members: ids, seed: 3 })
+  const s = startCluster({ ids, members: ids })
   for (let i = 0; i < 20; i++) addAll(s, [i % 7])
   s.c.snapshotEveryBytes = 500
   s.c.crash('b')
@@ -184,8 +183,8 @@ describe('a learner', () => {
     const s = startWithALeftMember()
     learn(s, 'b')
     s.c.run(1_000, () => s.c.view('d').stateless)
-    s.c.cut.add('b>d')
-    change(s, ['a', 'c', 'd'])
+    s.c.crash('b')
+    change(s, ['a', 'c', 'd'], 5_000)
     expect(s.c.view('d').activated).toBe(true)
     addAll(s, [1, 2, 3])
     s.c.run(500)

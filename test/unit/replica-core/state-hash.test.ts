@@ -66,6 +66,12 @@ describe('state hash', () => {
       const s = startCluster({ seed })
       s.c.faults.delayMs = 5
       s.c.faults.diskMs = 3
+      // As on a real link, no later record overtakes the request for a hash.
+      const send = s.c.send.bind(s.c)
+      s.c.send = (from, to, m) => {
+        s.c.faults.delayMs = m.kind === 'hashAt' ? 0 : 5
+        send(from, to, m)
+      }
       const asker = new Asker(s)
       for (let i = 0; i < 20; i++) s.clerk.add([i % 7, (i + 3) % 7])
       const { index } = asker.ask('a', 0)

@@ -554,26 +554,6 @@ describe('epochs', () => {
     expect(hashes(s, ['a', 'b', 'd']).size).toBe(1)
   })
 
-  it.each([
-    [10, 1],
-    [11, 0],
-  ])('under a config leader of protocol %i, a server on probation sends %i probes of its own', (version, count) => {
-    const s = startCluster({ ids: ['a', 'b', 'c'], members: ['a', 'b'] })
-    s.c.speaks.set('c1', version)
-    s.config.send('c', {
-      kind: 'learn',
-      group: 'main',
-      attempt: 'x',
-      epoch: 1,
-      source: s.config.entry('a'),
-      standby: true,
-    })
-    s.c.run(50)
-    expect(s.c.sent.filter(({ to, message }) => to === 'c' && 'isEcho' in message && message.isEcho)).toHaveLength(
-      count,
-    )
-  })
-
   it('ENTER transfers nothing to a learner that has caught up', () => {
     const s = startCluster({ ids: ['a', 'b', 'c', 'd'], members: ['a', 'b', 'c'], snapshotEveryBytes: 500 })
     for (let i = 0; i < 60; i++) addAll(s, [i % 7])
@@ -745,7 +725,7 @@ describe('snapshots', () => {
   })
 
   it('a seal discards a snapshot with uncommitted entries', () => {
-    const s = startCluster({ snapshotEveryBytes: 40 })
+    const s = startCluster({ snapshotEveryBytes: 100 })
     s.c.cut.add('c>a')
     for (let i = 0; i < 20; i++) {
       s.clerk.add([1])

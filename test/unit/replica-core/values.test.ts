@@ -78,12 +78,11 @@ test.each([
   ['16 MiB of large values', false, { residentBytes: 16 * MiB }],
   ['more than 16 MiB', true, { residentBytes: 17 * MiB }],
   ['more than its cache', true, { residentBytes: 2 * MiB, cacheBytes: MiB }],
-  ['a held version', false, { residentBytes: 900 * MiB, isHeld: true }],
   ['no space for a copy', false, { residentBytes: 900 * MiB, freeDiskBytes: 2_183 * MiB }],
   ['space for the values, a copy and 384 MiB', true, { residentBytes: 900 * MiB, freeDiskBytes: 2_184 * MiB }],
 ])('whether a store with %s begins to use value files is %s', (_, expected, given) => {
-  const { cacheBytes, isHeld, ...sizes } = { cacheBytes: undefined, isHeld: false, ...given }
-  const values = new ValueStore({ disk: new ValueContent(), cacheBytes }, nodeBytes, isHeld)
+  const { cacheBytes, ...sizes } = { cacheBytes: undefined, ...given }
+  const values = new ValueStore({ disk: new ValueContent(), cacheBytes }, nodeBytes)
   expect(Object.assign(values, sizes).accepts()).toBe(expected)
 })
 
@@ -95,13 +94,13 @@ test('writes leave space for a copy of the value files, which a snapshot does no
 })
 
 test('the part of a copy that has arrived needs no further space, until it has been removed', () => {
-  const values = new ValueStore({ disk: new ValueContent() }, nodeBytes, false)
+  const values = new ValueStore({ disk: new ValueContent() }, nodeBytes)
   Object.assign(values, { storedBytes: 900, incoming: { bytes: 600, until: 50 } })
   expect([49, 50].map((now) => values.copyBytes(now))).toEqual([300, 900])
 })
 
 test('on a tight disk, arriving values stay in their chunks only while those fit into the space of old snapshots', () => {
-  const values = new ValueStore({ disk: new ValueContent(), startBytes: 0 }, nodeBytes, false)
+  const values = new ValueStore({ disk: new ValueContent(), startBytes: 0 }, nodeBytes)
   values.freeDiskBytes = MiB
   const packer = new ChunkPacker(values, { locate: () => [{ at: 0, length: 1_000 }] } as never)
   const chunk = new Uint8Array(1_001).fill(PIECE_MACHINE)

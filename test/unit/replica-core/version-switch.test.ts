@@ -1,40 +1,87 @@
-// When a group goes over to a newer version, while config servers are being upgraded one by one.
+// A group uses the newest format that all its members offer, and a new primary logs that switch before anything else (R7).
+import { nodeBytes } from '@coppice/runtime'
+import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import { VersionSwitch } from '../../../packages/replica/src/core/parts/writes/version-switch.js'
 import { DueEntries } from '../../../packages/replica/src/core/services/due-entries.js'
-import { startCluster } from './harness/setup.js'
-import { operator } from './harness/token-user.js'
+import { TestClerk } from './harness/clerk.js'
+import { Cluster } from './harness/cluster.js'
+import { Controller } from './harness/controller.js'
+import { CounterMachine } from './harness/counter-machine.js'
+import { addAll, change, startCluster, type Setup } from './harness/setup.js'
 
-const switched = ({ c }: ReturnType<typeof startCluster>): boolean =>
-  c.events.some(({ name }) => name === 'versionSwitched')
+const switches = (c: Cluster) => c.events.filter(({ name }) => name === 'versionSwitched').map(({ fields }) => fields)
 
-test('a group never switches to a log format that it does not need', () => {
-  const s = startCluster()
-  s.c.run(3_000)
-  expect(switched(s)).toBe(false)
-})
-
-test('a group switches if the config leader is new enough', () => {
-  const s = startCluster()
-  operator(s).create('app')
-  s.c.run(3_000, () => switched(s))
-  expect(switched(s)).toBe(true)
-})
-
-test('a switch waits if only a config follower is new enough', () => {
-  const s = startCluster({ configSpeaks: 3 })
-  const admin = operator(s)
-  const { configuration } = s.config
-  const c2 = { id: 'c2', storeId: 'store-c2', address: 'c2:1' }
-  s.config.configuration = { ...configuration, configServers: [...configuration.configServers, c2] }
-  // A primary that does not know who leads asks them all, and each of them answers.
-  for (let i = 0; i < 200; i++) {
-    const answer = { kind: 'answer', group: 'main', nonce: '', reason: '', leader: 'c1', configuration: null }
-    s.c.send('c2', 'a', answer)
-    s.c.run(20)
-    if (i === 0) expect(admin.create('app')).toMatchObject({ result: { ok: false } })
+/** Counter 9 stands for an operation of the newest format. */
+class Store extends CounterMachine {
+  readonly versions = ['vkv/3', 'vkv/12', 'vkv/13']
+  override digest = 'vkv/3'
+  use(version: string): void {
+    this.digest = version
   }
-  expect(switched(s)).toBe(false)
+  needsNewer(buffer: Uint8Array, start: number): boolean {
+    return buffer[start] === 9 && this.digest !== 'vkv/13'
+  }
+  override validateOperation(buffer: Uint8Array, start: number): string | undefined {
+    return this.needsNewer(buffer, start) ? 'not yet' : undefined
+  }
+}
+
+const startStore = (held: string[]): Setup => startCluster({ makeMachine: () => new Store(), digest: 'vkv/3', held })
+
+function refusalOfNewest({ c, clerk }: Setup) {
+  clerk.add([9])
+  c.run(20)
+  return clerk.replies.at(-1)
+}
+
+test.each([
+  [[], 'vkv/13 log/4'],
+  [['a', 'b', 'c'], 'vkv/12 log/4'],
+  [['c'], 'vkv/12 log/4'],
+])('with a hold at %j, the first entry of a key-value group switches it to %s', (held, version) => {
+  const { c } = startCluster({ makeMachine: () => new KvMachine(nodeBytes) as never, digest: 'vkv/3', held })
+  c.run(3_000)
+  expect(switches(c)).toMatchObject([{ version, index: 1 }])
+})
+
+test.each([
+  ['arrive late', 2_500, 0],
+  ['are lost at first', 0, 300],
+])('writes wait for the switch, and are not refused, if the versions of a member %s', (_, delayMs, lostMs) => {
+  const c = new Cluster(['a', 'b', 'c'])
+  const clerk = new TestClerk(c, 1, 'a')
+  const config = new Controller(c)
+  c.onClient = (server, _connection, message) => clerk.on(server, message)
+  c.run(300)
+  const [send, lostUntil] = [c.send.bind(c), c.now + lostMs]
+  c.send = (from, to, m) => {
+    if (m.kind !== 'versions' || from !== 'c') send(from, to, m)
+    else if (c.now >= lostUntil) c.after(delayMs, () => send(from, to, m))
+  }
+  change({ c, config, clerk }, ['a', 'b', 'c'])
+  clerk.add([1])
+  expect(c.run(delayMs + lostMs + 100, () => clerk.open === 0)).toBe(true)
+  expect(switches(c)).toMatchObject([{ version: 'counter-1 log/4', index: 1 }])
+  expect(clerk.replies.map(({ kind }) => kind)).toEqual(['registered', 'replies'])
+})
+
+test.each([
+  ['the primary', ['a'], /vkv\/13, which 0.10.0 cannot read, and the cluster is held.*without --hold-version/],
+  ['other members', ['b', 'c'], /vkv\/13, which 0.10.0 cannot read. Upgrade [bc], [bc] to 0.11.0.*--hold-version/],
+])('an operation that the hold of %s rules out fails at once, and names the remedy', (_, held, remedy) => {
+  const s = startStore(held)
+  addAll(s, [1])
+  expect(refusalOfNewest(s)).toMatchObject({ reason: 'invalid', message: expect.stringMatching(remedy) })
+})
+
+test('the group switches before its first write when the last member has given up its hold', () => {
+  const s = startStore(['c'])
+  s.c.crash('c')
+  s.c.held.clear()
+  s.c.start('c')
+  change(s, ['a', 'b', 'c'])
+  expect(refusalOfNewest(s)).toMatchObject({ kind: 'replies' })
 })
 
 test('a switch waits for a long entry, which keeps its pauses', () => {
@@ -48,8 +95,8 @@ test('a switch waits for a long entry, which keeps its pauses', () => {
   const role = { leading: true, running: true, members: ['a'], meta: { epoch: 1 } }
   const services = { due, role, options: { id: 'a' }, step: { now: 0 }, versions: { next: 'b', newestOf: () => 'b' } }
   const switchedAt: number[] = []
-  const log = { admitsFrom: 0, admitNow: () => undefined, switchTo: () => switchedAt.push(applier.work) }
-  Object.assign(new VersionSwitch(services as never, log), { configKnows: true }).tick()
+  const log = { awaitsVersions: false, onVersionsKnown: () => undefined, switchTo: () => switchedAt.push(applier.work) }
+  new VersionSwitch(services as never, log).tick()
   for (let slices = 1; slices < 4; slices++) {
     expect([applier.work, switchedAt]).toEqual([slices, []])
     due.nextSlice()

@@ -15,12 +15,11 @@ describe('Versions', () => {
   it('version names cover all pairs, and omit the first log format', () => {
     const versions = new Versions(new TwoCounters(), 3)
     expect(versions.names).toEqual(['counter-1', 'counter-1 log/3', 'counter-2', 'counter-2 log/3'])
-    expect([versions.current, versions.logFormat, versions.next]).toEqual(['counter-1', 2, 'counter-2'])
+    expect([versions.current, versions.logFormat, versions.next]).toEqual(['counter-1', 2, 'counter-2 log/3'])
   })
 
   it('the next version is a newer one that all members have', () => {
     const versions = new Versions(new TwoCounters(), 3)
-    versions.need(3)
     expect(versions.newestOf([])).toBe('counter-2 log/3')
     expect(versions.newestOf([['counter-1', 'counter-1 log/3']])).toBe('counter-1 log/3')
     expect(versions.newestOf([['counter-1', 'counter-2'], versions.names])).toBe('counter-2')
@@ -29,20 +28,15 @@ describe('Versions', () => {
     expect(versions.newestOf([['counter-1', 'counter-1 log/3']])).toBeUndefined()
   })
 
-  it('a log format is adopted only when needed, and newer machines keep it', () => {
+  it('a newer machine keeps the log format', () => {
     const versions = new Versions(new TwoCounters(), 3)
-    expect(versions.newestOf([])).toBe('counter-2')
     versions.use('counter-1 log/3')
     expect(versions.newestOf([])).toBe('counter-2 log/3')
     expect(versions.newestOf([['counter-1 log/3', 'counter-2']])).toBeUndefined()
   })
 
-  it('a machine with needsNewer switches only when an operation needs it', () => {
+  it('a machine with needsNewer switches as far as any other', () => {
     const versions = new Versions(Object.assign(new TwoCounters(), { needsNewer: () => true }), 3)
-    expect(versions.newestOf([])).toBeUndefined()
-    versions.need(3)
-    expect(versions.newestOf([])).toBe('counter-1 log/3')
-    versions.needMachine()
     expect(versions.newestOf([])).toBe('counter-2 log/3')
   })
 

@@ -15,3 +15,12 @@ export function previousReads(name: string): boolean {
   const log = Number(/ log\/(\d+)$/.exec(name)?.[1] ?? 0)
   return vkv <= PREVIOUS.vkv && log <= PREVIOUS.log
 }
+
+/** @internal Returns why the servers cannot be held at this release. A hold at their own release withholds nothing. */
+export function holdProblem(release: string): string | undefined {
+  if (release === PREVIOUS.release || release === THIS_RELEASE) return undefined
+  return (
+    `must be ${PREVIOUS.release}, the only release to which ${THIS_RELEASE} can be downgraded. ` +
+    'To end a hold at an earlier release, remove the setting'
+  )
+}
