@@ -279,12 +279,10 @@ test('each response of a JSON watch is one HTTP chunk, whatever its size', async
 })
 
 test('a lease survives an outage that is longer than its TTL, and a native ttl does not', async () => {
-  const events: unknown[] = []
-  const { cluster, urlOf } = await started({ onLog: ({ fields }) => events.push(fields['version']) })
+  const { cluster, urlOf } = await started()
   const { kv, clerk } = await cluster.connect()
   const [primary, ...backups] = clerk.configuration!.members
   await ask(`${urlOf(primary!)}/lease/grant`, { ID: 1, TTL: 3 })
-  await until('the version switch', () => events.includes('vkv/11'))
   await kv.put('native', '', { ttl: 3_000 })
   for (const id of backups) await cluster.pause(id)
   await expect(kv.put('other', '', { timeout: 3_500 })).rejects.toThrow()

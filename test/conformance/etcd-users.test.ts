@@ -319,12 +319,13 @@ test('a replica serves more than 1,024 tokens, and opens no connection to check 
   expect(connections).toBeLessThan(secrets.length / 5)
 }, 200_000)
 
-test('a cluster that is held at an earlier release refuses users', async () => {
-  const held = await startSecured({ holdVersion: '0.5.0' })
+test('a cluster that is held at the previous release has users', async () => {
+  const held = await startSecured({ holdVersion: '0.10.0' })
   onTestFinished(held.close)
   const client = jsonClient(held.addresses[0], { tls: held.tls })
   onTestFinished(client.close)
-  await expect(addRoot(client, held.adminToken)).rejects.toThrow('--hold-version')
+  await addRoot(client, held.adminToken)
+  await expect(addRoot(client, held.adminToken)).rejects.toThrow('already exists')
 })
 
 test('an unsecured cluster refuses users, and says how to secure it', async () => {

@@ -5,14 +5,17 @@ import { request as secureRequest } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startConfigServer, type StartConfigServerOptions } from '@coppice/configsvc/server'
+import { OLDEST_PROTOCOL } from '@coppice/protocol'
 import { Credentials } from '@coppice/runtime'
 import { createLogger, secureTransport } from '@coppice/runtime/server'
 import { afterAll, afterEach, expect, test } from 'vitest'
 import { TestCa } from './tls-kit.js'
+import { startConfigWire, stopAllWires } from './wire-kit.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-monitoring-'))
 const running: { stop(): Promise<void> }[] = []
 afterEach(() => Promise.all(running.splice(0).map((server) => server.stop())))
+afterEach(stopAllWires)
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 async function server(id: string, options: Partial<StartConfigServerOptions> = {}): Promise<string> {
@@ -92,4 +95,19 @@ test('a secured server requires a token or the certificate of a server', async (
   expect(missing.body).toContain('COPPICE_TOKEN')
   const { key, chain } = await ca.issue('one/replica/r1')
   expect(await get(address, '/status', { ...tls, key, cert: chain })).toMatchObject({ status: 200 })
+})
+
+test('a server that has skipped a release says so in its log and in /readyz', async () => {
+  const older = await Promise.all(['c2', 'c3'].map((id) => startConfigWire(id, { speaks: OLDEST_PROTOCOL - 1 })))
+  const peers = [{ id: 'skipped', address: '127.0.0.1:0' }, ...older.map(({ address }, i) => ({ id: `c${i + 2}`, address }))]
+  const log: string[] = []
+  const logger = createLogger({ id: 'skipped', role: 'config', level: 'warn', write: (line) => log.push(line) })
+  const address = await server('skipped', { peers, logger })
+  const remedy = /c[23] runs a release of Coppice before 0.10.0, and a rolling upgrade cannot skip a release: upgrade/
+  for (const path of ['/readyz', '/readyz?all'])
+    await expect
+      .poll(() => get(address, path), { timeout: 20_000 })
+      .toMatchObject({ status: 503, body: expect.stringMatching(remedy) })
+  expect(log.join('')).toMatch(remedy)
+  expect(await get(address, '/livez')).toMatchObject({ status: 200 })
 })

@@ -1,5 +1,5 @@
 // Several groups share one port and one link for each pair of processes, and each receives only its own messages.
-import { FRAGMENT_BYTES, GROUPS_PROTOCOL, NEWEST_PROTOCOL, type ReplicaToReplica, type Sender } from '@coppice/protocol'
+import { FRAGMENT_BYTES, NEWEST_PROTOCOL, type ReplicaToReplica, type Sender } from '@coppice/protocol'
 import { wsDialer } from '@coppice/runtime'
 import { createLogger, type HostWire, type WireMessages } from '@coppice/runtime/server'
 import { afterEach, expect, test } from 'vitest'
@@ -117,20 +117,6 @@ test('a client is served by the group that it names, or refused', async () => {
   await orders.wire.close()
   expect(await ended).toBe('group orders has stopped on this server')
   expect(server.clients.all).toEqual([])
-})
-
-test('an older server receives only the messages of the first group', async () => {
-  const older = await startReplicaWire('a', { speaks: GROUPS_PROTOCOL - 1 })
-  const newer = await startReplicaWire('b')
-  const orders = join(newer, 'orders')
-  newer.wire.setAddress('a', older.address)
-  // What waits for a link is known to be too new when that is there.
-  orders.wire.send('a', ping(1))
-  newer.wire.send('a', ping(2))
-  expect((await older.messages.next()).message).toEqual(ping(2))
-  orders.wire.send('a', ping(3))
-  newer.wire.send('a', ping(4))
-  expect((await older.messages.next()).message).toEqual(ping(4))
 })
 
 test('servers with different first groups communicate for the group that both host', async () => {

@@ -1,6 +1,6 @@
 // What the wire's tests share: a server whose handlers record, events to wait for, and a raw
 // WebSocket that can misbehave.
-import { PROTOCOL_VERSION, type Caller, type Sender, type ServerStore } from '@coppice/protocol'
+import { NEWEST_PROTOCOL, PROTOCOL_VERSION, type Caller, type Sender, type ServerStore } from '@coppice/protocol'
 import type { Transport } from '@coppice/runtime'
 import {
   createLogger,
@@ -125,7 +125,7 @@ export class RawClient {
 }
 
 export function helloFrame(fields: Record<string, unknown> = {}): Buffer {
-  const hello = { version: PROTOCOL_VERSION, role: 'client', clusterId: '', group: 'main', ...fields }
+  const hello = { version: PROTOCOL_VERSION, speaks: NEWEST_PROTOCOL, role: 'client', clusterId: '', group: 'main', ...fields }
   return Buffer.concat([Buffer.of(0xf0), Buffer.from(JSON.stringify(hello))])
 }
 

@@ -154,7 +154,7 @@ export async function startCoppice({
     let certificate
     if (tls) {
       await command('secure')
-      await command('secure', '--close', '--force')
+      await command('secure', '--enforce', '--force')
       const scopes = ['--scope', 'read,write,lock', '--certificate', join(dir, 'client')]
       certificate = JSON.parse(await command('token', 'create', 'checks', ...scopes, '-o', 'json'))
     }

@@ -5,7 +5,6 @@ import { EtcdStatus } from '@coppice/vkv/etcd'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.js'
 import { CallersAccess } from '../../../packages/replica/src/shell/host/callers-access.js'
-import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-snapshot.js'
 import { leaseMethods } from '../../../packages/etcd-api/src/services/lease.js'
 import type { StreamingMethod } from '../../../packages/etcd-api/src/services/method.js'
 import { hasBacklog } from '../../../packages/runtime/src/time/backlog.js'
@@ -131,80 +130,19 @@ test.each([
 })
 
 test.each([
-  [5_000, 5_000],
-  [9_000, 6_000],
-])('a protocol that requests %i ms before a stop gets %i ms', async (wantedMs, expectedMs) => {
-  const access = new CallersAccess()
-  access.within({} as never, {} as never).beforeStop((requestTime) => new Promise(() => requestTime!(wantedMs)))
-  const [began, deadline] = [Date.now(), new FinalSnapshot().startClock()]
-  const [ended] = await Promise.all([access.drain(deadline).then(() => Date.now()), vi.runAllTimersAsync()])
-  expect(ended - began).toBe(expectedMs)
-})
-
-test.each([
-  ['connected', 0, 50, 1],
-  ['connected', 0, 120, 3],
-  ['connected', 0, 2_000, 40],
-  ['connected', 0, 4_000, 50],
-  ['connected', 1_000, 4_000, 40],
-  ['connected', 5_000, 2_000, 20],
-  ['partly connected', 0, 2_000, 40],
-  ['cut-off', 0, 2_000, 1],
-])(
-  'before vkv/10, a %s replica that has left in %i ms sends %i clients away in %i steps',
-  async (state, leaveMs, clients, steps) => {
-    const server = new GrpcServer({
-      access: { authMode: () => 'open', stats: () => ({ postponesExpiry: 0 }), isCutOff: () => state !== 'connected' },
-      leader: { isReachable: async () => state !== 'cut-off' },
-    } as never)
-    const access = accessTo(server)
-    const deadline = new FinalSnapshot().startClock()
-    await vi.advanceTimersByTimeAsync(leaveMs)
-    const began = Date.now()
-    const drainedAfterMs: number[] = []
-    for (let i = 0; i < clients; i++) {
-      const socket = new Socket()
-      const drain = () => (drainedAfterMs.push(Date.now() - began), socket.emit('close'))
-      server.accept({ socket, start: () => undefined, drain } as never)
-    }
-    const [drained] = await Promise.all([
-      access.drain(deadline).then(() => drainedAfterMs.length),
-      vi.runAllTimersAsync(),
-    ])
-    expect([drained, new Set(drainedAfterMs).size]).toEqual([clients, steps])
-    expect([drainedAfterMs[0], drainedAfterMs.at(-1)]).toEqual([0, 100 * (steps - 1)])
-  },
-)
-
-test.each([
-  [1, 3_000],
-  [4_000, 6_000],
-])('a replica with %i clients that stay connected stops after %i ms', async (clients, expectedMs) => {
-  const server = new GrpcServer({
-    access: { authMode: () => 'open', stats: () => ({ postponesExpiry: 0 }), isCutOff: () => false },
-  } as never)
-  for (let i = 0; i < clients; i++)
-    server.accept({ socket: new Socket(), start: () => undefined, drain: () => undefined } as never)
-  const [access, began, deadline] = [accessTo(server), Date.now(), new FinalSnapshot().startClock()]
-  const [ended] = await Promise.all([access.drain(deadline).then(() => Date.now()), vi.runAllTimersAsync()])
-  expect(ended - began).toBe(expectedMs)
-})
-
-function accessTo(server: GrpcServer): CallersAccess {
-  const access = new CallersAccess()
-  access.within({} as never, {} as never).beforeStop((requestTime) => server.drain(requestTime))
-  return access
-}
-
-test('a replica whose host offers no more time sends its clients away within two seconds', async () => {
-  const server = new GrpcServer({
-    access: { authMode: () => 'open', stats: () => ({ postponesExpiry: 0 }), isCutOff: () => false },
-  } as never)
+  ['close', 0],
+  ['stay connected', 3_000],
+])('a stopping replica sends all clients away at once, and if they %s, ends after %i ms', async (reaction, expectedMs) => {
+  const server = new GrpcServer({ access: { authMode: () => 'open' } } as never)
+  const began = Date.now()
+  const drainedAfterMs: number[] = []
   for (let i = 0; i < 2_000; i++) {
     const socket = new Socket()
-    server.accept({ socket, start: () => undefined, drain: () => socket.emit('close') } as never)
+    const drain = () => (drainedAfterMs.push(Date.now() - began), reaction === 'close' && socket.emit('close'))
+    server.accept({ socket, start: () => undefined, drain } as never)
   }
-  const began = Date.now()
-  await Promise.all([server.drain(), vi.runAllTimersAsync()])
-  expect(Date.now() - began).toBe(1_900)
+  const access = new CallersAccess()
+  access.within({} as never, {} as never).beforeStop(() => server.drain())
+  const [ended] = await Promise.all([access.drain().then(() => Date.now()), vi.runAllTimersAsync()])
+  expect([drainedAfterMs, ended - began]).toEqual([Array(2_000).fill(0), expectedMs])
 })

@@ -1,5 +1,4 @@
-// Merges on real servers: a new group can do them within a second, one with an older member says
-// what it waits for, and they survive crashes.
+// Merges on real servers: a new group can do them at once, and they survive crashes.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -38,18 +37,6 @@ test('merges in a new cluster continue through a crash of the primary', async ()
   expect(await adding(db, base.version, base.value, 2)).toMatchObject([{ ok: true, value: '{"cost":13,"tags":[]}' }])
   await cluster.restart(primary)
   expect(await db.kv.get('trip')).toBe('{"cost":13,"tags":[]}')
-})
-
-test('a merge waits for an older member, and says why', async () => {
-  const cluster = await started({ speaks: (id) => (id === 'r2' ? 3 : 5) })
-  const db = await cluster.connect()
-  const edits = [{ key: 'n', type: 'counter', lca: { version: 0 }, incoming: { value: '1' } }]
-  await expect(db.kv.merge(edits, { timeout: '4s' })).rejects.toMatchObject({
-    code: 'TIMEOUT',
-    outcome: 'not-applied',
-    message: expect.stringContaining('when all members support it'),
-  })
-  expect(await db.kv.get('n')).toBeUndefined()
 })
 
 test('the watch behind live carries no values, also when it catches up', async () => {

@@ -43,11 +43,6 @@ test('the earliest bound of the time never decreases across a failover', async (
   await ask()
 })
 
-test('servers of the previous release give no bounds on the time', async () => {
-  const db = await (await started({ speaks: () => 3 })).connect()
-  expect(await db.time()).toEqual({ earliest: 0, latest: Infinity })
-})
-
 test('db.time names invalid options', async () => {
   const db = await (await started()).connect()
   await expect(db.time({ timout: 5 } as never)).rejects.toThrow('timout')

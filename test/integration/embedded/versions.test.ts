@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { StateMachine } from '@coppice/replica'
 import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@coppice/embedded'
-import type { Index, NodeId, Writer } from '@coppice/protocol'
+import type { Index, Writer } from '@coppice/protocol'
 import { afterEach, expect, test } from 'vitest'
 
 /** Adds numbers of one byte. From its second version on each counts twice. */
@@ -62,19 +62,16 @@ afterEach(async () => {
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
 })
 
-/** Tells the index of the change, and whom the group waits for. */
+/** `switched` resolves when the group uses the second version. */
 async function started(options: EmbeddedOptions) {
   let onEvent!: (fields: Record<string, unknown>) => void
   const switched = new Promise<Record<string, unknown>>((resolve) => (onEvent = resolve))
-  let waits!: (fields: Record<string, unknown>) => void
-  const waiting = new Promise<Record<string, unknown>>((resolve) => (waits = resolve))
   const onLog: EmbeddedOptions['onLog'] = ({ text, fields }) => {
-    if (text === 'versionSwitched') onEvent(fields)
-    if (text === 'versionWaits') waits(fields)
+    if (text === 'versionSwitched' && fields['version'] === 'adder/2 log/4') onEvent(fields)
   }
   const cluster = await startEmbedded({ ...options, onLog })
   open.push(cluster)
-  return { cluster, switched, waiting }
+  return { cluster, switched }
 }
 
 const both = () => new Adder('adder/1', 'adder/2')
@@ -82,20 +79,21 @@ const add = async (cluster: EmbeddedCluster, n: number): Promise<number> =>
   (await (await cluster.clerk()).submit(Uint8Array.of(n)))[0]!
 
 test('a version change waits for every member, and then applies from one index on, also after a restart', async () => {
-  const speaks = new Map<NodeId, number>([['r2', 3]])
-  const { cluster, switched, waiting } = await started({ machine: both, speaks: (id) => speaks.get(id) ?? 4 })
-  expect(await add(cluster, 5)).toBe(5)
-  expect(await waiting).toMatchObject({ version: 'adder/2', lacking: ['r2'] })
-  expect(await add(cluster, 5)).toBe(10)
-  speaks.clear()
-  await cluster.crash('r2')
-  await cluster.restart('r2')
-  expect(await switched).toMatchObject({ version: 'adder/2' })
-  expect(await add(cluster, 5)).toBe(20)
+  let program = () => new Adder('adder/1')
+  const { cluster, switched } = await started({ machine: () => program() })
+  program = both
+  for (const [i, id] of ['r1', 'r2', 'r3'].entries()) {
+    expect(await add(cluster, 5)).toBe(5 * (i + 1))
+    await cluster.crash(id)
+    await cluster.restart(id)
+    for (let status = await cluster.status(); status.members.length < 3; ) status = await cluster.status()
+  }
+  await switched
+  expect(await add(cluster, 5)).toBe(25)
   let status = await cluster.status()
   while (status.members.length < 3) status = await cluster.status()
   await cluster.crash(status.primary)
-  expect(await add(cluster, 5)).toBe(30)
+  expect(await add(cluster, 5)).toBe(35)
 })
 
 test('an older program refuses the store of a changed group, and names the version', async () => {
@@ -106,7 +104,7 @@ test('an older program refuses the store of a changed group, and names the versi
   await add(first.cluster, 5)
   await first.cluster.close()
   const older = startEmbedded({ storage, replicas: 1, machine: () => new Adder('adder/1') })
-  await expect(older).rejects.toThrow('the group runs version adder/2, and this program has only adder/1')
+  await expect(older).rejects.toThrow('the group runs version adder/2 log/4, and this program has only adder/1')
   const again = await started({ storage, replicas: 1, machine: both })
   expect(await add(again.cluster, 5)).toBe(20)
 })

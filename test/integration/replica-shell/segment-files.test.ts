@@ -50,19 +50,18 @@ test('a disk that fills up in the middle of a segment is reported', async () => 
   await expect(prepare(Infinity, 3 * MiB)).rejects.toMatchObject({ code: 'ENOSPC' })
 })
 
-test('a store says that its log awaits space for as long as a new segment is refused', async () => {
+test('a write waits for as long as a new segment is refused, and then succeeds', async () => {
   const dir = freshDir()
   const opened = await openStore(dir)
   await opened.recovered()
   opened.store.outlastFullDisk({ ballast: undefined, warn: () => undefined })
-  expect(opened.store.logAwaitsSpace).toBe(false)
   await using sample = await open(join(dir, 'sample'), 'w')
   const refusal = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
   const spy = vi.spyOn(Object.getPrototypeOf(sample), 'write').mockRejectedValue(refusal)
   onTestFinished(() => spy.mockRestore())
   const written = Promise.all([0, 1, 2, 3].map((index) => opened.write(recordOf(index, 1, MiB))))
-  await expect.poll(() => opened.store.logAwaitsSpace).toBe(true)
+  await expect.poll(() => spy.mock.calls.length, { timeout: 20_000 }).toBeGreaterThan(1)
+  expect(await Promise.race([written, Promise.resolve('waiting')])).toBe('waiting')
   spy.mockRestore()
   await written
-  expect(opened.store.logAwaitsSpace).toBe(false)
 })

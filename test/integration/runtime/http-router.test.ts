@@ -1,8 +1,7 @@
-// The dispatcher of HTTP endpoints, and the released `answerHttp` that is built on it.
+// The dispatcher of HTTP endpoints.
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { answerHttp, Refusal } from '@coppice/authority'
 import { HttpError, jsonEndpoint, router, type Endpoint } from '@coppice/runtime/server'
 import { expect, onTestFinished, test } from 'vitest'
 
@@ -48,12 +47,4 @@ test('a JSON endpoint sends errors as JSON', async () => {
   const ask = await serving(routed)
   expect(await ask('/echo')).toEqual([405, '{"error":"this path accepts only POST"}'])
   expect(await ask('/echo', '{')).toEqual([400, '{"error":"the request is not valid JSON"}'])
-})
-
-test('answerHttp works as in 0.2.0', async () => {
-  const answers = { '/yes': async () => ({ ok: true }), '/no': () => Promise.reject(new Refusal(403, 'no')) }
-  const ask = await serving((request, response) => void answerHttp(answers, request, response, undefined))
-  expect(await ask('/yes', '{}')).toEqual([200, '{"ok":true}'])
-  expect(await ask('/no', '{}')).toEqual([403, '{"error":"no"}'])
-  expect(await ask('/other', '{}')).toEqual([404, '{"error":"not found"}'])
 })

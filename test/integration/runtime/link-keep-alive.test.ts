@@ -19,20 +19,20 @@ const WATCH: Message = {
 }
 const nothing = () => undefined
 
-function endOf(role: 'client' | 'replica', speaks: number) {
+function endOf(role: 'client' | 'replica') {
   const frames: Uint8Array[] = []
   const send = (frame: Uint8Array) => void frames.push(frame)
   const channel = { bufferedBytes: 0, send, cork: nothing, uncork: nothing, close: nothing, cut: nothing }
   const id = role === 'client' ? '' : 'r1'
   const names = { id, storeId: id, incarnation: 'i', clusterId: 'c', group: 'main', token: '' }
-  const hello = (): Hello => ({ version: PROTOCOL_VERSION, speaks, role, ...names })
+  const hello = (): Hello => ({ version: PROTOCOL_VERSION, speaks: NEWEST_PROTOCOL, role, ...names })
   const owner = { hello, refuse: nothing, onOpen: nothing, onMessage: nothing, onClose: nothing }
   const link = new Link(channel as unknown as Channel, role === 'client', owner)
   return { link, frames, events: (channel as unknown as Channel).owner, sent: 0 }
 }
 
-function connect(clientSpeaks = NEWEST_PROTOCOL) {
-  const [client, server] = [endOf('client', clientSpeaks), endOf('replica', NEWEST_PROTOCOL)]
+function connect() {
+  const [client, server] = [endOf('client'), endOf('replica')]
   const deliver = () => {
     for (const from of [client, server]) {
       from.sent += from.frames.length
@@ -58,12 +58,6 @@ test('an idle client link carries one ping in ten seconds each way, and is close
   expect([client.sent, server.sent]).toEqual([10, 10])
   expect(run(29, 'cut')).toEqual([true, true])
   expect(run(2, 'cut')).toEqual([false, false])
-})
-
-test('a link to a client of an earlier release carries a ping every second', () => {
-  const { client, server, run } = connect(9)
-  run(20)
-  expect([client.sent, server.sent]).toEqual([20, 20])
 })
 
 test.each([

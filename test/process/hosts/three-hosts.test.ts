@@ -20,7 +20,7 @@ afterAll(async () => {
 
 interface StatusJson {
   readonly members: readonly string[]
-  readonly processes: readonly { readonly id: string; readonly role: string; readonly door: string }[]
+  readonly processes: readonly { readonly id: string; readonly role: string; readonly authMode: string }[]
 }
 
 /** The command as an operator gives it on the first host: without any secret. */
@@ -57,7 +57,7 @@ testInNetwork(
     const joined = await Promise.all([second, third].map((host) => host.start(['join'], `${lines.join}\n`)))
     expect(joined.map((line) => line.replace(/,.*/, '')).sort()).toEqual(['joined as r2', 'joined as r3'])
     const { processes } = await whole(first)
-    expect(new Set(processes.map(({ door }) => door))).toEqual(new Set(['closed']))
+    expect(new Set(processes.map(({ authMode }) => authMode))).toEqual(new Set(['strict']))
     const ran = await app({ COPPICE_URL: lines.url, COPPICE_TOKEN: lines.token })
     expect(ran).toEqual({ code: 0, out: 'hello\n', err: '' })
     process.stdout.write(`  three hosts and an app after ${Math.round((performance.now() - begun) / 1_000)} s\n`)

@@ -41,7 +41,7 @@ async function client(url: string, token?: string): Promise<Db> {
 const plainUrl = (): string => `coppice://${dev.clusterJson.configServers.map(({ address }) => address).join()}`
 
 test('enforcing authentication is refused before the servers have certificates', async () => {
-  expect(await dev.coppice(['secure', '--close'])).toMatchObject({
+  expect(await dev.coppice(['secure', '--enforce'])).toMatchObject({
     code: 4,
     err: expect.stringContaining('run "coppice secure" without --enforce first'),
   })
@@ -58,7 +58,7 @@ test('securing a cluster under load fails no call, and afterwards only clients w
   await load.moreWrites()
 
   // Whoever came before is still there, and would be refused.
-  expect(await dev.coppice(['secure', '--close'])).toMatchObject({
+  expect(await dev.coppice(['secure', '--enforce'])).toMatchObject({
     code: 4,
     err: expect.stringMatching(/locked out: \d+ client connections/),
   })
@@ -69,7 +69,7 @@ test('securing a cluster under load fails no call, and afterwards only clients w
   const second = new Load(after, 'closed', 8, [])
   await second.moreWrites()
   // Servers notice a little later that the first client has gone.
-  await until('nobody who would be locked out', async () => (await dev.coppice(['secure', '--close'])).code === 0)
+  await until('nobody who would be locked out', async () => (await dev.coppice(['secure', '--enforce'])).code === 0)
   await second.moreWrites()
   await second.finish()
   await expect(connect(plainUrl(), { timeout: '10s' })).rejects.toThrow('TLS only')

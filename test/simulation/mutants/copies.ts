@@ -64,8 +64,8 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'protocol/dist/identity/holders.js',
-        find: '!isEarlierRelease && residence !== undefined',
-        replace: 'false',
+        find: 'residence !== undefined && isElsewhere',
+        replace: 'false && isElsewhere',
       },
     ],
     scenario: 'store-moves-away-and-back',

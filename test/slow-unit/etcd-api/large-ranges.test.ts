@@ -56,14 +56,14 @@ class Subject {
     return { revision: this.driven.index, rows: [...this.#rows.values()].sort((a, b) => order(a.key, b.key)) }
   }
 
-  /** Its pages have at most PAGE_KEYS keys, as if the values were large. An earlier release ignores their form. */
-  store(isEarlier = () => false): Store {
+  /** Its pages have at most PAGE_KEYS keys, as if the values were large. */
+  store(): Store {
     const read = async (request: etcd.EtcdRequest): Promise<etcd.EtcdReply> => {
       let query = request
       if (request.kind === etcd.QUERY_ETCD_PAGE) {
         const { range } = request
         const limit = Math.min(range.limit || Infinity, PAGE_KEYS)
-        query = { ...request, range: { ...range, limit, form: isEarlier() ? undefined : range.form } }
+        query = { ...request, range: { ...range, limit } }
       }
       const reply = etcd.decodeEtcdReply(this.driven.read(etcd.encodeEtcdRequest(query)).reply)
       return reply.status === etcd.EtcdStatus.INDEXING ? read(request) : checked(reply)
@@ -134,17 +134,6 @@ test.each(Object.entries(FORMS))('%s is exact at every revision', async (_, form
     for (const producedBytes of [0, Infinity])
       expect(await actual(subject.store(), range, producedBytes)).toEqual(expected(rows, range))
   }
-})
-
-test.each(Object.entries(FORMS))('%s is exact if an earlier release answers some of its pages', async (_, form) => {
-  let pages = 0
-  const range = { ...ALL, ...form, revision: lately.revision }
-  expect(
-    await actual(
-      subject.store(() => pages++ % 3 === 1),
-      range,
-    ),
-  ).toEqual(expected(lately.rows, range))
 })
 
 test('no query of a sorted, filtered or whole list does more work than three slices', async () => {
@@ -298,7 +287,7 @@ describe('a comparison over a large range', () => {
     expect(workDone() - before).toBeLessThan(KEYS / 8)
   })
 
-  test('runs as one query on a replica of an earlier release', async () => {
+  test('runs as one query if a page is refused', async () => {
     const { read } = large.store()
     const refusal = new CoppiceError('invalid etcd request', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
     const store = storeOf((request) => ('compare' in request ? Promise.reject(refusal) : read(request)))

@@ -10,11 +10,12 @@ import {
   MAX_ABANDONED_LOCKS,
 } from '../../../packages/vkv/src/core/store/locks/abandoned-locks.js'
 import { bytes } from '../../unit/vkv/machine-help.js'
-import { StoreClient } from '../../unit/replica-core/harness/store-client.js'
+import { change } from '../../unit/replica-core/harness/setup.js'
+import { StoreClient, storeUpTo } from '../../unit/replica-core/harness/store-client.js'
 
 const acquire = (name: string, ttlMs = 1): Uint8Array => encodeAcquire(bytes(name), bytes(`of ${ttlMs}`), ttlMs, 0)
 
-test('a group with too many abandoned locks switches its version and forgets the oldest', () => {
+test('vkv/7 keeps all abandoned locks, and later versions forget the oldest', () => {
   const client = new StoreClient({ ids: ['a', 'b'] }, 'vkv/7')
   const { c } = client.setup
   const machineAt = (id: string) => c.server(id).machine as unknown as KvMachine
@@ -38,8 +39,15 @@ test('a group with too many abandoned locks switches its version and forgets the
   const loader = loaded.setState()
   for (let piece = capture.next(65_536); piece !== undefined; piece = capture.next(65_536)) loader.add(piece.slice())
   loader.finish()
-  expect([loaded.counts.locks, loaded.takeWantedVersion()]).toEqual([1, undefined])
+  expect(loaded.counts.locks).toBe(1)
 
+  c.makeMachine = () => storeUpTo('vkv/8', 'vkv/7') as never
+  for (const id of ['a', 'b']) {
+    c.crash(id)
+    c.start(id)
+  }
+  change(client.setup, ['a', 'b'])
+  client.received.length = 0
   abandon(['last'])
   expect(machineAt('b').digest).toBe('vkv/8')
   expect(machineAt('b').locks.count).toBeLessThan(KEPT_ABANDONED_LOCKS + MAX_RUN_REQUESTS)
@@ -50,7 +58,7 @@ test('a group with too many abandoned locks switches its version and forgets the
   expect([nameOf(0), 'held'].map(take)).toMatchObject([{ taken: 'free' }, { taken: 'own' }])
 }, 120_000)
 
-test('a store with twenty custom types still reports all the versions of release 0.3.0 in one message', () => {
+test('a store with twenty custom types still reports each of its formats in one message', () => {
   const own = Array.from({ length: 20 }, (_, i) => ({ name: `type${i}`, merge: () => ({}) }) as never)
   const { names } = new Versions(new KvMachine(nodeBytes, own))
   expect(names.length).toBeLessThanOrEqual(256)

@@ -17,7 +17,7 @@ test('verify fails at its timeout without a primary', async () => {
   await expect(membersAtOneIndex(adminWith(Infinity), 200)).rejects.toThrow('could not compare the members')
 })
 
-test('verify accepts a member of an earlier release, which does not check its files', async () => {
+test('verify accepts a member without a disk, which has no files to check', async () => {
   const admin = { scrub: async () => undefined } as unknown as AdminClient
   expect(await scrubStore(admin, 'r1', 'r1:1', Infinity)).toMatchObject({ checked: false, problems: [] })
 })

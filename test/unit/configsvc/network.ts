@@ -57,6 +57,9 @@ export interface NetworkOptions {
   skew?: boolean
 }
 
+/** The measurements of a replica that has no delays. */
+export const PROMPT = { lateMs: 1, meanLateMs: 0, writeMs: 1, stallMs: 0, syncMs: 1, jitterMs: 1, overloaded: false }
+
 const MESSAGE_MS = 1
 const FSYNC_MS = 1
 
@@ -69,8 +72,6 @@ export class Network {
   readonly effects: { id: NodeId; effect: ConfigEffect }[] = []
   /** Config servers that are elsewhere since their last start. */
   readonly moved = new Map<NodeId, string>()
-  /** Servers of an older version, and the protocol that they speak. */
-  readonly speaks = new Map<NodeId, number>()
   /** Links that carry nothing, as 'from>to'. */
   readonly cut = new Set<string>()
   loss: number
@@ -483,7 +484,7 @@ export class Network {
 
   #deliver(p: ConfigProcess, to: NodeId, message: FromConfigServer): void {
     const config = this.configs.get(to)
-    const version = this.speaks.get(p.id) ?? NEWEST_PROTOCOL
+    const version = NEWEST_PROTOCOL
     const from = { id: p.id, storeId: p.disk.storeId, version, address: this.addressOf(p.id) }
     if (config !== undefined) return this.#give(config, { kind: 'message', from, message: message as ToConfigServer })
     const replica = this.replicas.get(to)
@@ -491,7 +492,7 @@ export class Network {
   }
 
   #fromReplica(replica: FakeReplica, to: NodeId | undefined, message: ReplicaToConfig): void {
-    const from = { id: replica.id, storeId: replica.storeId, version: this.speaks.get(replica.id) ?? NEWEST_PROTOCOL }
+    const from = { id: replica.id, storeId: replica.storeId, version: NEWEST_PROTOCOL }
     for (const id of to === undefined ? this.configs.keys() : [to]) {
       this.#transmit(replica.id, id, message, () =>
         this.#give(this.configs.get(id)!, { kind: 'message', from, message }),

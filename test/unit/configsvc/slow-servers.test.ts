@@ -5,7 +5,7 @@ import { ended } from '../../../packages/configsvc/src/core/group/ended.js'
 import { SlowServers } from '../../../packages/configsvc/src/core/group/slow-servers.js'
 import { Detector } from '../../../packages/configsvc/src/core/liveness/detector.js'
 import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
-import { Network } from './network.js'
+import { Network, PROMPT } from './network.js'
 
 type Timing = NonNullable<Report['timing']>
 const IDS = ['r1', 'r2', 'r3']
@@ -23,7 +23,7 @@ function membersAfter(
     const others = IDS.filter((other) => other !== id)
     const roundTrips = others.map((other) => ({ id: other, ms: id === 'r3' || other === 'r3' ? tripMs : 1 }))
     const commits = { count: 100, worstMs: tripMs }
-    net.replicas.get(id)!.timing = { lateMs: 1, meanLateMs: 0, writeMs: 1, roundTrips, commits, ...change(id) }
+    net.replicas.get(id)!.timing = { ...PROMPT, roundTrips, commits, ...change(id) }
   }
   net.runFor(10_000)
   return net.main!.members
@@ -47,11 +47,11 @@ test('the slowest member stays while the others wait for processors too', () => 
 })
 
 test('a member that is slow because it is busy stays', () => {
-  expect(membersAfter(100, (id) => (id === 'r3' ? { busy: true } : {}))).toEqual(IDS)
+  expect(membersAfter(100, (id) => (id === 'r3' ? { load: ['cpu', 'link', 'disk'] } : {}))).toEqual(IDS)
 })
 
 test('load on the processor does not excuse a slow link', () => {
-  expect(membersAfter(100, () => ({ busy: true, load: ['cpu'], stallMs: 2 }))).toEqual(['r1', 'r2'])
+  expect(membersAfter(100, () => ({ load: ['cpu'], stallMs: 2 }))).toEqual(['r1', 'r2'])
 })
 
 test('a backup is not blamed by a primary whose waits for the other backup are often as long', () => {
@@ -102,7 +102,7 @@ test('a member that was removed as slow stays out while some of its waits are st
   net.untilActive(IDS)
   const waits = (id: string, ...roundTrips: NonNullable<Timing['roundTrips']>): void => {
     const commits = { count: 100, worstMs: 200 }
-    net.replicas.get(id)!.timing = { lateMs: 1, meanLateMs: 0, stallMs: 0, writeMs: 1, commits, roundTrips }
+    net.replicas.get(id)!.timing = { ...PROMPT, commits, roundTrips }
   }
   waits('r1', { id: 'r2', ms: 1 }, { id: 'r3', ms: 200 })
   net.untilActive(['r1', 'r2'])
@@ -143,7 +143,7 @@ test('a dead member that cannot be replaced is not reported as slow', () => {
   ]
   const commits = { count: 100, worstMs: 3_000 }
   net.crash('r3')
-  net.replicas.get('r1')!.timing = { lateMs: 1, meanLateMs: 0, writeMs: 1, commits, roundTrips }
+  net.replicas.get('r1')!.timing = { ...PROMPT, commits, roundTrips }
   net.runFor(5_000)
   const { down, slow } = net.leader!.core!.stats.liveness!.groups['main']!
   expect({ down, slow }).toEqual({ down: ['r3'], slow: undefined })

@@ -1,7 +1,7 @@
 // An operator's bounds for the failure timeout (PROTOCOL 2.8).
 import { timeoutsOf } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { Network } from './network.js'
+import { Network, PROMPT } from './network.js'
 
 function running(configs = 1): Network {
   const net = new Network({ configs, replicas: 4 })
@@ -37,7 +37,7 @@ test('a higher failure timeout applies at once, without a new epoch', () => {
 test('the longest timeout bounds the patience of a cluster in which all are slow', () => {
   const net = running()
   net.setTimeouts({ maxFailMs: 8_000 })
-  for (const replica of net.replicas.values()) replica.timing = { lateMs: 900, meanLateMs: 300, writeMs: 1 }
+  for (const replica of net.replicas.values()) replica.timing = { ...PROMPT, lateMs: 900, jitterMs: 900, overloaded: true }
   net.runFor(500)
   net.replicas.get('r2')!.crash()
   net.runFor(9_500)

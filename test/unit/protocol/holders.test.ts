@@ -36,14 +36,3 @@ test('a moved store waits for the lease of the process that it displaces, which 
   holders.onUnlinked(moved)
   expect(holders.refusalOf(ORIGINAL)).toContain('last used at b:1')
 })
-
-test('a copy of an earlier release is refused and reported while its original has a link, and may move afterwards', () => {
-  const { clock, holders } = linkedToOriginal()
-  const older = { ...COPY, address: 'b:1', uptimeMs: undefined }
-  expect(holders.refusalOf(older)).toContain('already runs at a:1')
-  expect(holders.copies).toEqual([{ id: 'r1', address: 'a:1', refusedAddress: 'b:1' }])
-  holders.onUnlinked(ORIGINAL)
-  expect(holders.refusalOf(older)).toBeUndefined()
-  clock.now = 15 * 60_000
-  expect(holders.copies).toEqual([])
-})

@@ -196,11 +196,3 @@ test('trouble before the first lease is not logged, and does not extend that lea
   c.run(1_000)
   expect(c.view('a').nextIndex).toBe(nextIndex + 1)
 })
-
-test.each([
-  ['vkv/9', 0],
-  ['vkv/10', 1],
-])('at %s, every replica reports postponesExpiry as %i', (version, expected) => {
-  const { c } = withLease(10, version)
-  expect(['a', 'b', 'c'].map((id) => c.server(id).core!.stats.postponesExpiry)).toEqual([expected, expected, expected])
-})

@@ -75,6 +75,12 @@ test.each([
   expect(refusalOfNewest(s)).toMatchObject({ reason: 'invalid', message: expect.stringMatching(remedy) })
 })
 
+test('the primary logs for which members the switch waits', () => {
+  const { c } = startStore(['c'])
+  c.run(3_000)
+  expect(c.events.filter(({ name }) => name === 'versionWaits')).toMatchObject([{ fields: { lacking: ['c'] } }])
+})
+
 test('the group switches before its first write when the last member has given up its hold', () => {
   const s = startStore(['c'])
   s.c.crash('c')

@@ -15,7 +15,7 @@ test('connection limits leave a server the files that it needs', () => {
   expect(connectionLimits(Infinity)).toMatchObject({ clients: Infinity, all: Infinity })
 })
 
-test('withPatience retries only while file descriptors are exhausted', async () => {
+test('retryWhileOutOfFiles retries only while file descriptors are exhausted', async () => {
   let tries = 0
   const full = (): Promise<string> =>
     ++tries < 3 ? Promise.reject(Object.assign(new Error('full'), { code: 'EMFILE' })) : Promise.resolve('open')

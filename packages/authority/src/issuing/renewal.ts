@@ -110,8 +110,7 @@ export class Renewal {
     }
     if (this.#closed) return
     // Retry quickly only after a failed renewal. A successful renewal can also yield an invalid certificate, if the
-    // local clock is wrong or the config server runs an older release. Renewing again at once would not help in that
-    // case.
+    // local clock is wrong. Renewing again at once would not help in that case.
     this.#timer = setTimeout(() => this.start(), hasFailed && !this.#isValid ? RETRY_MS : LOOK_MS).unref()
   }
 

@@ -70,7 +70,7 @@ export async function changeClientTrust(
   const addresses = addressesIn(state)
   const known = await exchange(addresses, credentials, [])
   if (known.errors.size === addresses.length)
-    throw new Error(`no server has answered; this needs release 0.7.0: ${[...known.errors.values()].join('; ')}`)
+    throw new Error(`no server has answered: ${[...known.errors.values()].join('; ')}`)
   const wanted = change(currentTrust(known.items))
   if (wanted === undefined) return { ...currentTrust(known.items), missing: [] }
   const { items, errors } = await exchange(addresses, credentials, changedTrust(known.items, wanted.add, wanted.remove))

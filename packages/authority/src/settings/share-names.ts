@@ -42,7 +42,7 @@ export async function changeNames(
   const known = await exchange(configServers, credentials, [])
   if (known.errors.length === configServers.length)
     throw new Error(
-      `no config server has answered; this needs release 0.5.0 and the cluster's own CA: ${known.errors.join('; ')}`,
+      `no config server has answered; this needs the cluster's own CA: ${known.errors.join('; ')}`,
     )
   const names = changedNames(known.names, add, remove)
   const missing: string[] = []

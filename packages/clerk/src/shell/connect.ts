@@ -53,8 +53,7 @@ export async function connectClerk(url?: ClusterUrl, options: ConnectOptions = {
 export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): Clerk {
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
-  // Connect only to replicas that already know their cluster id. A replica of an older release could learn after the
-  // handshake that it belongs to another cluster, and would still keep serving the connection.
+  // Connect only to replicas that already know their cluster id. Any other may turn out to belong to another cluster.
   const choice = choiceOf(target, dial)
   const dialers = dialersFor(group, target.token, target.dial, true, target.routes, choice)
   const clerk = new Clerk(

@@ -4,7 +4,6 @@ import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { askHttp, type HttpWay } from './ask-http.js'
 
 const TIMEOUT_MS = 5_000
-const NO_SUCH_PATH = 426
 
 export interface Server {
   readonly id: string
@@ -13,7 +12,7 @@ export interface Server {
 
 export interface Responses<T> {
   readonly answers: readonly (Server & { readonly value: T })[]
-  readonly failures: readonly (Server & { readonly error: ExitError; readonly isTooOld: boolean })[]
+  readonly failures: readonly (Server & { readonly error: ExitError })[]
 }
 
 /** The config servers and replicas of these groups, each once. */
@@ -25,13 +24,12 @@ export function serversOf(...states: readonly ConfigState[]): Server[] {
 export async function askServers<T>(servers: readonly Server[], path: string, way: HttpWay): Promise<Responses<T>> {
   const results = await Promise.all(
     servers.map(async (server) => {
-      const failed = (code: number, why: string, isTooOld = false): Responses<T>['failures'][number] => {
-        return { ...server, error: new ExitError(code, `${server.id} ${why}`), isTooOld }
+      const failed = (code: number, why: string): Responses<T>['failures'][number] => {
+        return { ...server, error: new ExitError(code, `${server.id} ${why}`) }
       }
       try {
         const { status, body } = await askHttp(server.address, path, way, { withinMs: TIMEOUT_MS })
         if (status === 200) return { ...server, value: JSON.parse(body) as T }
-        if (status === NO_SUCH_PATH) return failed(EXIT.error, 'runs a version that is too old for this request', true)
         return failed(status === 401 || status === 403 ? EXIT.auth : EXIT.error, `refuses: ${body.trim()}`)
       } catch (error) {
         return failed(EXIT.noQuorum, `does not answer: ${messageOf(error)}`)

@@ -117,7 +117,7 @@ export class AddressProof {
     this.problem = undefined
   }
 
-  /** Returns no outcomes if the server does not dial: it refuses the join line, or its release is older than 0.7.0. */
+  /** Returns no outcomes if the server refuses the join line. */
   async #ask(peer: string, proof: string): Promise<readonly DialOutcome[]> {
     const { askServer } = await import('@coppice/authority')
     const { isRefusal } = await import('@coppice/authority/internal/helpers')

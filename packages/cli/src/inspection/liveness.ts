@@ -15,7 +15,7 @@ const LONGEST_WAIT_MS = 5_000
 
 /**
  * Asks the config leader which servers are up, either directly or through another server. Returns undefined if there is
- * no leader, or if the leader's version is too old.
+ * no leader.
  */
 export async function askLiveness(servers: readonly InspectedServer[], way: HttpWay): Promise<Liveness | undefined> {
   const ask = async ({ address }: InspectedServer): Promise<Liveness> => {

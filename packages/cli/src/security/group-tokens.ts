@@ -12,8 +12,8 @@ import { groupsNow } from '../groups/ask-groups.js'
 
 const TIMEOUT_MS = 10_000
 
-/** The fingerprints of a group's tokens, oldest token first; undefined when its primary is too old to list them. */
-export function fingerprintsIn(settings: Settings, group: string): Promise<readonly TokenFingerprints[] | undefined> {
+/** The fingerprints of a group's tokens, oldest token first. */
+export function fingerprintsIn(settings: Settings, group: string): Promise<readonly TokenFingerprints[]> {
   return withAdmin({ ...settings, group }, TIMEOUT_MS, async (admin) => {
     const { members, servers } = await admin.getConfig()
     const primary = servers.filter(({ id }) => id === members[0])
@@ -21,8 +21,8 @@ export function fingerprintsIn(settings: Settings, group: string): Promise<reado
       ...(await httpWayTo(settings)),
       group,
     })
-    if (failures[0] !== undefined && !failures[0].isTooOld) throw failures[0].error
-    return primary.length === 0 ? [] : answers[0]?.value
+    if (failures[0] !== undefined) throw failures[0].error
+    return answers[0]?.value ?? []
   })
 }
 
@@ -32,7 +32,7 @@ export function fingerprintsIn(settings: Settings, group: string): Promise<reado
  */
 export async function groupsSharing(settings: Settings, name: string): Promise<string[]> {
   const secretsIn = async (group: string): Promise<readonly string[]> =>
-    (await fingerprintsIn(settings, group))?.findLast(({ id }) => id === name)?.fingerprints ?? []
+    (await fingerprintsIn(settings, group)).findLast(({ id }) => id === name)?.fingerprints ?? []
   const unchecked = (what: string, error: unknown): readonly string[] => {
     note(`warning: cannot check whether token ${name} also covers ${what}: ${messageOf(error)}`)
     return []
@@ -70,10 +70,7 @@ export async function lastUsesOf(
   })
 }
 
-/**
- * Returns, for each of the primary's `tokens`, its usage at all members and standbys together, or undefined if the
- * primary is too old to count it.
- */
+/** Returns, for each of the primary's `tokens`, its usage at all members and standbys together. */
 export async function usageOf(
   settings: Settings,
   tokens: readonly TokenFingerprints[],

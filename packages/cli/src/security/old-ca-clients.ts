@@ -16,7 +16,7 @@ export interface OldCaClient {
   readonly token: string | null
   /** The name of its user; null when it is no user of the etcd API. */
   readonly user: string | null
-  /** `unknown`: an older client or an HTTP client, which does not report the CAs that it trusts. */
+  /** `unknown`: an HTTP client, which does not report the CAs that it trusts. */
   readonly trusts: 'old' | 'unknown'
   readonly connected: boolean
   readonly lastSeen: string

@@ -91,7 +91,6 @@ async function refusalOf({ tokens }: UsersTarget): Promise<string | undefined> {
   try {
     return decodeAnswer(await tokens.askUsers(encodeRequest({ kind: 'status' }))).cannotStore
   } catch (error) {
-    if (error instanceof CoppiceError && error.code === 'PROTOCOL_VERSION') return 'upgrade every replica first'
     if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') throw error
     return 'users need a cluster that "coppice secure" has secured, and an import with --data or an admin token'
   }

@@ -77,7 +77,6 @@ async function runInPages(store: Store, txn: TxnRequest, caller?: Caller): Promi
     setRevisions(outcome.result, compared.revision)
     return { ...outcome, revision: compared.revision }
   } catch (error) {
-    // An earlier release rejects the comparison of a page with the code of a lost value.
     if (error instanceof CompactedRevision || isLostValue(error)) return undefined
     throw error
   }

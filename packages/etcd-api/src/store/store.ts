@@ -118,7 +118,7 @@ export class Store {
   /**
    * Makes one attempt to prepare the group for etcd requests. Returns undefined if requests can be served, and otherwise
    * the reason why they cannot be served yet. Only writes enable the group's etcd state (the extra metadata that the
-   * etcd API needs), because that switches the group to vkv/7 and so ends a downgrade to earlier releases.
+   * etcd API needs).
    */
   prepare(forWrites: boolean): Promise<string | undefined> {
     const running =
@@ -142,10 +142,8 @@ export class Store {
       return undefined
     } catch (error) {
       if (!(error instanceof CoppiceError)) throw error
-      // The group or the replica does not run state machine version vkv/7 yet.
+      // Upgrade from 0.10.0: its primary switches to vkv/7 only when an operation asks for it.
       if (error.unsupported === true) return error.message
-      // The requests above are always valid, so the cluster is held at an earlier release.
-      if (error.code === 'INVALID_ARGUMENT') throw new EtcdError(Code.FAILED_PRECONDITION, error.message)
       throw error
     }
   }

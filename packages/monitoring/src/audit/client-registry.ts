@@ -21,7 +21,7 @@ export interface KnownClient {
   readonly group: string
   readonly actor: Actor
   /**
-   * The fingerprints of the CAs that the client trusts. Null for older clients and HTTP clients, which do not send
+   * The fingerprints of the CAs that the client trusts. Null for HTTP clients, which do not send
    * fingerprints.
    */
   readonly trusts: readonly string[] | null

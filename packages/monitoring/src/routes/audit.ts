@@ -15,7 +15,7 @@ export interface TokenFingerprints {
   readonly id: string
   /** The fingerprints of the token's current and former secrets. */
   readonly fingerprints: readonly string[]
-  /** @internal Since 0.10.0. */
+  /** @internal */
   readonly usage?: TokenUsage | undefined
 }
 

@@ -21,7 +21,7 @@ export function backupRoute(server: ObservedServer, taken: () => void): Route {
       if (backup === undefined)
         return sendText(response, `${server.id} is not a replica, so it has no data to back up`, 404)
       if ('status' in backup) return sendText(response, backup.words, backup.status)
-      // Earlier releases ignore the parameter, which a client can tell by this header.
+      // Upgrade from 0.10.0: its command refuses --no-history without this header.
       response.setHeader('coppice-history', history)
       response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' })
       // If the stream fails partway, the backup file lacks its final block, so a reader can detect the truncation.

@@ -26,7 +26,8 @@ export function readyRoutes(server: ObservedServer, allGroups: () => readonly Ob
     // A replica repairs damage from its peers, and raises no alarm for it.
     data_corruption: () => undefined,
     serializable_read: () => (server.figures().replica === undefined ? unlessServing(LOADING) : undefined),
-    linearizable_read: (query) => (query.has('local') ? problemOf(server) : problemOfReads(server)),
+    linearizable_read: async (query) =>
+      explained(server, await (query.has('local') ? problemOf(server) : problemOfReads(server))),
     non_learner: () => (server.figures().replica?.isMember === 0 ? unlessServing('it is no member') : undefined),
   })
   // A stale standby still serves its clients, so this check is no part of /readyz.
@@ -37,7 +38,7 @@ export function readyRoutes(server: ObservedServer, allGroups: () => readonly Ob
     for: 'anybody',
     answer: async (call) => {
       if (!call.url.searchParams.has('all')) return ofGroup.answer(call)
-      const problem = await problemOfAll(server, allGroups())
+      const problem = explained(server, await problemOfAll(server, allGroups()))
       sendText(call.response, problem ?? 'ok', problem === undefined ? 200 : 503)
     },
   })
@@ -60,6 +61,14 @@ function routesOf(root: string, checks: Checks): Map<string, Route> {
     [root, routeOf((excluded) => all.filter((name) => !excluded.includes(name)))],
     ...all.map((name) => [`${root}/${name}`, routeOf(() => [name])] as const),
   ])
+}
+
+/** A server that has skipped a release links with no other. That is why it is not ready, and a config server is then unready too. */
+function explained(server: ObservedServer, problem: string | undefined): string | undefined {
+  const links = server.links()
+  // One forgotten server does not make the others unready.
+  if (problem === undefined && (server.role !== 'config' || links.some(({ connected }) => connected))) return undefined
+  return links.find(({ failure }) => failure?.code === 'PROTOCOL_VERSION')?.failure!.reason ?? problem
 }
 
 async function problemOf(server: ObservedServer): Promise<string | undefined> {

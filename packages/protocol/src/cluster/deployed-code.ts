@@ -12,8 +12,7 @@ export interface DeployedCode {
 }
 
 /**
- * Returns what is known to differ between replicas, if anything. A replica before release 0.6.0 reports no code, and
- * digests of different kinds cannot be compared.
+ * Returns what is known to differ between replicas, if anything. Digests of different kinds cannot be compared.
  * @internal
  */
 export function codeDifference(reported: readonly (DeployedCode | undefined)[]): 'module' | 'storedSteps' | undefined {

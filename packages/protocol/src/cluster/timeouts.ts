@@ -59,7 +59,7 @@ export function timeoutsOf({ params: { failMs, renewMs }, timeouts }: StoredTime
 }
 
 /**
- * Applies a change. A register without bounds has no `timeouts` field, so that older releases can read it.
+ * Applies a change. A register without bounds has no `timeouts` field.
  * @internal
  */
 export function withTimeouts<S extends StoredTimeouts>(state: S, { failMs, reset, ...given }: TimeoutsChange): S {

@@ -12,14 +12,11 @@ export const KIND_UNWATCH = 22
 export const KIND_CREDIT = 23
 export const KIND_CHANGES = 24
 export const KIND_WATCH_END = 25
-/**
- * Requests of a client session whose requests must execute in order. The layout is that of RUN_REQUESTS. Since protocol
- * 8.
- */
+/** Requests of a client session whose requests must execute in order. The layout is that of RUN_REQUESTS. */
 export const KIND_ORDERED_REQUESTS = 26
-/** A watch whose changes are sent without their payloads. The layout is that of KIND_WATCH. Since protocol 9. */
+/** A watch whose changes are sent without their payloads. The layout is that of KIND_WATCH. */
 export const KIND_TOPIC_WATCH = 27
-/** A watch with a view: u32 n · view, followed by the layout of KIND_WATCH. Since protocol 10. */
+/** A watch with a view: u32 n · view, followed by the layout of KIND_WATCH. */
 export const KIND_VIEW_WATCH = 31
 export const KIND_APPEND = 32
 export const KIND_APPEND_ACK = 33
@@ -28,10 +25,10 @@ export const KIND_PING = 35
 export const KIND_PONG = 36
 /** A commit message that also carries the log's time and a lower bound of true time. */
 export const KIND_COMMIT_AT = 37
-/** A clerk's message to the primary through another member, and the reply. Since protocol 11. */
+/** A clerk's message to the primary through another member, and the reply. */
 export const KIND_FORWARD = 38
 export const KIND_FORWARDED_REPLY = 39
 export const KIND_LOG_CHUNK = 48
 export const KIND_SNAPSHOT_CHUNK = 49
-/** A snapshot chunk that also carries the group's state machine version. Since protocol 4. */
+/** A snapshot chunk that also carries the group's state machine version. */
 export const KIND_VERSIONED_SNAPSHOT_CHUNK = 50

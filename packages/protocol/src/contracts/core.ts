@@ -39,7 +39,7 @@ export interface Sender extends ServerStore {
    * not sent on the link.
    */
   readonly version: number
-  /** The address that the sender advertises. Servers of 0.1.0 do not send it. */
+  /** The address that the sender advertises. */
   readonly address?: string
 }
 

@@ -33,11 +33,11 @@ export const backupHeadSchema = z.object({
   version: z.string().check(z.minLength(1)),
   /** The lineage of the log: the list of its epochs, each with the index of the first entry that the epoch wrote. */
   lineage,
-  /** The approximate size of the log after the snapshot, for showing progress. Since release 0.7.0. */
+  /** The approximate size of the log after the snapshot, for showing progress. Absent in files before 0.7.0. */
   logBytes: z.optional(index),
-  /** Set if compacted or purged values could not be left out. Since release 0.8.0. */
+  /** Set if compacted or purged values could not be left out. Absent in files before 0.8.0. */
   hasOldValues: z.optional(z.boolean()),
-  /** Dates the key history. Since release 0.8.0. */
+  /** Dates the key history. Absent in files before 0.8.0. */
   timeline: z.optional(timelineSchema),
   /** The snapshot that precedes the log, or null if the log starts at genesis (the first entry of a new group). */
   snapshot: z.nullable(
@@ -71,9 +71,9 @@ export const backupManifestSchema = z.object({
   groups: z.array(nodeIdSchema).check(z.minLength(1)),
   /** Groups of the cluster that are not in the file. */
   omitted: z.array(z.object({ group: nodeIdSchema, reason: z.string() })),
-  /** False if the key history was left out on request. Since release 0.9.0. */
+  /** False if the key history was left out on request. Absent in files before 0.9.0. */
   hasHistory: z.optional(z.boolean()),
-  /** Set if the file was only kept on condition that it lacks no value. Since release 0.9.0. */
+  /** Set if the file was only kept on condition that it lacks no value. Absent in files before 0.9.0. */
   hasAllValues: z.optional(z.boolean()),
   /** Removed groups, whose names stay reserved after a restore. */
   removedGroups: z.array(nodeIdSchema),

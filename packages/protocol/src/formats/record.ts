@@ -22,7 +22,7 @@
 //   u8 13 (trouble) · u53 stalledAt                                                   one entry; a tick that records trouble; since vkv/10
 //   u8 14 (short trouble) · u53 stalledAt · u8 isFailover                             one entry; the same for short trouble; since vkv/11
 //
-// Release 0.1.0 knows the kinds up to 7. A switch is written once all members support its version
+// The first log format has the kinds up to 7. A switch is written once all members support its version
 // (version-switch.ts), and determines what later records may contain: a newer kind belongs to a
 // newer log format (versions.ts), and is written only after the group has switched to that format.
 import { DecodeError, type Reader, readU32, readU53, writeU32, writeU53 } from '../encoding/bytes.js'

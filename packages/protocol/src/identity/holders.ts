@@ -75,25 +75,20 @@ export class Holders {
     const linked = this.#linked.get(storeId)
     if (linked === undefined || linked.process.incarnation === incarnation) return undefined
     const { process, at } = linked
-    return process.uptimeMs === undefined ? process : { ...process, uptimeMs: process.uptimeMs + this.#host.now() - at }
+    return { ...process, uptimeMs: process.uptimeMs + this.#host.now() - at }
   }
 
   /** Returns why `process` may not have a link now. If it displaces a linked process, that one loses its links. */
   refusalOf(process: ServerProcess): string | undefined {
     const { id, storeId, address } = process
-    // An earlier release cannot have a move admitted, and does not report that it is a copy.
-    const isEarlierRelease = process.uptimeMs === undefined
     const residence = this.residenceOf(process)
-    if (!isEarlierRelease && residence !== undefined && isElsewhere(residence, process))
+    if (residence !== undefined && isElsewhere(residence, process))
       return `the data directory of ${id} was last used at ${residence.address}, not at ${address}`
     const owner = this.#ownerOfId(process)
     if (owner !== undefined) return `${id} is registered with a different data directory, and runs at ${owner.address}`
     const rival = this.rivalOf(process)
     if (rival !== undefined) {
-      if (!displaces(process, rival)) {
-        if (isEarlierRelease && address !== rival.address && address !== '') this.noteCopy(process, rival.address)
-        return `${id} already runs at ${rival.address} with the same data directory`
-      }
+      if (!displaces(process, rival)) return `${id} already runs at ${rival.address} with the same data directory`
       // The displaced process could otherwise be the first to return, again and again.
       this.#recordMove(process)
       this.#vacantUntil.set(storeId, this.#host.now() + VACANT_MS)

@@ -7,12 +7,11 @@ const residence = z.object({ address: text, moves: z.int().check(z.gte(0)) })
 /** @internal The address at which a store was admitted. */
 export type Residence = z.infer<typeof residence>
 
-/** Processes of releases before 0.5.0 state no uptime and count no moves. */
 const serverProcess = z.extend(residence, {
   id: text,
   storeId: text,
   incarnation: text,
-  uptimeMs: z.optional(z.number()),
+  uptimeMs: z.number(),
 })
 /** @internal One start of a server, as its handshake describes it. */
 export type ServerProcess = z.infer<typeof serverProcess>
@@ -56,5 +55,5 @@ export function compareResidences(a: Residence, b: Residence): number {
 
 /** @internal M1: whether `rival` takes the place of `holder`. The later move wins, and otherwise the older process. */
 export function displaces(rival: ServerProcess, holder: ServerProcess): boolean {
-  return (compareResidences(rival, holder) || (rival.uptimeMs ?? 0) - (holder.uptimeMs ?? Infinity)) > 0
+  return (compareResidences(rival, holder) || rival.uptimeMs - holder.uptimeMs) > 0
 }

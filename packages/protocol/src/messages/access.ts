@@ -59,8 +59,8 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
     uses: z.nullable(index.check(z.gte(1))),
   }),
   /**
-   * Adds a new secret to the token. The previous secret stays valid, and any older secret becomes invalid. `ttlMs`, since
-   * protocol 11, gives the token a new lifetime.
+   * Adds a new secret to the token. The previous secret stays valid, and any older secret becomes invalid. `ttlMs`
+   * gives the token a new lifetime.
    */
   z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash, ttlMs: z.optional(index.check(z.gte(1))) }),
   /** Revokes the token. Once this request has been answered, no server accepts the token. */
@@ -78,13 +78,13 @@ export type TokenChange = z.infer<typeof tokenChangeSchema>
 /**
  * Applies a change to the tokens, or only lists them if `change` is null. The caller needs the scope `admin` or a
  * server's certificate; a change of kind `use` always needs the certificate. A retry after a lost answer changes
- * nothing. Since protocol 5.
+ * nothing.
  */
 export const tokensRequest = z.strictObject({
   kind: z.literal('tokens'),
   requestId: index,
   change: z.nullable(tokenChangeSchema),
-  /** A request about users and roles (users.ts), in place of the list. Any member answers a query. Since protocol 11. */
+  /** A request about users and roles (users.ts), in place of the list. Any member answers a query. */
   users: z.optional(z.string().check(z.maxLength(16_384))),
 })
 export const tokensAnswer = z.strictObject({
@@ -118,7 +118,7 @@ export const NO_TOKEN =
   'this cluster is secured and requires a token: create one with "coppice token create", then set COPPICE_TOKEN or pass --token-file'
 /**
  * Any server -> client: rejects a control request because the client's token does not allow the request. Operations,
- * reads and watches are rejected with other message kinds. Since protocol 5.
+ * reads and watches are rejected with other message kinds.
  */
 export const denied = z.strictObject({
   kind: z.literal('denied'),
@@ -128,7 +128,7 @@ export const denied = z.strictObject({
   message: text,
 })
 
-// ---- config server or spare -> member, and back. Since protocol 5.
+// ---- config server or spare -> member, and back.
 /**
  * Asks a member whether the token secret with this hash currently grants this scope. The member answers only when it
  * could also serve a read. It must hold a lease that is valid after the request arrived, or must have confirmed its

@@ -6,7 +6,7 @@ import { askAccess } from './access.js'
 import { group, index, nobodyOrNode, tag, text } from './fields.js'
 import { lineage } from './lineage.js'
 
-/** If present, the group rejects writes that need free space, for this reason. Since protocol 6. */
+/** If present, the group rejects writes that need free space, for this reason. */
 const noSpace = z.optional(text)
 /** Grants the lease that was requested with `nonce` (L2). */
 const grant = z.strictObject({
@@ -34,9 +34,9 @@ const answer = z.strictObject({
    * aside.
    */
   ended: z.optional(z.literal(true)),
-  /** The checkpoint of the replica's epoch, if that belongs to another history of the group (M6). Since protocol 10. */
+  /** The checkpoint of the replica's epoch, if that belongs to another history of the group (M6). */
   forked: z.optional(tag),
-  /** With `forked`: the first index at which the two histories differ, if the leader knows it. Since protocol 11. */
+  /** With `forked`: the first index at which the two histories differ, if the leader knows it. */
   forkedAt: z.optional(index),
 })
 /** Announces the activation of an epoch as soon as it is chosen (PROTOCOL 2.7). */
@@ -49,7 +49,7 @@ const learn = z.strictObject({
   /** The currently running epoch, whose committed prefix is copied. */
   epoch: index,
   source: serverSchema,
-  /** The receiver is on probation: it only follows the log (PROTOCOL 2.8, S5). Since protocol 10. */
+  /** The receiver is on probation: it only follows the log (PROTOCOL 2.8, S5). */
   standby: z.optional(z.literal(true)),
 })
 const enter = z.strictObject({
@@ -75,7 +75,7 @@ const enter = z.strictObject({
   params: configurationSchema.shape.params,
   /**
    * Lower bounds of the log's time and of true time. The bounds are derived from the seal replies of the members of
-   * epoch `prev`. Since protocol 4.
+   * epoch `prev`.
    */
   time: z.optional(z.strictObject({ elapsedMs: index, wordMs: index, earliestMs: index })),
 })
@@ -109,7 +109,7 @@ const resume = z.strictObject({ kind: z.literal('resume'), group, epoch: index }
  * or when the group cannot continue without it. In both cases the server has no reason to wait longer.
  */
 const mayLeave = z.strictObject({ kind: z.literal('mayLeave'), group })
-/** Asks a member to probe these servers, and to report the round trips (PROTOCOL 2.8). Since protocol 9. */
+/** Asks a member to probe these servers, and to report the round trips (PROTOCOL 2.8). */
 const measure = z.strictObject({
   kind: z.literal('measure'),
   group,
@@ -117,7 +117,7 @@ const measure = z.strictObject({
 })
 /**
  * The idle leader's heartbeat. It answers a report to which the leader had nothing to say, and asks for the next one
- * (PROTOCOL 2). Since protocol 9.
+ * (PROTOCOL 2).
  */
 const heartbeat = z.strictObject({ kind: z.literal('heartbeat'), group })
 /** @internal */

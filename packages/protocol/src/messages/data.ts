@@ -33,7 +33,7 @@ export interface RequestsMessage {
   readonly ops: Ops
   /**
    * If set, the requests must execute in order. While the clerk has to resend one request, the primary refuses all
-   * later requests with the reason `wait` (rule O3). Since protocol 8.
+   * later requests with the reason `wait` (rule O3).
    */
   readonly ordered?: true | undefined
 }
@@ -88,9 +88,9 @@ export interface WatchMessage {
   readonly from: Index
   /** The number of bytes that the replica may send before the clerk grants more credit. */
   readonly credit: number
-  /** Asks for changes with empty payloads. Since protocol 9. */
+  /** Asks for changes with empty payloads. */
   readonly topicsOnly?: true | undefined
-  /** Asks the state machine to select and encode the changes. It defines these bytes. Since protocol 10. */
+  /** Asks the state machine to select and encode the changes. It defines these bytes. */
   readonly view?: Uint8Array | undefined
 }
 /** @internal Clerk → replica: cancels a watch. */
@@ -100,7 +100,7 @@ export interface UnwatchMessage {
 }
 /**
  * Clerk → replica: the clerk has consumed `bytes` bytes of the watch's changes, so the replica may send that many more.
- * Since protocol 10, a credit of 0 bytes asks for a progress notification.
+ * A credit of 0 bytes asks for a progress notification.
  * @internal
  */
 export interface CreditMessage {
@@ -161,9 +161,9 @@ export type RefusalReason =
   | 'retry' // the epoch or the lease ended while the read waited
   | 'invalid' // the operation or query failed validation; `message` says why
   | 'tooLarge'
-  | 'denied' // the token does not allow it; `message` says why. Since protocol 5
-  | 'noSpace' // the group lacks free space; `message` says where. Since protocol 6
-  | 'unsupported' // like `invalid`, but a newer state machine version would accept it. Since protocol 8
+  | 'denied' // the token does not allow it; `message` says why
+  | 'noSpace' // the group lacks free space; `message` says where
+  | 'unsupported' // like `invalid`, but a newer state machine version would accept it
   | 'wait' // resend once all requests below `expected` are answered. Only for ordered requests
 /** @internal Replica → clerk: `count` requests, starting at `firstId`, were refused. */
 export interface RefusedMessage {
@@ -210,7 +210,7 @@ export interface ReadRepliesMessage {
 /**
  * Replica → clerk: changes of a watch, in the layout of changes.ts. This message and its predecessors contain all
  * changes of the entries below index `next`. The message may also contain the first changes of entry `next`. A message
- * without changes means that the watch has caught up with the commit index. Since protocol 9, a `next` of 0 says only
+ * without changes means that the watch has caught up with the commit index. A `next` of 0 says only
  * that the replica has accepted the watch, and is reading its history from the disk.
  * @internal
  */
@@ -226,7 +226,7 @@ export type WatchEndReason =
   | 'compacted' // the next change is no longer kept; changes are available from `floor` on
   | 'moved' // this replica has left the group or cannot confirm its membership; resume elsewhere
   | 'overloaded' // too many watches here
-  | 'denied' // the token does not, or no longer, allow the watch. Since protocol 5
+  | 'denied' // the token does not, or no longer, allow the watch
   | 'unsupported' // the state machine does not know the watch's view. Only for watches with a view
 /** @internal Replica → clerk: this replica has ended the watch. */
 export interface WatchEndMessage {
@@ -272,7 +272,7 @@ export interface CommitMessage {
    * retransmit the missing records.
    */
   readonly nextIndex: Index
-  /** The log's time and a lower bound of true time when the message was sent. Since protocol 4. */
+  /** The log's time and a lower bound of true time when the message was sent. */
   readonly time?: { readonly elapsedMs: Millis; readonly earliestMs: Millis }
 }
 /**
@@ -292,7 +292,7 @@ export interface PongMessage {
   readonly round: number
   readonly ok: boolean
 }
-/** @internal Member → primary (K3): a message of a clerk that is connected to the member. Since protocol 11. */
+/** @internal Member → primary (K3): a message of a clerk that is connected to the member. */
 export interface ForwardMessage {
   readonly kind: 'forward'
   /** The member's id for the clerk's connection. */
@@ -301,7 +301,7 @@ export interface ForwardMessage {
   readonly hash: string | null
   readonly message: RequestsMessage | RegisterMessage | SkipMessage
 }
-/** @internal Primary → member: the answer to a forwarded message. Since protocol 11. */
+/** @internal Primary → member: the answer to a forwarded message. */
 export interface ForwardedReplyMessage {
   readonly kind: 'forwardedReply'
   readonly client: number

@@ -19,7 +19,7 @@ export const fullIn = /* @__PURE__ */ (() =>
   z.strictObject({ diskMs: z.optional(index), memoryMs: z.optional(index) }))()
 /** @internal The projected time until a server's disk and memory are full, in ms. */
 export type FullIn = z.infer<typeof fullIn>
-/** See `DeployedCode`. Since protocol 11. */
+/** See `DeployedCode`. */
 export const deployedCode = z.strictObject({
   version: text,
   of: z.enum(['files', 'functions']),

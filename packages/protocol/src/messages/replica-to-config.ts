@@ -34,23 +34,23 @@ const ms = z.number().check(z.gte(0))
 const timing = z.strictObject({
   /** The longest delay of the process in the last ten seconds: a late timer, or a wait for a processor. */
   lateMs: ms,
-  /** The mean of those delays in the last two seconds. */
+  /** Upgrade from 0.10.0: its config servers require this field, the mean of those delays in the last two seconds. */
   meanLateMs: ms,
   /** The mean duration of the log's writes in the last two seconds, or the age of an unfinished write if greater. */
   writeMs: ms,
-  /** The typical delay of the process (see `Recent.typical`). Since protocol 10, like the next four fields. */
-  stallMs: z.optional(ms),
+  /** The typical delay of the process (see `Recent.typical`). */
+  stallMs: ms,
   /** The typical duration of the log's writes. */
-  syncMs: z.optional(ms),
+  syncMs: ms,
   /** The longest delay of the process in the last two seconds, or half the longest wait of a commit if greater. */
-  jitterMs: z.optional(ms),
+  jitterMs: ms,
   /** The resources that the replica's own work occupies. A replacement would inherit that work. */
   load: z.optional(z.array(z.enum(['cpu', 'link', 'disk'])).check(z.maxLength(3))),
   /** The replicas to or from which a slow message has made progress since the last report. */
   transfers: z.optional(z.array(nodeIdSchema).check(z.maxLength(MAX_PROBED))),
-  /** Whether the process has stalled repeatedly (S1). Since protocol 11. */
-  overloaded: z.optional(z.boolean()),
-  /** Set if there is any `load`. */
+  /** Whether the process has stalled repeatedly (S1). */
+  overloaded: z.boolean(),
+  /** Upgrade from 0.10.0: its replicas send this field, which nothing reads. */
   busy: z.optional(z.literal(true)),
   /** From the primary: the number of records that it committed in the last ten seconds, and the longest wait for one. */
   commits: z.optional(z.strictObject({ count: index, worstMs: ms })),
@@ -58,7 +58,7 @@ const timing = z.strictObject({
   overdue: z.optional(nodeIdSchema),
   /**
    * How long this replica typically waits for each server: a primary for acknowledgements, and any replica for
-   * probes. `lowMs` and `highMs` are nearly the shortest and the longest wait, since protocol 10.
+   * probes. `lowMs` and `highMs` are nearly the shortest and the longest wait.
    */
   roundTrips: z.optional(
     z
@@ -77,11 +77,11 @@ export const reportSchema = z.strictObject({
   server: serverSchema,
   epoch: index,
   checkpointId: tag,
-  /** The start of `epoch`, if the log has entries of it, which proves that it was active (M6). Since protocol 10. */
+  /** The start of `epoch`, if the log has entries of it, which proves that it was active (M6). */
   entriesFrom: z.optional(index),
-  /** The epoch of the last committed entry, and the start of that epoch (M6). Since protocol 11. */
+  /** The epoch of the last committed entry, and the start of that epoch (M6). */
   committedIn: z.optional(z.tuple([index, index])),
-  /** Set from a restart until a primary or a new epoch has confirmed the replica's log (M7). Since protocol 11. */
+  /** Set from a restart until a primary or a new epoch has confirmed the replica's log (M7). */
   restarted: z.optional(z.literal(true)),
   sealedFor: index,
   /**
@@ -110,7 +110,7 @@ export const reportSchema = z.strictObject({
   versions: z.optional(versions),
   /** If not empty, the replica requests a lease for `epoch` under this nonce (L1). */
   nonce: tag,
-  /** The replica will count the requested lease as lasting only this many ms, instead of `leaseMs`. Since protocol 9. */
+  /** The replica will count the requested lease as lasting only this many ms, instead of `leaseMs`. */
   leaseMs: z.optional(z.number().check(z.positive())),
   trouble: z.optional(trouble),
   /**
@@ -120,33 +120,32 @@ export const reportSchema = z.strictObject({
   leaving: z.optional(z.literal(true)),
   /**
    * Set if the group is quiescent (idle). The replica sends its next report only when the group wakes. Only additional
-   * groups set this field. Since protocol 7.
+   * groups set this field.
    */
   rests: z.optional(z.literal(true)),
-  /** The first group of this process is quiescent: the replica asks for no lease and reports less often. Since protocol 8. */
+  /** The first group of this process is quiescent: the replica asks for no lease and reports less often. */
   idle: z.optional(z.literal(true)),
   /**
    * The version of an idle or lightly loaded replica's configuration. If it is current, the leader may answer with its
-   * next heartbeat instead of at once. Since protocol 9.
+   * next heartbeat instead of at once.
    */
   knownVersion: z.optional(index),
-  /** The size of the history that the replica still has to copy or verify, in bytes. Since protocol 10. */
+  /** The size of the history that the replica still has to copy or verify, in bytes. */
   missingHistory: z.optional(index),
   /** Writes by zone, which a primary reports periodically while affinity is on. */
   writes: z.optional(z.array(zoneWrites).check(z.maxLength(MAX_MEMBERS))),
   /** The free disk space for writes in bytes, minus the space needed for the next snapshot. */
   freeDiskBytes: index,
-  /** The disk space for a copy of the state that `freeDiskBytes` excludes, if its size is known. Since protocol 13. */
+  /** The disk space for a copy of the state that `freeDiskBytes` excludes, if its size is known. */
   copyBytes: z.optional(index),
-  /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
+  /** The server's memory limit and free memory, if the system reports them. */
   memory: z.optional(memory),
-  /** The latency of a small durable write, in ms, once it is known. Since protocol 4. */
+  /** The latency of a small durable write, in ms, once it is known. */
   diskMs: z.optional(z.number().check(z.gte(0))),
-  /** Since protocol 9. */
   timing: z.optional(timing),
-  /** The number of members with which the group is to be formed, if specified. Since protocol 7. */
+  /** The number of members with which the group is to be formed, if specified. */
   wanted: z.optional(z.int().check(z.gte(1), z.lte(MAX_MEMBERS))),
-  /** Set if the replica was started as a standby (F3). Since protocol 14, like the next field. */
+  /** Set if the replica was started as a standby (F3). */
   nonVoting: z.optional(z.literal(true)),
   /** Set once a standby has caught up for the first time, so that it holds a state of the group. */
   isStandby: z.optional(z.literal(true)),
@@ -196,7 +195,7 @@ const sealReply = z.strictObject({
   lineage,
   cut: z.optional(cut),
   digest: tag,
-  /** The member's estimate of the log's time. Since protocol 4. */
+  /** The member's estimate of the log's time. */
   time: z.optional(logTime),
 })
 const learnReply = z.strictObject({
@@ -208,7 +207,7 @@ const learnReply = z.strictObject({
   nextIndex: index,
   how: z.enum(['none', 'delta', 'full']),
   bytes: index,
-  /** As in a report. Since protocol 10. */
+  /** As in a report. */
   missingHistory: z.optional(index),
 })
 const enterReply = z.strictObject({
@@ -239,10 +238,10 @@ const relinquished = z.strictObject({ kind: z.literal('relinquished'), group, ep
 const drained = z.strictObject({ kind: z.literal('drained'), group, epoch: index, nextIndex: index })
 /**
  * The replica's core waits for user code, and may be unable to report (PROTOCOL 2.8, S7). `ms` is the longest time for
- * which that has lately held up its inputs. Since protocol 10.
+ * which that has lately held up its inputs.
  */
 const machineWaits = z.strictObject({ kind: z.literal('machineWaits'), group, ms })
-/** The servers at whose registered addresses this replica could not connect just now (S8). Since protocol 12. */
+/** The servers at whose registered addresses this replica could not connect just now (S8). */
 const dialFailures = z.strictObject({
   kind: z.literal('dialFailures'),
   group,

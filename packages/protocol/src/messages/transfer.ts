@@ -31,8 +31,7 @@ export interface SnapshotChunkMessage {
   readonly chunks: number
   readonly totalBytes: number
   /**
-   * The state machine version that the group uses at `index`. Servers before protocol 4 neither send nor receive this
-   * field, because their groups never switched versions.
+   * The state machine version that the group uses at `index`.
    */
   readonly version?: string
   readonly crc: number

@@ -43,33 +43,30 @@ export const processStatusSchema = z.strictObject({
   fullBytes: index,
   /** A message about anything that an operator should know; '' if all is well. */
   note: text,
-  /**
-   * The individual messages that make up `note`, each with a code. Use `conditionsOf` to read this field. Since
-   * protocol 8.
-   */
+  /** The individual messages that make up `note`, each with a code. Use `conditionsOf` to read this field. */
   conditions: z.optional(
     z.array(z.strictObject({ code: tag, message: text, server: z.optional(nodeIdSchema), index: z.optional(index) })),
   ),
   version: z.string(),
-  /** The highest wire version that the server supports. Since protocol 4. */
+  /** The highest wire version that the server supports. */
   protocol: z.optional(index),
-  /** Free bytes on the data directory's disk. Sent by replicas since protocol 4. */
+  /** Free bytes on the data directory's disk. Sent by replicas. */
   freeDiskBytes: z.optional(index),
-  /** The number of connected clients that a secured cluster would reject. Since protocol 5. */
+  /** The number of connected clients that a secured cluster would reject. */
   lacking: z.optional(index),
-  /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
+  /** The server's memory limit and free memory, if the system reports them. */
   memory: z.optional(memory),
-  /** The projected time until the server's disk and memory are full. Since protocol 6. */
+  /** The projected time until the server's disk and memory are full. */
   fullIn: z.optional(fullIn),
   /** The version of a user's machine that this replica has, and to which its group has yet to upgrade. */
   upgradesTo: z.optional(text),
-  /** The user's code on this replica. Since protocol 11. */
+  /** The user's code on this replica. */
   code: z.optional(deployedCode),
-  /** The state machine version that the group uses. Sent by replicas since protocol 7. */
+  /** The state machine version that the group uses. Sent by replicas. */
   machine: z.optional(tag),
-  /** Present at a standby: its state has every write that was acknowledged this many ms ago. Since protocol 14. */
+  /** Present at a standby: its state has every write that was acknowledged this many ms ago. */
   standbyLagMs: z.optional(index),
-  /** The first and the last index of the oldest block of the history, if it has records below the floor. Since protocol 15. */
+  /** The first and the last index of the oldest block of the history, if it has records below the floor. */
   partlyDropped: z.optional(z.tuple([index, index])),
 })
 /** The status of one server: a line of `coppice status`. */
@@ -84,7 +81,7 @@ const hashRequest = z.strictObject({
   kind: z.literal('hash'),
   requestId: index,
   index,
-  /** Asks for a scrub that began at this `since` or later, or with 0 for a new one (V6). Since protocol 13. */
+  /** Asks for a scrub that began at this `since` or later, or with 0 for a new one (V6). */
   scrubSince: z.optional(index),
 })
 const scrubReport = z.strictObject({
@@ -116,11 +113,11 @@ const hashAnswer = z.strictObject({
    */
   state: z.enum(['running', 'done', 'missed', 'notPrimary']),
   hash: z.string(),
-  /** The answer to `scrubSince`, unless the replica has no disk. Since protocol 13. */
+  /** The answer to `scrubSince`, unless the replica has no disk. */
   scrub: z.optional(scrubReport),
 })
 
-/** Asks the primary for the current time. Since protocol 4. */
+/** Asks the primary for the current time. */
 const timeRequest = z.strictObject({ kind: z.literal('time'), requestId: index })
 const timeAnswer = z.strictObject({
   kind: z.literal('timeAnswer'),
@@ -143,7 +140,7 @@ const config = z.strictObject({
   leader: nobodyOrNode,
   /** null: this server knows no such group (yet). */
   configuration: z.nullable(configurationSchema),
-  /** The group was removed, and its name will never be used again. Since protocol 7. */
+  /** The group was removed, and its name will never be used again. */
   ended: z.optional(z.literal(true)),
 })
 /**
@@ -166,26 +163,24 @@ const admin = z.strictObject({
   /** The members of the next epoch, primary first. For a handover, only the new primary. */
   to: z.array(nodeIdSchema).check(z.maxLength(MAX_MEMBERS)),
   handover: z.optional(z.literal(true)),
-  /** With `to`: the group's standbys from now on. By default they stay. Since protocol 14. */
+  /** With `to`: the group's standbys from now on. By default they stay. */
   standbys: z.optional(z.array(nodeIdSchema).check(z.maxLength(MAX_MEMBERS))),
   /** Sets the affinity mode instead of changing members. `to` must be empty. */
   affinity: z.optional(affinitySchema.shape.mode),
-  /** Changes the timeouts instead of the members. `to` must be empty. Since protocol 9. */
+  /** Changes the timeouts instead of the members. `to` must be empty. */
   timeouts: z.optional(timeoutsChangeSchema),
   /**
    * Makes the group follow the size of the cluster. A request for group `main` also sets that size. `to` must be empty.
-   * Since protocol 12.
    */
   size: z.optional(clusterSizeSchema),
-  /** Removes the group instead of changing members. Its name is never reused. Since protocol 7. */
+  /** Removes the group instead of changing members. Its name is never reused. */
   remove: z.optional(z.literal(true)),
   /**
    * If set, the request unregisters these lost replicas instead of changing members. If any of the replicas is still a
    * member, the request only starts an epoch without the replicas. A second request is then needed to unregister them.
-   * Since protocol 8.
    */
   unregister: z.optional(z.array(nodeIdSchema).check(z.minLength(1), z.maxLength(MAX_MEMBERS))),
-  /** Promotes or demotes these replicas in all groups (F8). It is a request for group `main`. Since protocol 15. */
+  /** Promotes or demotes these replicas in all groups (F8). It is a request for group `main`. */
   roles: z.optional(
     z.strictObject({
       ids: z.array(nodeIdSchema).check(z.minLength(1), z.maxLength(MAX_MEMBERS)),
@@ -202,7 +197,7 @@ const changeConfigServers = z.strictObject({
   requestId: index,
   adminId: tag,
   change: configServerChangeSchema,
-  /** The removed server keeps its id, and may be added again. Since protocol 12. */
+  /** The removed server keeps its id, and may be added again. */
   standby: z.optional(z.literal(true)),
 })
 const adminAnswer = z.strictObject({
@@ -237,7 +232,7 @@ const clientZone = z.strictObject({
   kind: z.literal('zone'),
   zone: z.string().check(z.minLength(1), z.maxLength(MAX_ZONE_CHARS)),
 })
-/** K2: the receiver is now the home of a clerk that knows `epoch`. Since protocol 11. */
+/** K2: the receiver is now the home of a clerk that knows `epoch`. */
 const attach = z.strictObject({ kind: z.literal('attach'), epoch: index })
 /** @internal */
 export const clientToReplicaControlSchema = z.discriminatedUnion('kind', [
@@ -256,9 +251,9 @@ export type ClientToReplicaControl = z.infer<typeof clientToReplicaControlSchema
  * links are open when the epoch begins.
  */
 const announced = z.strictObject({ kind: z.literal('announced'), epoch: index, members: z.array(serverSchema) })
-/** How long the clerk waits before it dials another member, if it loses this one. The default is 0. Since protocol 11. */
+/** How long the clerk waits before it dials another member, if it loses this one. The default is 0. */
 const attached = z.strictObject({ kind: z.literal('attached'), delayMs: index })
-/** The sender can no longer be the clerk's home, and names the next one. Since protocol 11. */
+/** The sender can no longer be the clerk's home, and names the next one. */
 const moveTo = z.strictObject({ kind: z.literal('moveTo'), member: nobodyOrNode })
 /** @internal */
 export const replicaToClientControlSchema = z.discriminatedUnion('kind', [

@@ -33,7 +33,7 @@ export interface FailureTolerance {
 type DomainOf = (id: NodeId) => string
 
 /**
- * Returns undefined for an unknown group, for a config leader before 0.7.0, and while a new leader has not yet found out
+ * Returns undefined for an unknown group, and while a new leader has not yet found out
  * which servers are up.
  * @internal
  */

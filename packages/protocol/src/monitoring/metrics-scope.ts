@@ -1,6 +1,5 @@
 // The token scope `metrics` (PROTOCOL 10). This scope is stored as the scope `read` on a reserved key prefix, so it
-// needs no new log format. An older server that does not know the scope treats such a token as restricted to that
-// prefix, and so gives it no access to any application's keys.
+// needs no new log format.
 import type { Scope } from '../messages/access.js'
 
 const RESERVED_PREFIX = '\u0000coppice:metrics\u0000'

@@ -1,4 +1,4 @@
-// Why a cluster trusts a CA of users, as the route /client-ca reports it since 0.8.0.
+// Why a cluster trusts a CA of users, as the route /client-ca reports it.
 import type { NodeId } from '../cluster/ids.js'
 
 /** @internal One part of the trust. A part that neither a command nor a replica names has come from a backup. */

@@ -214,7 +214,7 @@ export const UPKEEP = {
   /** The interval between two rounds of questions. A switch is not urgent. */
   askVersionsEveryMs: 1_000,
   /** The interval at which a new primary repeats the question to silent members, while its writes wait. */
-  askVersionsAgainMs: 50,
+  askVersionsAgainMs: 25,
   /** A larger message of renewals is a batch already, and does not wait for others. */
   maxRenewalBytes: 1_024,
   /** The interval at which the host is told to save the log's time. */

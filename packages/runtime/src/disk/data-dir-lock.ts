@@ -2,7 +2,7 @@
 // one environment. The kernel holds the lock and releases it when the process exits for any reason, so the lock never
 // goes stale and needs no liveness check. The mechanism depends on the system:
 // - Linux: a socket in the directory (socket-lock.ts), which works across containers. In addition, an abstract socket
-// (abstract-lock.ts), which needs no disk space and is the only lock of release 0.1.0. It is named after the directory's
+// (abstract-lock.ts), which needs no disk space. It is named after the directory's
 // device and inode, which are the same for every path to the directory.
 // - Windows: a named pipe with that same name.
 // - macOS: the lock file itself, opened with O_EXLOCK.

@@ -1,5 +1,4 @@
 // succession.json in a server's data directory: what the server knows about restores and recoveries (PROTOCOL P8).
-// Releases before 0.4.0 ignore the file.
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -16,7 +16,7 @@ const MAX_WATCH_PING_MS = 5_000
 let watchers = 0
 
 export class KeepAlive {
-  /** Which end of a quiet link this is. Undefined during the handshake, between servers, and with an older peer. */
+  /** Which end of a quiet link this is. Undefined during the handshake, and between servers. */
   end: 'client' | 'server' | undefined
   /** The server's interval on a link with a watch. The server announces each change. */
   watchPingMs = PING_MS

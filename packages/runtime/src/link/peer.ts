@@ -6,7 +6,7 @@ import type { Dial } from './channel.js'
 import { Link, type LinkOwner } from './link.js'
 import { systemRandom } from '../process/random.js'
 import { monotonicMs } from '../time/timers.js'
-import type { LinkRole } from './hello.js'
+import type { LinkRole, Refusal, RefusalCode } from './hello.js'
 
 const FIRST_BACKOFF_MS = 20
 const MAX_BACKOFF_MS = 500
@@ -30,8 +30,8 @@ export interface PeerLink {
   /** The address that was dialed last; '' if there was no dial. */
   readonly address: string
   readonly connected: boolean
-  /** The last attempt to connect, if it failed: why, and how long ago. */
-  readonly failure?: { readonly reason: string; readonly agoMs: number }
+  /** The last attempt to connect, if it failed: why, how long ago, and with which code either end refused. */
+  readonly failure?: { readonly reason: string; readonly agoMs: number; readonly code?: RefusalCode }
 }
 
 export class Peer {
@@ -53,7 +53,7 @@ export class Peer {
   /** The addresses and reasons of recent failed dials, at most MAX_ADDRESSES. */
   #problems: readonly string[] = []
   /** The failure of the last dial, if no server answered. */
-  #failure: { readonly reason: string; readonly atMs: number } | undefined
+  #failure: { readonly reason: string; readonly atMs: number; readonly code?: RefusalCode } | undefined
 
   constructor(id: NodeId, ownId: NodeId, dialChannel: Dial, ownerOf: OwnerOfDialed) {
     this.id = id
@@ -80,8 +80,8 @@ export class Peer {
   get state(): PeerLink {
     const link = { id: this.id, address: this.dialedAt, connected: this.#openLink() !== undefined }
     if (link.connected || this.#failure === undefined) return link
-    const { reason, atMs } = this.#failure
-    return { ...link, failure: { reason, agoMs: Math.round(monotonicMs() - atMs) } }
+    const { atMs, ...why } = this.#failure
+    return { ...link, failure: { ...why, agoMs: Math.round(monotonicMs() - atMs) } }
   }
 
   /** The protocol version of the link, or the newest while there is no link. */
@@ -159,13 +159,13 @@ export class Peer {
     else if (!link.dialed && outbound !== undefined) link.sendPending(outbound.takePending())
   }
 
-  onClose(link: Link, reason: string): void {
+  onClose(link: Link, reason: string, refusal?: Refusal): void {
     if (link === this.#inbound) this.#inbound = undefined
     if (link !== this.#outbound) return
     this.#outbound = undefined
     // The peer did not answer at this address.
     if (link.theirs === undefined) {
-      this.#failure = { reason, atMs: monotonicMs() }
+      this.#failure = { reason, atMs: monotonicMs(), ...(refusal && { code: refusal.code }) }
       this.#lookElsewhere()
     }
     const jitter = 0.5 + systemRandom()

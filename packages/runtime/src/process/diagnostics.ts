@@ -61,7 +61,7 @@ class ClientDiagnostics implements Diagnostics {
   }
 
   trace<T>(event: CallEvent, run: () => Promise<T>): Promise<T> {
-    // Subscribers that compare or serialize whole events see the same fields as in earlier releases.
+    // Subscribers that compare or serialize whole events see only the documented fields.
     return diagnostics.trace(Object.defineProperty(event, 'server', { value: this.#server }), run)
   }
 }

@@ -19,7 +19,7 @@ export interface SuccessionAnswer extends SuccessionMessage {
 }
 
 /**
- * Returns undefined if the server is down or is not a Coppice server. A server before 0.4.0 only tells its cluster id.
+ * Returns undefined if the server is down or is not a Coppice server. One that lacks the route only tells its cluster id.
  * @internal
  */
 export async function askSuccession(

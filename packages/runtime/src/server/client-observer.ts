@@ -10,8 +10,7 @@ export interface ObservedClient {
   /** Whether a server has opened the connection, for itself or for a caller of its HTTP routes or its etcd API. */
   readonly isFromServer?: boolean
   /**
-   * The fingerprints of the CAs that the client trusts, according to its handshake. Undefined for older clients, which
-   * do not send the fingerprints.
+   * The fingerprints of the CAs that the client trusts, according to its handshake. Undefined without TLS.
    */
   readonly trusts: readonly string[] | undefined
 }

@@ -1,5 +1,5 @@
 // Runs a server's `StoreGuard` (PROTOCOL M1, M2) on real links, timers and files. An inquiry travels in the handshake of
-// a probe, so a server of an earlier release at least reveals its store and its process.
+// a probe.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { bodyOf, inquirySchema, residencesSchema, StoreGuard, testimonySchema } from '@coppice/protocol'
@@ -14,7 +14,7 @@ import { StartupError } from '../process/startup-error.js'
 import { monotonicMs, setTimeout } from '../time/timers.js'
 import { replaceSecret } from '../tls/secret-file.js'
 
-/** Releases before 0.5.0 ignore this file in a server's data directory. */
+/** The file's name in a server's data directory. */
 const FILE = 'residence.json'
 /** A move that has not been admitted after this many ms is explained in the log. */
 const SLOW_MOVE_MS = 10_000
@@ -174,9 +174,9 @@ export class WireGuard {
         }
         // Another replica may have been given the former address, and knows nothing about this store.
         if (theirs === undefined || (theirs.role !== 'config' && theirs.id !== id)) return done()
-        // A server that is starting or stopping gives no testimony, and must not pass for one of an earlier release.
-        if (theirs.uptimeMs !== undefined && theirs.testimony === undefined) return done()
-        done({ from: processOf(theirs), testimony: bodyOf(testimonySchema, { body: theirs.testimony ?? '' }) })
+        // A server that is starting or stopping gives no testimony.
+        const testimony = bodyOf(testimonySchema, { body: theirs.testimony ?? '' })
+        done(testimony && { from: processOf(theirs), testimony })
       },
     })
     this.#probes.add(probe)
@@ -215,7 +215,7 @@ export function confirmConfigServers(dataDir: string, entries: readonly ServerAd
     replaceSecret(path, `${JSON.stringify({ ...stored, confirmed })}\n`)
 }
 
-function processOf({ id, storeId, incarnation, address = '', moves = 0, uptimeMs }: Hello): ServerProcess {
+function processOf({ id, storeId, incarnation, address = '', moves = 0, uptimeMs = 0 }: Hello): ServerProcess {
   return { id, storeId, incarnation, address, moves, uptimeMs }
 }
 

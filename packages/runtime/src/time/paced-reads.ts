@@ -40,7 +40,7 @@ let endsAt = 0
 let acceptsUntil = 0
 let acceptsEndedAt = 0
 let hasAccepted = false
-/** Since when every turn has brought a connection; 0 if the last one has not. */
+/** The time from which every turn has brought a connection; 0 if the last one has not. */
 let acceptingSince = 0
 /** The senders of watch events that wait for a turn, and the number that this turn has run. */
 const senders: (() => void)[] = []

@@ -1,5 +1,5 @@
-// Connects the clients inside a server to other servers, through one tunnel for each address. A server without TLS, or of
-// a release before 0.8.0, accepts no tunnel, and gets a connection for each client.
+// Connects the clients inside a server to other servers, through one tunnel for each address. A server without TLS
+// accepts no tunnel, and gets a connection for each client.
 import type { Channel, ChannelOwner, Dial } from '../link/channel.js'
 import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
 import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.js'
@@ -8,7 +8,7 @@ import { afterTurn } from '../time/turn.js'
 import type { Recertification } from '../tls/recertification.js'
 import { Tunnel } from './tunnel.js'
 
-/** A server that has declined a tunnel is asked again after this many ms. An upgrade takes about as long. */
+/** A server that has declined a tunnel is asked again after this many ms. */
 const ASK_AGAIN_MS = 2_000
 /** No link waits longer for its handshake. New links would otherwise keep a hopeless attempt alive. */
 const OPEN_TIMEOUT_MS = 10_000

@@ -91,7 +91,7 @@ export function secureDialForCallers(credentials: Credentials): Dial {
   const connect: Connect = async (address, signal) => {
     const socket = await secureSocket(address, belief, signal)
     if (proofOf(socket) === undefined || (socket as TLSSocket).alpnProtocol === FOR_CALLER) return socket
-    // A release before 0.7.0 would give the caller the rights of this server's certificate.
+    // A server that has not agreed to that protocol would give the caller the rights of this server's certificate.
     socket.destroySoon()
     return connectWithoutCertificate(credentials)(address, signal)
   }

@@ -27,7 +27,7 @@ import { foundedGroups, moveStaged, restoreGroups } from './restore-groups.js'
 import type { GroupSource, RestoredGroup, RestoreOptions } from './restore-groups.js'
 import { isInterrupted, successionOf } from './stranded-writes.js'
 
-/** The message of the fence during a recovery. Earlier releases recognize the fence by it. */
+/** The message of the fence during a recovery. */
 const INTERRUPTED = 'a recovery was interrupted. Run "coppice recover" again to complete it'
 const STAGING_DIR = 'recovery-staging'
 const INTENT_FILE = 'recovery.json'

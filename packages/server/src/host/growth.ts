@@ -1,6 +1,6 @@
 // Decides, from the config service's latest state, how a host should grow its cluster (PROTOCOL P9). Hosts add their
-// config servers until the cluster has its size. The config leader then adds the members. In a cluster that has no size, whose
-// leader may run an earlier release, the hosts add the members too.
+// config servers until the cluster has its size. The config leader then adds the members. In a cluster whose
+// register has no size, the hosts add the members too.
 import type { ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { DEFAULT_CLUSTER_SIZE, needsConfigServer } from '@coppice/protocol/internal/helpers'
 import type { Machine } from './machine-file.js'

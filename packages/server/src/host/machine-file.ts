@@ -23,7 +23,7 @@ const machineSchema = z.strictObject({
   machines: z.string().min(1).optional(),
   /** Present if clients may use TLS 1.2. */
   tlsMinVersion: z.literal('1.2').optional(),
-  /** Present if the host has joined as a standby, or has been demoted. It takes no vote. Releases before 0.9.0 refuse the field. */
+  /** Present if the host has joined as a standby, or has been demoted. It takes no vote. */
   standby: z.literal(true).optional(),
   /** The config servers that this host knows. */
   configServers: z.array(serverSchema).min(1),
@@ -39,7 +39,7 @@ export type Machine = z.infer<typeof machineSchema>
 export type MachineServer = z.infer<typeof serverSchema>
 
 export const MACHINE_FILE = 'machine.json'
-/** The stored settings for which machine.json has no field. Releases before 0.6.0 ignore the file. */
+/** The stored settings for which machine.json has no field. */
 export const HOST_SETTINGS_FILE = 'settings.json'
 
 /** Returns undefined if this is not the directory of a host. Throws if the file is invalid. */

@@ -6,7 +6,7 @@ import { makeDirectory } from '@coppice/runtime'
 import { fenceKindOf, isFenceFile, setFence } from '@coppice/runtime/server'
 import { MACHINE_FILE } from './machine-file.js'
 
-/** The message of the fence during a restore. Release 0.4.0 recognizes the fence by it. */
+/** The message of the fence during a restore. */
 const RESTORE_INTERRUPTED = 'a restore was interrupted. Run "coppice init --restore" again'
 
 /** The ids of the first host's servers. */

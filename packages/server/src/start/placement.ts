@@ -1,6 +1,5 @@
 // placement.json in a replica's data directory: the config servers with which the replica was last started. A complete
-// new list may mean that the directory is a clone whose original still runs (PROTOCOL M4). Releases before 0.5.0 ignore
-// the file.
+// new list may mean that the directory is a clone whose original still runs (PROTOCOL M4).
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { bodyOf, isRelocation } from '@coppice/protocol'

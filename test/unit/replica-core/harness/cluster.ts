@@ -52,8 +52,6 @@ export class Cluster {
   changeLogBytes = 1_000_000
   /** Newest log format of all replicas' programs. */
   newestLogFormat: number | undefined
-  /** Which version of the protocol each config server speaks; default: the newest. */
-  readonly speaks = new Map<string, number>()
   /** The replicas that start with a hold at the previous release. */
   readonly held = new Set<string>()
   #queue: { at: number; order: number; run: () => void }[] = []
@@ -151,8 +149,7 @@ export class Cluster {
       if (this.cut.has(`${from}>${to}`) || this.random() < this.faults.lose) continue
       this.after(this.#delay(), () => {
         if (!this.servers.has(to)) return this.onConfig(from, message as never)
-        const version = this.speaks.get(from) ?? NEWEST_PROTOCOL
-        const sender = { id: from, storeId: `store-${from}`, version }
+        const sender = { id: from, storeId: `store-${from}`, version: NEWEST_PROTOCOL }
         this.input(to, { kind: 'message', from: sender, message: message as never })
       })
     }

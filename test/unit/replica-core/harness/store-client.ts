@@ -8,12 +8,12 @@ import { startCluster, type Setup } from './setup.js'
 
 const CONNECTION = 1
 
-/** The store of a program whose newest version is `version`, so that its group writes a log by the rules of that version. */
-export function storeUpTo(version?: string): KvMachine {
+/** The store of a program whose newest version is `version`, so that its group logs by those rules. It begins at `first`. */
+export function storeUpTo(version?: string, first?: string): KvMachine {
   const machine = new KvMachine(nodeBytes)
   const newest = version ?? machine.versions.at(-1)!
   const versions = machine.versions.slice(0, machine.versions.indexOf(newest) + 1)
-  machine.use(newest)
+  machine.use(first ?? newest)
   return Object.defineProperty(machine, 'versions', { value: versions })
 }
 

@@ -28,7 +28,7 @@ export function addRestore(program: Command): void {
     .option('--id <id>', 'id of that replica (default: the last component of the directory)', idOption)
     .option('--above <index>', 'the highest index that any client may have seen, if it is above 2^44', countOption(0))
     .option('--machine <file>', "the module of the first group's state machine (default: the code in the file)")
-    .option('--hold-version <release>', 'create a store that this earlier release can open, such as 0.6.0')
+    .option('--hold-version <release>', 'create a store that this release can open, which is 0.10.0')
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--cluster <id>', 'the history to take from a directory of backups that holds several')
     .addHelpText(

@@ -50,10 +50,10 @@ Examples:
 
 /** Messages about the checks that could not be made. */
 function unseenIn({ servers, skippedGroups }: Collected): string[] {
-  const old = servers.filter(({ status, vitals }) => status !== undefined && vitals === undefined).map(({ id }) => id)
-  const older = `${old.join(', ')} ${old.length === 1 ? 'runs' : 'run'} an older version, so clocks, memory and connections were not checked there`
+  const silent = servers.filter(({ status, vitals }) => status !== undefined && vitals === undefined).map(({ id }) => id)
+  const unmeasured = `clocks, memory and connections were not checked at ${silent.join(', ')}`
   const partly = `these groups were checked only for failed replicas: ${skippedGroups.join(', ')}`
-  return [...(old.length === 0 ? [] : [older]), ...(skippedGroups.length === 0 ? [] : [partly])]
+  return [...(silent.length === 0 ? [] : [unmeasured]), ...(skippedGroups.length === 0 ? [] : [partly])]
 }
 
 function asJson(view: Collected, findings: readonly Finding[]): object {

@@ -26,7 +26,7 @@ interface Member {
 /** The result of a member's scrub. */
 interface Store extends Pick<ScrubReport, 'damaged' | 'problems'> {
   readonly id: string
-  /** False if the member has no disk, or runs an earlier release. */
+  /** False if the member has no disk. */
   readonly checked: boolean
   readonly repairs: number
 }
@@ -81,7 +81,7 @@ export function verdictOf(stores: readonly Store[]): string {
     [idsOf(hadDamage), (ids: string) => `The files of ${ids} had damage, and all current data is intact now.`],
     [
       idsOf(({ checked }) => !checked),
-      (ids: string) => `The files of ${ids} were not checked, which needs release 0.8.0 and a disk.`,
+      (ids: string) => `The files of ${ids} were not checked, because a member without a disk has none.`,
     ],
   ] as const
   const state = stores.length === 1 ? 'The group has one member.' : `All ${stores.length} members have the same state.`

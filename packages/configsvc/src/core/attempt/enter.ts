@@ -141,8 +141,7 @@ function problem({ detector }: AttemptEnv, t: Target, patience: Patience, failMs
   // A target that has received a whole state is silent while it loads that state.
   const loadingMs = reply?.how === 'full' && patience !== 'brief' ? reply.bytes / LOADED_BYTES_PER_MS : 0
   if (detector.waitedMs(t.answeredAt) >= silence + loadingMs) return 'did not answer the request to enter the new epoch'
-  // Writes are paused during this wait. A target of an earlier release reports progress only after a whole log record,
-  // so the timeout must be long enough to transfer the largest record.
+  // Writes are paused during this wait. The timeout is long enough to transfer the largest record.
   const stuck = patience === 'long' ? INSTALL_TIMEOUT_MS : failMs + LARGEST_RECORD_MS
   return detector.waitedMs(t.progressAt) >= stuck ? 'makes no progress installing the state' : undefined
 }

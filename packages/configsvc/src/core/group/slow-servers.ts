@@ -107,7 +107,7 @@ export class SlowServers {
       this.probation.end(now, id)
       return []
     }
-    // Reports disprove silence. The other faults need the primary's measurement, which releases before 0.4.0 lack.
+    // Reports disprove silence. The other faults need the primary's measurement.
     const needsProof = offence !== 'silent' && [id, chosen.members[0]!].every((each) => detector.report(each)?.timing)
     const [isAlive, isLagging] = [detector.alive(now, id), lags(detector, id)]
     // A lagging primary delays all answers, which would hide this server's own lag.

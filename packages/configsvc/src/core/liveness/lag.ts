@@ -2,7 +2,6 @@
 // which could commit without it. Slowness that those members share cancels out. These functions are pure.
 import { timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
-import { completed } from '../compat/timing.js'
 import { ALLOWANCE_FACTOR, LAG_FACTOR, MARGIN } from '../tuning.js'
 import type { Evidence } from './evidence.js'
 import { minReplicas } from './verdict.js'
@@ -51,7 +50,7 @@ export function backupsBySpeed(e: Source): NodeId[] {
 /** The replica's own measurements, which it also takes while there are no writes. */
 export function hostOf(e: Source, id: NodeId) {
   const { diskMs, timing } = e.freshReport(e.judge.now, id) ?? {}
-  const { stallMs: cpu = 0, syncMs = 0, load = [] } = timing === undefined ? {} : completed(timing)
+  const { stallMs: cpu = 0, syncMs = 0, load = [] } = timing ?? {}
   const disk = Math.max(diskMs ?? 0, syncMs)
   return { cpu, disk, load, ms: Math.max(cpu, disk), isKnown: diskMs !== undefined || syncMs > 0 }
 }

@@ -1,7 +1,6 @@
 // How long a server may be silent (PROTOCOL 2.8, S1 and S3). These functions are pure.
 import { CURRENT_MS, IDLE_REPORTS_PER_FAIL_MS, RECENT_MS, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, Report } from '@coppice/protocol'
-import { completed } from '../compat/timing.js'
 import { ALLOWANCE_FACTOR, MARGIN, PROMPT_MS } from '../tuning.js'
 import { candidatesOf } from '../group/preference.js'
 import type { Evidence } from './evidence.js'
@@ -19,7 +18,7 @@ export function timeoutOf(e: Evidence, id: NodeId): Millis {
   const others = candidatesOf(chosen).flatMap((other) =>
     other === id ? [] : (e.report(other, RECENT_MS)?.timing ?? []),
   )
-  const overloaded = others.filter((t) => completed(t).overloaded)
+  const overloaded = others.filter((t) => t.overloaded)
   const isOverload = health.stalls.isOverloaded(now) || 2 * overloaded.length > others.length
   return Math.max(e.failMs, isOverload ? timeoutsOf(chosen).maxFailMs : 0)
 }
@@ -34,14 +33,14 @@ function frozenAt(e: Evidence, id: NodeId): Millis {
   const suspect = reportOf(id)
   // Without a third server, the group could not go on anyway.
   if (suspect?.timing === undefined || candidatesOf(e.judge.chosen).filter(reportOf).length < 3) return Infinity
-  const { load, lateMs } = completed(suspect.timing)
+  const { load = [], lateMs } = suspect.timing
   // The commit of a snapshot stalls a disk without warning.
   const ms = timeoutsOf(e.judge.chosen).minFailMs * (isPrimary || load.includes('disk') ? MARGIN : 1)
   const ownMs = e.judge.health.stalls.recent.over(e.judge.now, CURRENT_MS).max
   // A busy process has rare pauses, such as those of the garbage collector, that far exceed its usual ones.
   const stallMs = Math.max(ownMs, load.includes('cpu') ? lateMs : 0)
   if (ALLOWANCE_FACTOR * stallMs > ms || timeoutOf(e, id) > e.failMs) return Infinity
-  const jitterMs = Math.max(...[suspect, ...witnesses].map((report) => completed(report!.timing!).jitterMs))
+  const jitterMs = Math.max(...[suspect, ...witnesses].map((report) => report!.timing!.jitterMs))
   // An earlier verdict on a member that holds a lease would gain nothing, because the lease must expire first (L4).
   const leaseMs = suspect.nonce === '' ? 0 : (suspect.leaseMs ?? params.leaseMs)
   // A process that still reports for another group is not frozen.
@@ -58,6 +57,6 @@ export function isInterrupted(e: Evidence, id: NodeId): boolean {
 /** Whether the report shows a replica that has work to do and does it without delay. */
 export function isPrompt(report: Report | undefined): boolean {
   if (report?.timing === undefined || (report.idle ?? report.rests) === true) return false
-  const { overloaded, jitterMs } = completed(report.timing)
+  const { overloaded, jitterMs } = report.timing
   return !overloaded && jitterMs <= PROMPT_MS
 }

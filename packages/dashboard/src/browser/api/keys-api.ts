@@ -24,10 +24,10 @@ export interface KeyAnswers {
   list: {
     entries: { key: string; isFolder: boolean }[]
     next?: string | undefined
-    /** The quotas that count all keys of the prefix, in bytes. They are absent before release 0.10.0. */
+    /** The quotas that count all keys of the prefix, in bytes. */
     quotas?: { prefix: string; limit: number; used: number }[] | undefined
   }
-  /** The version of a missing key is 0. `session` is null if the key has none, and absent before release 0.6.0. */
+  /** The version of a missing key is 0. `session` is null if the key has none. */
   head: { version: number; ttlMs: number | undefined; session?: KeySession | null }
   /** `value` is cut short if `size` is large. */
   value: { version: number; value: string; size: number }

@@ -15,7 +15,7 @@ export interface LockEntry {
   readonly waiters: number
   /** The holder's description of itself. */
   readonly says: string
-  /** For how long the holder has had the lock. Absent before release 0.7.0. */
+  /** For how long the holder has had the lock. */
   readonly age?: { readonly ms: number; readonly isLowerBound: boolean }
   /** The name's bytes. */
   readonly hex: string

@@ -141,7 +141,6 @@ function stopped({ group, members, eligible, seen, waiting }: GroupHealth, neede
       ? 'No member has its data any more'
       : `Every member ${empty.length === 0 ? '' : 'that still has its data '}holds all acknowledged writes` +
         (context.hasQuorum ? '' : ', unless the servers that do not answer here have continued without it')
-  // A config leader of an earlier release gives no reason.
   const cure =
     leaderSays(waiting) || (isCuredBySpares ? `. The group resumes automatically when ${haveCopied(eligible)}` : '')
   // Do not suggest removing hosts if a member has lost its data, because a separate finding gives the remedy for that

@@ -130,7 +130,7 @@ function tooFewVoters(
   isOfHosts: boolean,
 ): Text | undefined {
   const [voters, hosts] = [state!.configServers.length, hostsThatMayVote(state!)]
-  // Before 0.7.0 a cluster had no size, and never more than three of its hosts got a vote.
+  // A register of a release before 0.7.0 has no size, and then at most three hosts get a vote.
   const isUnsized = isOfHosts && context.size === undefined && 2 * promised + 1 <= voters
   const needed = sizeFor(isUnsized ? hosts : 2 * promised + 1)
   // Another finding reports a cluster with one or two config servers.
@@ -145,7 +145,7 @@ function tooFewVoters(
           commandOf(context, 'invite'),
         )
       : run(
-          `To get ${needed} voters and members, once all hosts run 0.7.0 or later`,
+          `To get ${needed} voters and members`,
           commandOf(context, `size ${needed}`),
         )
   return {

@@ -4,8 +4,7 @@ import type { InspectedCluster } from '../view/inspection.js'
 
 export function versionFindings({ servers }: InspectedCluster): Finding[] {
   const known = servers.flatMap(({ id, status }) => (status === undefined ? [] : [{ id, status }]))
-  // Releases before protocol version 4 did not report their version.
-  const speaks = ({ status }: (typeof known)[number]): number => status.protocol ?? 3
+  const speaks = ({ status }: (typeof known)[number]): number => status.protocol ?? 0
   const newest = Math.max(...known.map(speaks))
   const old = known.filter((server) => speaks(server) < newest)
   if (old.length === 0) return []

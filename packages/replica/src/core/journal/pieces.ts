@@ -3,7 +3,7 @@ import type { Index, Millis, Writer } from '@coppice/protocol'
 
 /**
  * A snapshot begins with a prelude. Each piece of a state machine's history is also stored as a prelude, followed by
- * that data. Release 0.1.0 reads only the prelude's numbers, and so skips the history. The last prelude counts.
+ * that data. The last prelude counts.
  */
 export const PIECE_PRELUDE = 0
 export const PIECE_TABLE = 1

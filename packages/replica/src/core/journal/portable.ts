@@ -1,6 +1,6 @@
 // The portable format of the history (PROTOCOL 7): pieces within a snapshot, which every release reads. Backup files
-// use it, as do transfers to older releases and the snapshots of a journal without a disk. It holds the changes and the
-// undo parts separately, each up to a budget, because older releases keep both in memory.
+// use it, as does a journal without a disk for its snapshots and transfers. It holds the changes and the
+// undo parts separately, each up to a budget, because such a journal keeps both in memory.
 //
 //   changes:     u8 PIECE_CHANGES · chunk of changes
 //   undo parts:  prelude · u53 oldest readable index · [chunk of undo records]
@@ -91,7 +91,7 @@ export class PortableHistory {
       out.u8(PIECE_CHANGES)
       if (bytes !== undefined && writeChunk(out, bytes, this.blockOf(piece)!, this.#changes.floor, false))
         return out.view()
-      // Older releases cannot load an empty chunk, but they ignore a further prelude.
+      // A chunk must not be empty, and a further prelude has no effect.
       out.reset()
     }
     writePrelude(out, this.#mark.elapsedMs, this.#changes.floor)

@@ -117,7 +117,7 @@ export function mayHold({ summary }: Block, isWanted: (prefix: Uint8Array, lengt
   return false
 }
 
-/** Encodes the summaries for a snapshot. They are not in its mark, because release 0.4.0 must be able to read that. */
+/** Encodes the summaries for a snapshot. */
 export function encodeSummaries(blocks: readonly Block[]): Uint8Array {
   const w = new Writer(64 * blocks.length)
   for (const { at, crc, summary } of blocks) {

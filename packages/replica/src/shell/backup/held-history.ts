@@ -1,5 +1,5 @@
 // Adds the newest part of the journal to a held snapshot, in the portable format (PROTOCOL 7). A backup file is
-// therefore complete in itself, and every release since 0.2.0 can restore it.
+// therefore complete in itself.
 import type { Index } from '@coppice/protocol'
 import { decodeMark, markFrom, storedEnd, type Block } from '../../core/journal/mark.js'
 import { namesOf } from '../../core/journal/values/block-values.js'

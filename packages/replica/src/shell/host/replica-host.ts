@@ -171,7 +171,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   async drain(): Promise<void> {
-    await Promise.all([this.takeFinalSnapshot(), this.#access.drain(this.#runner.finalSnapshot.startClock())])
+    await Promise.all([this.takeFinalSnapshot(), this.#access.drain()])
   }
 
   async quieten(): Promise<void> {

@@ -12,7 +12,7 @@
 // durable, which lets recovery distinguish corruption from an incomplete last write.
 // - `marks` is 0 for a record that was written without metadata. Otherwise it is the sequence number of the write, and
 // the record counts only once lmdb has stored that number together with the metadata.
-// - Each write ends with the trailer, and the next write overwrites it. Releases before 0.6.0 take it for leftovers.
+// - Each write ends with the trailer, and the next write overwrites it. Segments of releases before 0.6.0 have none.
 import { crc32 } from 'node:zlib'
 import { readU32, readU53, writeU32, writeU53, type Index } from '@coppice/protocol'
 

@@ -14,7 +14,7 @@ const STEPS_AT_ONCE = 2
 /** A step is written from one small buffer, because the allocator would keep the memory of large ones. */
 const PIECE_BYTES = 64 * 1024
 
-/** Release 0.8.0 keeps a file of zeros under the same name, and of any size. */
+/** A store of release 0.8.0 has a file of zeros under the same name, and of any size. */
 export const ballastPathIn = (dataDir: string): string => join(dataDir, 'log', 'reserve')
 
 export class Ballast {

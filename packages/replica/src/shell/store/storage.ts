@@ -57,7 +57,7 @@ export interface ScrubHost {
 
 /** @internal The value files of a replica. */
 export interface ValueStorage {
-  /** Whether the store has value files, which earlier releases cannot read. */
+  /** Whether the store has value files. */
   isInUse(): boolean
   /** Prepares the files for a new core. All writes of the store must be durable. */
   restart(host: ValueHost): Promise<ValueDisk>

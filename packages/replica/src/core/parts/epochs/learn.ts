@@ -161,8 +161,8 @@ export class Learning {
 
   /**
    * Called when the end of this log differs from the source's log, which happens when only some of an epoch's entries
-   * survived a reconfiguration. Truncates this log where it parts from `theirs`, the source's lineage. A source of an
-   * earlier release gives none, so the last epoch's entries are removed, and the next LEARN shows whether more must be.
+   * survived a reconfiguration. Truncates this log where it parts from `theirs`, the source's lineage. Without
+   * it, the last epoch's entries are removed, and the next LEARN shows whether more must be.
    * The log is never truncated below the known commit index, because that would hide a data loss (D4). Returns the reason
    * if it cannot be truncated.
    */

@@ -23,7 +23,7 @@ const RULES = {
   purge: { duringCopy: 'isCommitted', cutsLog: true },
   /** V5: the committed snapshot holds many values that are now in the value files, which slows a restart. */
   movedValues: { duringCopy: 'isCommitted' },
-  /** H2: copied history names values after the committed snapshot, which releases up to 0.9.0 would discard at a start. */
+  /** H2: copied history names values after the committed snapshot. */
   copiedValues: { duringCopy: 'waits' },
   /** V3: repaired values have new addresses. */
   repairedValues: { duringCopy: 'isCommitted', discards: 'it may name a damaged value' },

@@ -84,7 +84,7 @@ export interface Goal {
   readonly minIndex?: Index | undefined
   /** Called when the log has been fetched up to `to`. A snapshot transfer ends with a `reload` effect instead. */
   readonly done: () => void
-  /** With `mismatch`, `lineage` is that of the source, unless it runs an earlier release. */
+  /** With `mismatch`, `lineage` is that of the source. */
   readonly failed: (reason: Refused['reason'] | 'invalid', detail: string, lineage?: Lineage) => void
 }
 

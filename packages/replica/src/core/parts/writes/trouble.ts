@@ -29,7 +29,7 @@ export class Trouble implements Task {
   #cause: TroubleCause = 'epoch'
   /** The time of the oldest unanswered probe, for each backup that has one. */
   readonly #unanswered = new Map<NodeId, Millis>()
-  /** Since when entries have waited behind one that reads values from a slow disk. */
+  /** The time from which entries have waited behind one that reads values from a slow disk. */
   #readingSince: Millis = Infinity
   #probedAt: Millis = -Infinity
   #committedAt: Millis = -Infinity

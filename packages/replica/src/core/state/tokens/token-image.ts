@@ -1,5 +1,5 @@
 // Encodes the access tokens for snapshots and for the state hash (PROTOCOL 10). The encoding is split into pieces, each
-// a JSON array. A group that has never had a token produces no pieces, so older releases can still read its snapshots.
+// a JSON array. A group that has never had a token produces no pieces.
 import { DecodeError } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index } from '@coppice/protocol'
 import type { ClerkTable } from '../exactly-once.js'

@@ -103,7 +103,7 @@ export class UserTable {
     return undefined
   }
 
-  /** Yields nothing until the first change, so that earlier releases can read the snapshot. */
+  /** Yields nothing until the first change. */
   *items(): Generator<UsersItem> {
     if (this.version > 0) yield { version: this.version, recentIds: this.#recentIds }
     for (const role of this.#roles.values()) yield { role }

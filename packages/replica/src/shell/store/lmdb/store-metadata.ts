@@ -12,9 +12,9 @@ import type { StoreTables } from './store-tables.js'
 
 /** Version of the layout of store-tables.ts and of the values in it. */
 export const STORE_FORMAT = 2
-/** The format of a store whose group has switched its version. Release 0.1.0 rejects this number. */
+/** The format of a store whose group has switched its version. */
 export const SWITCHED_STORE_FORMAT = 3
-/** The format of a store whose snapshots name value files. Releases up to 0.6.0 reject this number. */
+/** The format of a store whose snapshots name value files. */
 export const VALUES_STORE_FORMAT = 4
 export const STORE_KIND = 'coppice-replica'
 
@@ -69,7 +69,7 @@ export function putJournalMark(t: StoreTables, name: JournalEntry, snapshotId: s
 }
 
 /**
- * Returns the entry of this snapshot. An older release ignores it, so it may be that of an earlier one.
+ * Returns the entry of this snapshot. In a store of an older release, it may be that of an earlier snapshot.
  */
 export function readJournalMark(
   t: StoreTables,

@@ -14,7 +14,7 @@ export class ScrubFile {
   #written: Promise<void> = Promise.resolve()
   #warn: ((message: string) => void) | undefined
 
-  /** Earlier releases treat every file whose name begins like lmdb's as a part of the store. */
+  /** Every file whose name begins like lmdb's counts as a part of the store. */
   constructor(storePath: string) {
     this.#path = `${storePath}-scrub`
   }

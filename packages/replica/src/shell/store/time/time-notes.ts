@@ -10,7 +10,7 @@ import { machineTime, msBetween, type Logger, type MachineTime } from '@coppice/
 import type { CommitPoint, KeptTime } from '../../../core/options.js'
 import { verifyChecksum, withChecksum } from '../lmdb/checksummed-bytes.js'
 
-/** The file's name in a data directory. Older releases ignore it. */
+/** The file's name in a data directory. */
 export const TIME_FILE = 'time'
 const FORMAT = 1
 /** The file has a fixed length that fits into one sector. */

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { timelineSchema, type StoreId, type TimelineSpan } from '@coppice/protocol'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 
-/** The file's name in a data directory. Older releases ignore it. */
+/** The file's name in a data directory. */
 export const TIMELINE_FILE = 'timeline'
 /** The file is not rewritten for smaller changes of an offset. */
 const JITTER_MS = 100

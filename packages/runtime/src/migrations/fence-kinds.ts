@@ -1,4 +1,4 @@
-// Releases 0.3.0 and 0.4.0 recorded only the message of a fence, and recognize its kind by that message.
+// Releases 0.3.0 and 0.4.0 recorded only the message of a fence.
 
 /** The kind of a fence that does not name its kind. */
 export function kindOfReleasedFence(message: string): 'recovery' | 'restore' | 'replaced' {
