@@ -1,4 +1,4 @@
-// A group uses the newest format that all its members offer, and a new primary logs that switch before anything else (R7).
+// A group uses the newest format that all its members offer, and a new primary logs that switch before anything else (R13).
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'

@@ -125,7 +125,7 @@ export class Inbox implements Task {
     else latency.restart(step.now, Infinity)
     if (this.#queue.bytes === 0) return
     if (this.#queue.waiting.epoch.lanes > 0 && this.#reads.gap.isOver()) this.#release('epoch')
-    // The senders are redirected, unless this server is about to become the primary (DRAIN), or to switch the group (R7).
+    // The senders are redirected, unless this server is about to become the primary (DRAIN), or to switch the group (R13).
     if (!mayPropose && !awaitsVersions && role.drain?.target !== this.#s.options.id)
       this.#release('urgent', 'window', 'values')
     if (role.reloading) return this.#release('urgent', 'window', 'values', 'slice')
