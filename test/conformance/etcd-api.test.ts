@@ -3,7 +3,6 @@
 import { connect } from 'node:net'
 import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@coppice/embedded'
 import { afterEach, expect, test } from 'vitest'
-import { until } from '../kit/index.mjs'
 import { stories, play } from '../oracles/etcd/json-stories.mjs'
 
 const open: EmbeddedCluster[] = []

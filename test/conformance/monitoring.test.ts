@@ -99,7 +99,10 @@ test('a secured server requires a token or the certificate of a server', async (
 
 test('a server that has skipped a release says so in its log and in /readyz', async () => {
   const older = await Promise.all(['c2', 'c3'].map((id) => startConfigWire(id, { speaks: OLDEST_PROTOCOL - 1 })))
-  const peers = [{ id: 'skipped', address: '127.0.0.1:0' }, ...older.map(({ address }, i) => ({ id: `c${i + 2}`, address }))]
+  const peers = [
+    { id: 'skipped', address: '127.0.0.1:0' },
+    ...older.map(({ address }, i) => ({ id: `c${i + 2}`, address })),
+  ]
   const log: string[] = []
   const logger = createLogger({ id: 'skipped', role: 'config', level: 'warn', write: (line) => log.push(line) })
   const address = await server('skipped', { peers, logger })

@@ -125,7 +125,14 @@ export class RawClient {
 }
 
 export function helloFrame(fields: Record<string, unknown> = {}): Buffer {
-  const hello = { version: PROTOCOL_VERSION, speaks: NEWEST_PROTOCOL, role: 'client', clusterId: '', group: 'main', ...fields }
+  const hello = {
+    version: PROTOCOL_VERSION,
+    speaks: NEWEST_PROTOCOL,
+    role: 'client',
+    clusterId: '',
+    group: 'main',
+    ...fields,
+  }
   return Buffer.concat([Buffer.of(0xf0), Buffer.from(JSON.stringify(hello))])
 }
 

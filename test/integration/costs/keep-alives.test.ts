@@ -132,17 +132,20 @@ test.each([
 test.each([
   ['close', 0],
   ['stay connected', 3_000],
-])('a stopping replica sends all clients away at once, and if they %s, ends after %i ms', async (reaction, expectedMs) => {
-  const server = new GrpcServer({ access: { authMode: () => 'open' } } as never)
-  const began = Date.now()
-  const drainedAfterMs: number[] = []
-  for (let i = 0; i < 2_000; i++) {
-    const socket = new Socket()
-    const drain = () => (drainedAfterMs.push(Date.now() - began), reaction === 'close' && socket.emit('close'))
-    server.accept({ socket, start: () => undefined, drain } as never)
-  }
-  const access = new CallersAccess()
-  access.within({} as never, {} as never).beforeStop(() => server.drain())
-  const [ended] = await Promise.all([access.drain().then(() => Date.now()), vi.runAllTimersAsync()])
-  expect([drainedAfterMs, ended - began]).toEqual([Array(2_000).fill(0), expectedMs])
-})
+])(
+  'a stopping replica sends all clients away at once, and if they %s, ends after %i ms',
+  async (reaction, expectedMs) => {
+    const server = new GrpcServer({ access: { authMode: () => 'open' } } as never)
+    const began = Date.now()
+    const drainedAfterMs: number[] = []
+    for (let i = 0; i < 2_000; i++) {
+      const socket = new Socket()
+      const drain = () => (drainedAfterMs.push(Date.now() - began), reaction === 'close' && socket.emit('close'))
+      server.accept({ socket, start: () => undefined, drain } as never)
+    }
+    const access = new CallersAccess()
+    access.within({} as never, {} as never).beforeStop(() => server.drain())
+    const [ended] = await Promise.all([access.drain().then(() => Date.now()), vi.runAllTimersAsync()])
+    expect([drainedAfterMs, ended - began]).toEqual([Array(2_000).fill(0), expectedMs])
+  },
+)

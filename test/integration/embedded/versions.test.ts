@@ -86,7 +86,7 @@ test('a version change waits for every member, and then applies from one index o
     expect(await add(cluster, 5)).toBe(5 * (i + 1))
     await cluster.crash(id)
     await cluster.restart(id)
-    for (let status = await cluster.status(); status.members.length < 3; ) status = await cluster.status()
+    for (let status = await cluster.status(); status.members.length < 3;) status = await cluster.status()
   }
   await switched
   expect(await add(cluster, 5)).toBe(25)

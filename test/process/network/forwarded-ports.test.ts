@@ -157,7 +157,10 @@ describe('an open cluster', () => {
   test('the command shows the status and takes a backup through one port', async () => {
     const config = ['--config', urlOf(await forward([ports['c1']!])), '--timeout', '60s']
     const status = await runCommand([...config, 'status', '-o', 'json'], { env: OUTSIDE })
-    expect(JSON.parse(status.out)).toMatchObject({ unreachable: [], processes: Array(5).fill({ authMode: 'disabled' }) })
+    expect(JSON.parse(status.out)).toMatchObject({
+      unreachable: [],
+      processes: Array(5).fill({ authMode: 'disabled' }),
+    })
     expect(await runCommand([...config, 'backup', join(scratch, 'backup')], { env: OUTSIDE })).toMatchObject({
       code: 0,
     })

@@ -132,9 +132,7 @@ describe('a restart', () => {
     const failed = { code: 'upgrade-failed', message: 'the upgrade to desk/3 has failed' }
     const full = { code: 'no-space', message: 'r2 is short of room' }
     expect(await problems((c) => c.changed.set('r2', remarksOf([failed])))).toBe('')
-    expect(await problems((c) => c.changed.set('r2', remarksOf([full, failed])))).toBe(
-      'member r2: r2 is short of room',
-    )
+    expect(await problems((c) => c.changed.set('r2', remarksOf([full, failed])))).toBe('member r2: r2 is short of room')
   })
   it('waits for missing members', async () => {
     expect(await problems((c) => (c.members = ['r2', 'r1']))).toContain('group main has 2 of 3 members')

@@ -58,15 +58,8 @@ function joinOther(net: Network): void {
   r4.storeId = storeIdWithin(r4.storeId, 'other')
 }
 
-describe('config servers of an older version', () => {
-  const refusals = (net: Network): unknown[] =>
-    net.effects.flatMap(({ effect }) =>
-      effect.kind === 'send' && effect.message.kind === 'answer' && effect.message.group === 'other'
-        ? [effect.message.reason]
-        : [],
-    )
-
-  it('a replica joins a second group while a config server is down', () => {
+describe('a config server that is down', () => {
+  it('does not keep a replica from joining a second group', () => {
     const net = new Network({ replicas: 3 })
     net.untilActive(['r1', 'r2', 'r3'])
     const down = net.leader!.id

@@ -37,7 +37,8 @@ test('a higher failure timeout applies at once, without a new epoch', () => {
 test('the longest timeout bounds the patience of a cluster in which all are slow', () => {
   const net = running()
   net.setTimeouts({ maxFailMs: 8_000 })
-  for (const replica of net.replicas.values()) replica.timing = { ...PROMPT, lateMs: 900, jitterMs: 900, overloaded: true }
+  for (const replica of net.replicas.values())
+    replica.timing = { ...PROMPT, lateMs: 900, jitterMs: 900, overloaded: true }
   net.runFor(500)
   net.replicas.get('r2')!.crash()
   net.runFor(9_500)

@@ -124,7 +124,13 @@ test.each([
     'upgrade',
     'desk/2',
     'coppice restart',
-    cluster({ r1: { status: remarksOf([{ code: 'upgrade-failed', message: 'the upgrade to desk/3 has failed, and the group goes on with desk/2' }]) } }),
+    cluster({
+      r1: {
+        status: remarksOf([
+          { code: 'upgrade-failed', message: 'the upgrade to desk/3 has failed, and the group goes on with desk/2' },
+        ]),
+      },
+    }),
   ],
   ['clock', 'r2', 'timedatectl', cluster({ r2: { more: { clockAheadMs: -3_600_000 } } })],
   ['link', 'r1', 'nc -vz', cluster({ r1: { vitals: { links: [unreached('r3')] } } })],
@@ -347,15 +353,12 @@ test('doctor, status and restart agree for every set of servers that are down or
   }
 })
 
-test.each(['poisoned-entry', 'upgrade-failed'])(
-  'status reports the condition %s as doctor does',
-  (code) => {
-    const conditions = [{ code, message: 'it has failed', index: 7, server: 'r2' }]
-    const { doctor, status } = verdicts(cluster({ r1: { status: { note: 'it has failed', conditions } } }))
-    expect(doctor).toHaveLength(1)
-    expect(status).toEqual(doctor)
-  },
-)
+test.each(['poisoned-entry', 'upgrade-failed'])('status reports the condition %s as doctor does', (code) => {
+  const conditions = [{ code, message: 'it has failed', index: 7, server: 'r2' }]
+  const { doctor, status } = verdicts(cluster({ r1: { status: { note: 'it has failed', conditions } } }))
+  expect(doctor).toHaveLength(1)
+  expect(status).toEqual(doctor)
+})
 
 test.each([
   [['r3'], 'r1 and r2 hold all of it', true],

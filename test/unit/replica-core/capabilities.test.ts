@@ -1,11 +1,5 @@
 // A replica uses the optional members of a state machine.
-import type {
-  HistoryCapability,
-  StateCapture,
-  StateMachine,
-  StateMachineCore,
-  TimeCapability,
-} from '@coppice/replica'
+import type { HistoryCapability, StateCapture, StateMachine, StateMachineCore, TimeCapability } from '@coppice/replica'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import { CounterMachine } from './harness/counter-machine.js'
 import { addAll, startCluster } from './harness/setup.js'

@@ -158,7 +158,7 @@ describe('state hash', () => {
     s.c.client('a', 77, { kind: 'hash', requestId: 1_000, index: 0 })
     const { index } = asker.ask('a', 0)
     expect(hashAts(s)).toBe(2)
-    expect(asker.until('c', index).state).toBe('done')
+    for (const id of ['c', 'a']) expect(asker.until(id, index).state).toBe('done')
     // A later one looks anew.
     asker.ask('a', 0)
     expect(hashAts(s)).toBe(4)

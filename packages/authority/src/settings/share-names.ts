@@ -41,9 +41,7 @@ export async function changeNames(
   const { configServers, replicas } = addresses
   const known = await exchange(configServers, credentials, [])
   if (known.errors.length === configServers.length)
-    throw new Error(
-      `no config server has answered; this needs the cluster's own CA: ${known.errors.join('; ')}`,
-    )
+    throw new Error(`no config server has answered; this needs the cluster's own CA: ${known.errors.join('; ')}`)
   const names = changedNames(known.names, add, remove)
   const missing: string[] = []
   // The config servers go first, because they issue the certificates of the replicas.

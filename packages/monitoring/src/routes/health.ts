@@ -63,12 +63,12 @@ function routesOf(root: string, checks: Checks): Map<string, Route> {
   ])
 }
 
-/** A server that has skipped a release links with no other. That is why it is not ready, and a config server is then unready too. */
+/** Names the cause if the server has skipped a release, so that its peers and it refuse each other. */
 function explained(server: ObservedServer, problem: string | undefined): string | undefined {
-  const links = server.links()
-  // One forgotten server does not make the others unready.
-  if (problem === undefined && (server.role !== 'config' || links.some(({ connected }) => connected))) return undefined
-  return links.find(({ failure }) => failure?.code === 'PROTOCOL_VERSION')?.failure!.reason ?? problem
+  // A config server is otherwise always ready. One forgotten peer does not make it unready.
+  const isAlone = server.role === 'config' && !server.links().some(({ connected }) => connected)
+  if (problem === undefined && !isAlone) return undefined
+  return server.links().find(({ failure }) => failure?.code === 'PROTOCOL_VERSION')?.failure!.reason ?? problem
 }
 
 async function problemOf(server: ObservedServer): Promise<string | undefined> {

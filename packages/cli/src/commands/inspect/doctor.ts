@@ -50,7 +50,9 @@ Examples:
 
 /** Messages about the checks that could not be made. */
 function unseenIn({ servers, skippedGroups }: Collected): string[] {
-  const silent = servers.filter(({ status, vitals }) => status !== undefined && vitals === undefined).map(({ id }) => id)
+  const silent = servers
+    .filter(({ status, vitals }) => status !== undefined && vitals === undefined)
+    .map(({ id }) => id)
   const unmeasured = `clocks, memory and connections were not checked at ${silent.join(', ')}`
   const partly = `these groups were checked only for failed replicas: ${skippedGroups.join(', ')}`
   return [...(silent.length === 0 ? [] : [unmeasured]), ...(skippedGroups.length === 0 ? [] : [partly])]

@@ -144,10 +144,7 @@ function tooFewVoters(
           `Bring the cluster to ${needed} hosts with "coppice join", using the line from`,
           commandOf(context, 'invite'),
         )
-      : run(
-          `To get ${needed} voters and members`,
-          commandOf(context, `size ${needed}`),
-        )
+      : run(`To get ${needed} voters and members`, commandOf(context, `size ${needed}`))
   return {
     cause: `only ${voters} config servers vote, and surviving the loss of ${minorityOf(needed)} hosts takes ${needed} voters`,
     effect: `Group ${group} survives the loss of at most ${counted(minorityOf(voters), 'host')}`,
