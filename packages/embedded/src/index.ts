@@ -2,6 +2,7 @@
 // `Symbol.asyncDispose` for users whose TypeScript settings do not include it.
 /// <reference lib="esnext.disposable" preserve="true" />
 export { CoppiceError, type Duration } from '@coppice/protocol'
+export type { AdvanceOptions } from './shell/advance.js'
 export type { EmbeddedCluster, EmbeddedConnectOptions, EmbeddedDbOptions } from './shell/cluster.js'
 export {
   EMBEDDED_ELECTION,

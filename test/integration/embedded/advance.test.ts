@@ -63,6 +63,55 @@ test('holders and caches know what they have lost, and waiters and registrations
   await expect.poll(() => db.kv.get('service')).toBe('up')
 })
 
+test('no write in flight fails, and each is applied once', async () => {
+  const { cluster, db } = await start(STEADY)
+  let [isOver, written] = [false, 0]
+  const write = async () => {
+    for (; !isOver; written++) await db.kv.increment('beats')
+  }
+  const writers = Promise.all([write(), write()])
+  for (let i = 0; i < 5; i++) await cluster.advance('30m')
+  isOver = true
+  await writers
+  expect(await db.kv.get('beats')).toBe(String(written))
+})
+
+test('mirrors, watches, observers and waiters have caught up when advance resolves', async () => {
+  const { cluster, db, other } = await start(STEADY)
+  await db.kv.putMany(Array.from({ length: 2_500 }, (_, i) => ({ key: `many/${i}`, value: '', ttl: '1h' })))
+  await Promise.all([db.lock('lock'), db.elect('leader')])
+  const [mirror, watch] = [await other.kv.mirror('many/'), other.kv.watch('many/7', { exact: true })]
+  const seen = new Set<string>()
+  const loops = [
+    (async () => {
+      for await (const { type } of watch) seen.add(type)
+    })(),
+    (async () => {
+      for await (const leader of other.observe('leader')) seen.add(leader ? 'leader' : 'no leader')
+    })(),
+    other.lock('lock', { wait: Infinity }).then(() => seen.add('locked')),
+  ]
+  await untilWaiters(db, 'lock', 1)
+  await cluster.advance('1h')
+  expect([mirror.size, [...seen].sort()]).toEqual([0, ['expire', 'leader', 'locked', 'no leader', 'sync']])
+  await Promise.all([other.drain(), ...loops])
+})
+
+test('with keepAlive, live holders survive, while keys and a holder that is cut off expire', async () => {
+  const { cluster, db, other } = await start(STEADY)
+  const holders = [await db.lock('lock'), (await db.elect('leader')).lock, await db.session({ ttl: '5s' })]
+  const registration = await db.kv.register('service', 'up')
+  const [registered, dead] = [await db.kv.getEntry('service'), await other.lock('dead')]
+  await db.kv.put('code', '4711', { ttl: '5m' })
+  await cluster.partition(['other'], cluster.ids)
+  await cluster.advance('299s', { keepAlive: true })
+  await cluster.advance('1s', { keepAlive: true })
+  expect([...holders, dead].map(({ valid }) => valid)).toEqual([true, true, true, false])
+  expect([registration.registered, (await db.kv.getEntry('service'))?.version]).toEqual([true, registered!.version])
+  expect([await db.kv.get('code'), (await db.lock('dead', { wait: 0 })).taken]).toEqual([undefined, 'expired'])
+  await expect(db.lock('lock', { wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+})
+
 test('the time survives a failover, and can be advanced during one', async () => {
   const { cluster, db } = await start({ replicas: 3 })
   await db.kv.put('code', '4711', { ttl: '3h' })
@@ -113,6 +162,8 @@ test('advance rejects an invalid duration, and ends when the cluster is closed',
   const { cluster } = await start()
   for (const duration of [-1, 'soon', Infinity, NaN])
     await expect(cluster.advance(duration)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  for (const options of [{ keepalive: true }, { keepAlive: 1 }])
+    await expect(cluster.advance(1, options as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   await cluster.crash('r1')
   const advancing = expect(cluster.advance('1h')).rejects.toMatchObject({ code: 'CLOSED' })
   await cluster.close()

@@ -4,7 +4,7 @@ import { open } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/ports.mjs'
 import { seats } from '../../unit/machine/seats.js'
-import { settlesAtOnce, start } from './start.js'
+import { settlesAtOnce, start, untilWaiters } from './start.js'
 
 /** No call can end by this timeout within a test. */
 const PATIENT = { timeout: '1h' }
@@ -104,6 +104,44 @@ test.each(['connection', 'call'])(
     expect((await db.lock('held', { wait: 0, ...options })).taken).toBe('free')
   },
 )
+
+test.each([
+  ['two of three hosts', ['c1', 'r1', 'c2', 'r2']],
+  ['both backups and two config servers', ['c1', 'r3', 'c2', 'r2']],
+])('with failFast, the loss of %s shows in the state, and ends all waits', async (_, lost) => {
+  const { cluster, db, other } = await start({ replicas: 3, configServers: 3 }, { ...PATIENT, failFast: true })
+  const idle = await cluster.connect({ ...PATIENT, failFast: true })
+  await other.lock('held', { ttl: '1h' })
+  const waiter = expect(db.lock('held', { wait: '1h' })).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  await untilWaiters(other, 'held', 1)
+  await idle.kv.put('k', 'v')
+  await Promise.all(lost.map((id) => cluster.crash(id)))
+  await waiter
+  await expect.poll(() => [db.state, idle.state], { timeout: 30_000 }).toEqual(['unavailable', 'unavailable'])
+  await expect(idle.kv.get('k')).rejects.toMatchObject(FAILED_FAST)
+  await expect(idle.kv.put('k', 'lost')).rejects.toMatchObject(FAILED_FAST)
+  expect(await idle.kv.get('k', { consistency: 'stale' })).toBe('v')
+
+  await Promise.all(lost.map((id) => cluster.restart(id)))
+  await expect.poll(() => [db.state, idle.state], { timeout: 30_000 }).toEqual(['connected', 'connected'])
+  expect(await idle.kv.get('k')).toBe('v')
+})
+
+test('with failFast, writes fail while the group cannot commit, however many reads it answers', async () => {
+  const { cluster, db } = await start({ replicas: 3, params: { minReplicas: 3 } }, { ...PATIENT, failFast: true })
+  await db.kv.put('k', 'v')
+  await cluster.crash('r3')
+  const sent = db.kv.increment('count')
+  const stateAfterRead = () =>
+    db.kv
+      .get('k', { timeout: 200 })
+      .catch(() => undefined)
+      .then(() => db.state)
+  await expect.poll(stateAfterRead, { timeout: 30_000 }).toBe('unavailable')
+  await expect(db.kv.increment('count')).rejects.toMatchObject(FAILED_FAST)
+  await cluster.restart('r3')
+  expect([(await sent).value, db.state]).toEqual([1, 'connected'])
+})
 
 test('with failFast, a client that has never found its cluster fails its calls', async () => {
   const db = open([await freeAddress()], { ...PATIENT, failFast: true })

@@ -33,7 +33,7 @@ export interface ToldOptions {
   readonly signal?: AbortSignalLike | undefined
   /** The time for a replica to accept the watch, in ms. After that the watch has no timeout. */
   readonly timeoutMs: number
-  /** Whether the watch fails if it cannot start, because no member can be reached. Default: the clerk's setting. */
+  /** Whether the watch fails if it cannot start, because no member can serve it. Default: the clerk's setting. */
   readonly failFast?: boolean | undefined
   /** True for a watch that is not the application's own, and so lasts until the connection is closed. */
   readonly outlastsDrain?: boolean | undefined
@@ -115,7 +115,8 @@ export class ToldChanges<Event> {
         ),
       ),
     )
-    const cancelFailFast = failFast ? clerk.onUnreachable?.((error) => this.#finish(error), filter.stale) : undefined
+    const kind = filter.stale === true ? 'staleRead' : 'read'
+    const cancelFailFast = failFast ? clerk.onUnreachable?.((error) => this.#finish(error), kind) : undefined
     const cancel = (): void => {
       cancelTimeout()
       cancelFailFast?.()

@@ -9,6 +9,7 @@ import {
   type ConnectOptions,
 } from '@coppice/clerk'
 import {
+  checkOptions,
   CoppiceError,
   DEFAULT_GROUP,
   MAX_TTL_MS,
@@ -23,6 +24,7 @@ import {
 } from '@coppice/protocol'
 import { randomId, type Dial } from '@coppice/runtime'
 import { connect, type Db, type DbOptions } from '@coppice/vkv'
+import { advance, type AdvanceOptions } from './advance.js'
 import type { Network } from './network.js'
 import type { Settings } from './options.js'
 import type { Server } from './server.js'
@@ -41,6 +43,7 @@ export type EmbeddedDbOptions = DbOptions & EmbeddedConnectOptions
  * an embedded cluster also fails over faster.
  */
 const SILENCE = 250
+const ADVANCE_OPTIONS = new Set(['keepAlive'])
 const CLIENT = 'client'
 /**
  * The timeout of admin calls. It is long because a change of members may have to wait for a server that does not
@@ -50,10 +53,6 @@ const ANSWER_MS = 30_000
 /** The name of the cluster's own admin client, which no partition affects. */
 const OPERATOR = 'operator'
 
-interface Closable {
-  close(): Promise<void>
-}
-
 /**
  * A cluster inside this process, created by `startEmbedded`. It provides clients, fault injection and membership
  * changes. Calls after `close` fail with CLOSED.
@@ -62,7 +61,7 @@ export class EmbeddedCluster {
   readonly #settings: Settings
   readonly #network: Network
   readonly #servers: readonly Server[]
-  readonly #clients = new Set<Closable>()
+  readonly #clients = new Map<Db | Clerk, string>()
   readonly #admins = new Set<AdminClient>()
   readonly #clientNames = new Set([CLIENT])
   /** Aborts the clients that are still connecting when the cluster is closed. */
@@ -172,29 +171,30 @@ export class EmbeddedCluster {
   /**
    * Moves the store's time forward, as if all clients had been frozen for that long. Before the call resolves, keys,
    * locks, sessions and idempotency keys that are due have expired, and the timers of state machines have fired in
-   * order. Clients stay usable, and no failover follows. Fails with UNAVAILABLE if a group has no primary for 30 s.
+   * order. This process's clients have caught up, no call fails, and no failover follows. Fails with UNAVAILABLE if a group has no primary for 30 s.
    */
-  async advance(duration: Duration): Promise<void> {
+  async advance(duration: Duration, options: AdvanceOptions = {}): Promise<void> {
     this.#refuseClosed()
+    checkOptions(options, ADVANCE_OPTIONS, 'advance')
+    if (![true, false, undefined].includes(options.keepAlive))
+      throw wrong('INVALID_ARGUMENT', 'advance: keepAlive must be true or false')
     const ms = parseDuration(duration)
     if (ms === undefined || ms > MAX_TTL_MS) {
       const message = `advance: ${JSON.stringify(duration)} is not a duration of up to ten years, such as 500 or '1h'`
       throw wrong('INVALID_ARGUMENT', message)
     }
-    const advanced = this.#advancing.then(() => this.#advance(Math.ceil(ms)))
+    const advanced = this.#advancing.then(() => this.#advance(Math.ceil(ms), options))
     this.#advancing = advanced.catch(() => undefined)
     await advanced
   }
 
-  async #advance(ms: number): Promise<void> {
-    const groups = this.#settings.groups.map(({ replicas }) => replicas.map((id) => this.#server(id)))
-    const clients = [...this.#clientNames]
-    for (const name of clients) this.#network.pause(name)
-    try {
-      await this.#network.time.skip(ms, groups, ANSWER_MS, () => this.#refuseClosed())
-    } finally {
-      for (const name of clients) this.#network.resume(name)
-    }
+  #advance(ms: number, options: AdvanceOptions): Promise<void> {
+    const groups = this.#settings.groups.map(({ name, replicas }) => ({
+      name,
+      replicas: replicas.map((id) => this.#server(id)),
+    }))
+    const check = (): void => this.#refuseClosed()
+    return advance({ network: this.#network, groups, clients: this.#clients, timeoutMs: ANSWER_MS, check }, ms, options)
   }
 
   /** The status of the first group, its replicas and the config servers, as they report it. */
@@ -220,7 +220,7 @@ export class EmbeddedCluster {
   async #closeOnce(): Promise<void> {
     this.#ending.abort()
     for (const admin of this.#admins) admin.close()
-    await Promise.all([...this.#clients].map((client) => client.close()))
+    await Promise.all([...this.#clients.keys()].map((client) => client.close()))
     this.#network.heal()
     await Promise.all(this.#servers.map((server) => server.stop()))
     const failed = this.#servers.filter(({ failure }) => failure !== undefined)
@@ -229,7 +229,7 @@ export class EmbeddedCluster {
     throw new CoppiceError(message, { code: 'INTERNAL', outcome: 'unknown' })
   }
 
-  async #client<T extends Closable, O extends ConnectOptions>(
+  async #client<T extends Db | Clerk, O extends ConnectOptions>(
     name: string,
     options: O,
     open: (options: O, dial: Dial) => Promise<T>,
@@ -249,7 +249,7 @@ export class EmbeddedCluster {
       )
       // The cluster was closed just as the client connected.
       if (signal.aborted) await client.close()
-      else this.#clients.add(client)
+      else this.#clients.set(client, name)
       return client
     } catch (error) {
       this.#refuseClosed()

@@ -1,11 +1,17 @@
 // Skips time in an embedded cluster. The servers' own timers keep real time, so no lease ends and no failover follows.
 // Only the log's time, the servers' wall clock and the clocks by which clients judge their locks and caches move.
-import { CoppiceError, Deadline, type Clock, type Millis } from '@coppice/protocol'
+import { CoppiceError, Deadline, type Clock, type Index, type Millis, type NodeId } from '@coppice/protocol'
 import { nextTurn, setTimeout, systemClock, wallMs } from '@coppice/runtime'
 import type { Server } from './server.js'
 
 /** A commit in memory takes a few turns of the event loop. A longer wait polls with a timer. */
 const QUICK_TURNS = 20
+
+/** A primary that has committed and applied all its entries. */
+export interface IdlePrimary {
+  readonly id: NodeId
+  readonly nextIndex: Index
+}
 
 export class SkippedTime {
   #serversMs: Millis = 0
@@ -20,9 +26,14 @@ export class SkippedTime {
 
   /**
    * Stops at each time at which a state machine is due, so that a timer can set the next one. `groups` lists the
-   * replicas of each group. `check` throws if the skip must end.
+   * replicas of each group. `check` throws if the skip must end. Returns the primary of each group.
    */
-  async skip(ms: Millis, groups: readonly (readonly Server[])[], timeoutMs: Millis, check: () => void): Promise<void> {
+  async skip(
+    ms: Millis,
+    groups: readonly (readonly Server[])[],
+    timeoutMs: Millis,
+    check: () => void,
+  ): Promise<IdlePrimary[]> {
     const reach = (targets: readonly Millis[]) => idleTimesAt(targets, groups, timeoutMs, check)
     let times = await reach(groups.map(() => 0))
     this.#clientsMs += ms
@@ -37,6 +48,7 @@ export class SkippedTime {
         groups.forEach((replicas, i) => replicas.forEach((replica) => replica.running?.skipTime?.(targets[i]!)))
         times = await reach(targets)
       }
+      return times
     } finally {
       for (const listener of [...this.#jumpListeners]) listener()
     }
@@ -49,6 +61,9 @@ function clockAheadBy(skippedMs: () => Millis, listeners: Set<() => void>): Cloc
     latest: () => systemClock.latest() + skippedMs(),
     get doubtMs() {
       return systemClock.doubtMs + skippedMs()
+    },
+    get skippedMs() {
+      return skippedMs()
     },
     onJump(run) {
       const listener = (): void => run()
@@ -74,10 +89,10 @@ async function idleTimesAt(
     await (turn < QUICK_TURNS ? nextTurn() : new Promise<void>((resolve) => setTimeout(resolve, 1)))
     check()
     const times = groups.flatMap((replicas, i) => {
-      for (const { running } of replicas) {
+      for (const { id, running } of replicas) {
         const time = running?.idleTime?.()
         if (time === undefined) continue
-        if (time.loggedMs >= targets[i]!) return [time]
+        if (time.loggedMs >= targets[i]!) return [{ ...time, id }]
         // A new primary may have missed the skip.
         running!.skipTime!(targets[i]!)
       }

@@ -20,6 +20,8 @@ export interface Clock {
    * jump of a clock.
    */
   readonly doubtMs?: Millis
+  /** @internal The part of `doubtMs` that a test has skipped. Servers do not count it against client sessions. */
+  readonly skippedMs?: Millis
   /**
    * Calls `run` soon after a clock has jumped, and returns a function that unsubscribes. Timers are late by the time
    * that the host slept.

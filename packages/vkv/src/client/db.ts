@@ -1,5 +1,5 @@
 // One connection to a key-value group, with all features of the store, over any clerk.
-import { within, type Index } from '@coppice/protocol'
+import { within, type Index, type Millis } from '@coppice/protocol'
 import {
   drainOf,
   observed,
@@ -273,6 +273,11 @@ export class Db {
   /** Closes the connection, or waits for a drain that has begun. */
   async [Symbol.asyncDispose](): Promise<void> {
     await (this.#draining ?? this.close())
+  }
+
+  /** @internal For how long each of the connection's locks and sessions is certainly held. */
+  get heldMs(): Millis[] {
+    return [...heldResourcesOf(this.clerk).holds].map(({ leftMs }) => leftMs).filter((ms) => ms > 0)
   }
 
   /** The short form for logs, without keys, values or tokens. */

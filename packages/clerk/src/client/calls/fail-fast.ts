@@ -1,7 +1,8 @@
-// The option `failFast`: a call does not wait for a cluster that is out of reach. A write that has been sent keeps
+// The option `failFast`: a call does not wait for a cluster that cannot serve it. A write that has been sent keeps
 // waiting, because it may have been applied.
 import { CoppiceError } from '@coppice/protocol'
-import type { ClerkLike } from '../api.js'
+import type { CallKind, ClerkLike } from '../api.js'
+import type { Outage } from '../routing/outage.js'
 import type { Routing } from '../routing/routing.js'
 import type { Call } from './call.js'
 import type { OpenCalls } from './open-calls.js'
@@ -9,6 +10,7 @@ import type { OpenCalls } from './open-calls.js'
 interface FailFastPorts {
   readonly calls: OpenCalls
   readonly routing: Routing
+  readonly outage: Outage
   /** Schedules a call of `check`. */
   readonly schedule: () => void
   readonly fail: (call: Call, message: string) => void
@@ -16,8 +18,7 @@ interface FailFastPorts {
 
 export class FailFast {
   readonly #ports: FailFastPorts
-  /** The value tells whether a standby would do. */
-  readonly #listeners = new Map<(error: CoppiceError) => void, boolean>()
+  readonly #listeners = new Map<(error: CoppiceError) => void, CallKind>()
   /** False if no open call can fail fast, which spares `check` a scan. */
   #mayHaveCalls = false
 
@@ -25,14 +26,15 @@ export class FailFast {
     this.#ports = ports
   }
 
-  add(call: Call, kind: NonNullable<Call['failsFast']>): void {
+  add(call: Call, kind: CallKind): void {
+    this.#ports.outage.isWanted = true
     call.failsFast = kind
     this.#mayHaveCalls = true
     this.onChange()
   }
 
-  listen(listener: (error: CoppiceError) => void, isStale: boolean): () => void {
-    this.#listeners.set(listener, isStale)
+  listen(listener: (error: CoppiceError) => void, kind: CallKind): () => void {
+    this.#listeners.set(listener, kind)
     this.onChange()
     return () => void this.#listeners.delete(listener)
   }
@@ -43,33 +45,37 @@ export class FailFast {
 
   check(): void {
     if (!this.#isDue) return
-    const { calls, routing, fail } = this.#ports
-    const message = `no member of the group can be reached, and failFast is set; ${routing.describe()}`
-    const { hasStandby } = routing
+    const { calls, routing, outage, fail } = this.#ports
+    const { isUnreachable, hasStandby } = routing
+    const why = isUnreachable ? 'can be reached' : 'has been able to serve for longer than a failover takes'
+    const message = `no member of the group ${why}, and failFast is set; ${routing.describe()}`
+    const fails = { write: true, read: isUnreachable || outage.stopsReads, staleRead: isUnreachable && !hasStandby }
     this.#mayHaveCalls = false
     for (const call of calls.all()) {
       if (call.settled || call.failsFast === undefined || (call.failsFast === 'write' && call.attempts > 0)) continue
-      if (call.failsFast === 'staleRead' && hasStandby) this.#mayHaveCalls = true
-      else fail(call, message)
+      if (fails[call.failsFast]) fail(call, message)
+      else this.#mayHaveCalls = true
     }
-    for (const [listener, isStale] of this.#listeners) {
-      if ((isStale && hasStandby) || !this.#listeners.delete(listener)) continue
+    for (const [listener, kind] of this.#listeners) {
+      if (!fails[kind] || !this.#listeners.delete(listener)) continue
       listener(new CoppiceError(message, { code: 'UNAVAILABLE', outcome: 'not-applied', retryable: true }))
     }
   }
 
   get #isDue(): boolean {
-    return (this.#mayHaveCalls || this.#listeners.size > 0) && this.#ports.routing.isUnreachable
+    const { outage, routing } = this.#ports
+    return (this.#mayHaveCalls || this.#listeners.size > 0) && (outage.stopsWrites || routing.isUnreachable)
   }
 }
 
-/** @internal Settles like `work`, or like `otherwise` as soon as no member of the group can be reached. */
+/** @internal Settles like `work`, or like `otherwise` as soon as nobody can serve a call of this kind. */
 export function unlessUnreachable<T, Other = undefined>(
   clerk: ClerkLike,
   work: Promise<T>,
   otherwise?: (error: CoppiceError) => Other | Promise<Other>,
+  kind: CallKind = 'write',
 ): Promise<T | Other> {
   let cancel: (() => void) | undefined
-  const unreachable = new Promise<CoppiceError>((resolve) => (cancel = clerk.onUnreachable?.(resolve)))
+  const unreachable = new Promise<CoppiceError>((resolve) => (cancel = clerk.onUnreachable?.(resolve, kind)))
   return Promise.race([work, unreachable.then((error) => otherwise?.(error) as Other)]).finally(cancel)
 }

@@ -143,7 +143,13 @@ export class Reads implements CallOwner {
     this.#maybeRetryLater(now)
   }
 
-  onReplies(member: Member, message: ReadRepliesMessage): void {
+  isStale(call: Call): boolean {
+    return this.#lanes[call.lane]!.stale
+  }
+
+  /** Returns whether a linearizable read was answered. */
+  onReplies(member: Member, message: ReadRepliesMessage): boolean {
+    let isCurrent = false
     const { replies, epoch, minIndex, ageMs } = message
     this.#avoided.forgive(member.id)
     const { calls } = this.#ports
@@ -159,7 +165,10 @@ export class Reads implements CallOwner {
       if (call === undefined) continue
       this.#forget(call)
       // A stale read does not raise the minimum position of later reads.
-      if (!this.#lanes[call.lane]!.stale) this.saw(epoch, minIndex)
+      if (!this.isStale(call)) {
+        this.saw(epoch, minIndex)
+        isCurrent = true
+      }
       if (call.detailed) calls.succeed(call, { bytes: copyOut(buffer, start, at), ageMs, epoch, minIndex })
       else calls.answer(call, buffer, start, at)
     }
@@ -168,6 +177,7 @@ export class Reads implements CallOwner {
     this.#congestion.onCompleted(this.#ports.clock.now(), message.firstReadId + message.count - 1)
     this.#lastRefusal = ''
     if (this.#waiting) this.#ports.schedule()
+    return isCurrent
   }
 
   onRefused(member: Member, message: RefusedMessage): void {

@@ -29,6 +29,8 @@ export const TIMINGS = {
   pollMs: [40, 500],
   /** The wait for a config server before the next one is asked, and before the same one is asked again. */
   configServerMs: { next: 300, again: 1_000 },
+  /** The time that a failover may take once the failure is detected, including the election of a config leader. */
+  failoverMs: 2_000,
   /** For how long a replica's report of who the primary is overrides the configuration. */
   hintMs: 1_000,
   /** The least time between two questions for a standby, while stale calls go to the members. */

@@ -1,10 +1,13 @@
 // Tracks a session's contact with the cluster: its last confirmation, overdue replies, and the last rejection.
-import { backoffMs } from '@coppice/protocol'
-import type { Millis, RefusalReason } from '@coppice/protocol'
+import { backoffMs, latestOf } from '@coppice/protocol'
+import type { Clock, Millis, RefusalReason } from '@coppice/protocol'
 
 const MAX_SILENCE_DOUBLINGS = 3
 /** The fraction of the timeout after which the group may have replaced a frozen primary. */
 const SUSPICIOUS_PART = 1 / 3
+
+/** The time by which a clerk judges whether the cluster still knows its session. */
+export const sessionTimeOf = (clock: Clock): Millis => latestOf(clock) - (clock.skippedMs ?? 0)
 
 export class Contact {
   readonly #silenceMs: number
@@ -19,7 +22,7 @@ export class Contact {
   }
 
   /**
-   * The local time (from `latestOf`) at which the cluster last confirmed that it knows this session. The session counts
+   * The local time (from `sessionTimeOf`) at which the cluster last confirmed that it knows this session. The session counts
    * as expired when 80% of its TTL has passed since then.
    */
   get provenAt(): Millis {

@@ -1,5 +1,5 @@
 // The receiving half of a session (PROTOCOL 6). It handles replies, registration, rejections, timeouts and expiry.
-import { backoffMs, DecodeError, latestOf, readU32, REPLY_FORGOTTEN, REPLY_OK, REPLY_SKIPPED } from '@coppice/protocol'
+import { backoffMs, DecodeError, readU32, REPLY_FORGOTTEN, REPLY_OK, REPLY_SKIPPED } from '@coppice/protocol'
 import type {
   ErrorCode,
   Millis,
@@ -14,7 +14,7 @@ import { failure } from '../calls/failures.js'
 import type { Resolution } from '../api.js'
 import type { Member } from '../routing/members.js'
 import { copyOut } from '../calls/run-builder.js'
-import type { Contact } from './contact.js'
+import { sessionTimeOf, type Contact } from './contact.js'
 import type { Markers } from './markers.js'
 import type { Registration } from './registration.js'
 import type { RequestWindow } from './window.js'
@@ -134,7 +134,7 @@ export class SessionAnswers {
     const { routing, schedule } = this.#ports
     const ttlMs = routing.configuration?.params.clerkTtlMs ?? Infinity
     const owes = this.#registration.clerkId !== 0 && this.#window.size > 0
-    if (owes && latestOf(this.#ports.clock) - this.#contact.provenAt > ttlMs * CONTACT_PART) {
+    if (owes && sessionTimeOf(this.#ports.clock) - this.#contact.provenAt > ttlMs * CONTACT_PART) {
       this.#expire(
         Infinity,
         'the client was out of contact for so long that the cluster may have removed its client session',
@@ -169,7 +169,7 @@ export class SessionAnswers {
   }
 
   #progress(member: Member): void {
-    this.#contact.onAnswer(this.#ports.clock.now(), latestOf(this.#ports.clock))
+    this.#contact.onAnswer(this.#ports.clock.now(), sessionTimeOf(this.#ports.clock))
     this.#overloads = 0
     this.#ports.routing.onProgress(member)
   }

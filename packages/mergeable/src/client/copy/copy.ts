@@ -125,8 +125,8 @@ export class Copy<View = unknown, Draft = unknown> {
    * Yields the current view, and then the new view after every change of the copy, whether an edit, a sync or anything
    * else has caused it. Changes that occur while the consumer is busy are reported together, by the newest view. It
    * pulls whenever the key changes in the store, continues through network failures, and also yields when `isRestored`
-   * changes. It does not send edits; only `sync` does. It ends without an error when `signal` aborts or the
-   * workspace is closed.
+   * changes. It does not send edits; only `sync` does. It ends without an error when `signal` aborts, the
+   * workspace is closed, or its `Db` is drained.
    */
   live(options: { readonly signal?: CallSignal | undefined } = {}): AsyncGenerator<View, void, undefined> {
     const views = this.#host.live(this.#entry, options.signal) as AsyncGenerator<View, void, undefined>

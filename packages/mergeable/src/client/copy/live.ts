@@ -37,10 +37,22 @@ interface Following {
  * Yields the present view, and then the newest view whenever the copy differs from the view that was yielded last. It
  * observes the copy and not the store, so the cause of a change does not matter.
  */
-export async function* follow(
+export function follow(
   following: Following,
   entry: CopyEntry,
   signal: CallSignal | undefined,
+): AsyncGenerator<unknown, void, undefined> {
+  // A drain waits for the body of a `for await` loop. A program that calls `next` by hand may never come back.
+  let isLoop = false
+  const views = viewsOf(following, entry, signal, () => (isLoop ? following.connection.joinDrain() : undefined))
+  return Object.assign(views, { [Symbol.asyncIterator]: () => ((isLoop = true), views) })
+}
+
+async function* viewsOf(
+  following: Following,
+  entry: CopyEntry,
+  signal: CallSignal | undefined,
+  enterBody: () => (() => void) | undefined,
 ): AsyncGenerator<unknown, void, undefined> {
   const snapshot = () => ({ type: entry.type, value: latestOf(entry.state).value, isLost: entry.state.base.isLost })
   let shown: ReturnType<typeof snapshot> | undefined
@@ -49,8 +61,11 @@ export async function* follow(
   let failure: { readonly error: unknown } | undefined
   const stop = new StopSignal()
   const pulls = pullOnChange(following, entry, stop)
-  const ends = [checkedSignal(signal), following.closing]
+  const draining = new StopSignal()
+  const ends = [checkedSignal(signal), following.closing, draining]
   const subscriptions = ends.map((end) => onAbort(end, () => (stop.abort(), wake())))
+  subscriptions.push(following.connection.onDrain(() => draining.abort()))
+  let leaveBody: (() => void) | undefined
   const stopObserving = following.state.observe(entry, () => wake())
   try {
     do {
@@ -61,7 +76,9 @@ export async function* follow(
         !now.type.equals(now.value, shown.value)
       ) {
         shown = now
+        leaveBody = enterBody()
         yield now.type.view(now.value)
+        leaveBody?.()
         continue
       }
       if (failure !== undefined) throw failure.error
@@ -76,6 +93,7 @@ export async function* follow(
       await new Promise<void>((resolve) => (wake = resolve))
     } while (!ends.some((end) => end?.aborted))
   } finally {
+    leaveBody?.()
     for (const stopListening of subscriptions) stopListening()
     stopObserving()
     stop.abort()

@@ -45,6 +45,19 @@ export class Connection {
     return kv.bytes.watch(key, { exact: true, withoutValues: true, signal: call.signal })
   }
 
+  /** Calls `stop` once the application's store is draining. Returns a function that cancels the call. */
+  onDrain(stop: () => void): () => void {
+    if (this.#given?.state === 'draining') stop()
+    return this.#given?.onState?.((state) => state === 'draining' && stop()) ?? (() => undefined)
+  }
+
+  /** Makes a drain of the application's store wait until the returned function is called. */
+  joinDrain(): () => void {
+    let leave = (): void => undefined
+    this.#given?.waitUntil?.(new Promise((resolve) => (leave = resolve)))
+    return leave
+  }
+
   /**
    * Handles a failed call, and replaces the connection if the cluster's id has changed. Returns true if the call can be
    * retried on a new connection. `generation` is the value that `this.generation` had when the call began.

@@ -41,6 +41,12 @@ export interface MergeStore {
       ): AsyncIterable<StoreEvent>
     }
   }
+  /** `draining` ends the `live` loops of the copies. */
+  readonly state?: string
+  /** Calls `listener` with each new state. Returns a function that ends the calls. */
+  onState?(listener: (state: string) => void): () => void
+  /** Makes a drain of the store wait for `work`. */
+  waitUntil?(work: Promise<void>): unknown
   /** Opens another connection to the same address. A workspace calls it after the cluster was restored. */
   readonly reconnect?: (() => Promise<ClosableStore>) | undefined
 }

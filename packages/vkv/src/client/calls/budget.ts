@@ -9,7 +9,7 @@ import {
   type Epoch,
   type Duration,
 } from '@coppice/protocol'
-import { unlessUnreachable, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
+import { unlessUnreachable, type CallKind, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
 import { durationMs } from './duration.js'
 import { invalid, kindOf } from '../values/codecs.js'
 import type { KvPorts } from '../ports.js'
@@ -20,7 +20,7 @@ export interface Options {
   /** The timeout of the whole call, including connecting and retries. Default: the connection's timeout (10 s). */
   readonly timeout?: Duration | undefined
   /**
-   * If true, the call fails at once with UNAVAILABLE while no member of the group can be reached, unless its write has
+   * If true, the call fails at once with UNAVAILABLE while no member of the group can serve it, unless its write has
    * already been sent. Default: the connection's option, or false.
    */
   readonly failFast?: boolean | undefined
@@ -93,7 +93,7 @@ export class Budget {
    * Waits for work that is shared with other calls. If this call is aborted or times out first, rejects with ABORTED or
    * TIMEOUT (with `failFast`, also UNAVAILABLE), and the work continues.
    */
-  within<T>(work: Promise<T>, what: string): Promise<T> {
+  within<T>(work: Promise<T>, what: string, kind: CallKind = 'write'): Promise<T> {
     // If this caller gives up, a later failure of the work must not be an unhandled rejection.
     work.catch(() => undefined)
     const fail = (cause: 'timeout' | 'abort'): never => {
@@ -102,7 +102,7 @@ export class Budget {
     try {
       if (this.signal?.aborted === true) fail('abort')
       const waiting = within(this.#clerk.clock, this.next(what).timeoutMs!, work, fail, this.signal)
-      return this.failFast ? unlessUnreachable(this.#clerk, waiting, (error) => Promise.reject(error)) : waiting
+      return this.failFast ? unlessUnreachable(this.#clerk, waiting, (error) => Promise.reject(error), kind) : waiting
     } catch (error) {
       return Promise.reject(error as Error)
     }
@@ -133,6 +133,13 @@ export function aborted(
   const epoch = clerk.configuration?.epoch
   const details = { code: 'ABORTED', outcome: 'not-applied', attempts, epoch, cause: signal?.reason } as const
   return new CoppiceError(`${what}: aborted`, details)
+}
+
+/** Returns a function that throws ABORTED once the signal is aborted. A loop calls it before each item of a page. */
+export function abortCheck(clerk: ClerkLike, options: Options | undefined, what: string): () => void {
+  return () => {
+    if (options?.signal?.aborted === true) throw aborted(clerk, options.signal, what, 0)
+  }
 }
 
 /** Waits for `ms`, or rejects with an AbortError when the signal is aborted. The error reports `attempts`. */

@@ -25,6 +25,8 @@ export function heldResourcesOf(clerk: ClerkLike): HeldResources {
 export class HeldResources {
   /** The locks and permits that the application has yet to release. */
   readonly locks = new WorkCount()
+  /** The locks and sessions that have not ended. */
+  readonly holds = new Set<{ readonly leftMs: Millis }>()
   readonly #all = new Set<GiveBack>()
   #closed: Promise<void> | undefined
 
@@ -89,7 +91,7 @@ export async function tryToFree(clerk: ClerkLike, send: Send): Promise<void> {
 /** Gives up a resource that is no longer valid, but that the store may still have. A connected client waits briefly. */
 export async function giveUpDoubtful(clerk: ClerkLike, send: Send): Promise<void> {
   const answer = tryToFree(clerk, send)
-  if (clerk.state !== 'reconnecting') await within(clerk.clock, FAREWELL_MS, answer)
+  if (clerk.state !== 'reconnecting') await unlessUnreachable(clerk, within(clerk.clock, FAREWELL_MS, answer))
 }
 
 /**

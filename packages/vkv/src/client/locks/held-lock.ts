@@ -69,6 +69,7 @@ export class HeldLock {
   /** Ends this lock's part in a drain of the connection. */
   #leaveDrain: () => void
   #renewing = false
+  #hasJumped = false
   /** Whether the lock was handed over to another process, which keeps using the same owner id and fencing token. */
   #detached = false
   /** Whether `release` was called while the lock was held. A failed release can then be retried. */
@@ -102,7 +103,7 @@ export class HeldLock {
       late: () => this.#lose('it could not be renewed in time'),
       suspension: () => new CoppiceError(`${holding.what} is suspended: it could not be renewed in time`, LOST),
       failed: (error: CoppiceError) => this.#fail(error),
-      hurry: () => this.#renewIn(0),
+      hurry: () => this.#renewAtOnce(),
       resumedUnobserved: () => this.#awaitUse(),
     }
     this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safe(holding.ttlMs))
@@ -330,6 +331,14 @@ export class HeldLock {
     this.#cancelUnused = undefined
   }
 
+  /** A renewal in flight was sent before the clock jumped, so another must follow it. */
+  #renewAtOnce(): void {
+    this.#hasJumped = this.#renewing
+    if (this.#renewing) return
+    this.#cancelRenewal()
+    void this.#renew()
+  }
+
   #renewIn(ms: Millis): void {
     if (this.#renewing || this.#hold.state === 'ended') return
     this.#cancelRenewal()
@@ -368,7 +377,8 @@ export class HeldLock {
     } finally {
       this.#renewing = false
     }
-    this.#renewIn(nextMs)
+    if (this.#hasJumped) this.#renewAtOnce()
+    else this.#renewIn(nextMs)
   }
 
   #safe(ttlMs: Millis): Millis {

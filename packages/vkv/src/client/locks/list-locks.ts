@@ -3,7 +3,7 @@ import { copyOf, EMPTY_BYTES, utf8Of } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.js'
 import { decodeRangeReply, type RangeEntry } from '../../core/wire/replies/replies.js'
-import { Budget, type Options } from '../calls/budget.js'
+import { abortCheck, Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { KvPorts } from '../ports.js'
 import { lockInfoOf, withSemaphores, type LockInfo } from './lock-info.js'
@@ -30,7 +30,11 @@ export async function* listLocks(
   const prefix = options.prefix === undefined ? EMPTY_BYTES : utf8Of(options.prefix, 'prefix', ports.text)
   const read = (query: Uint8Array) => clerk.read(query, new Budget(clerk, ports, options).next('locks'))
   const locks = readLocks(read, prefix, (entry) => lockInfoOf(entry, ports.text))
-  yield* options.semaphores === true ? withSemaphores(locks, options.prefix) : locks
+  const check = abortCheck(clerk, options, 'locks')
+  for await (const lock of options.semaphores === true ? withSemaphores(locks, options.prefix) : locks) {
+    check()
+    yield lock
+  }
 }
 
 /** Reads the records of the locks with a prefix, one page at a time. */

@@ -20,6 +20,8 @@ export interface Patience {
   readonly signal: AbortSignalLike | undefined
   /** Aborted when the waiter's session has ended, which removes the waiter from the lock's queue. */
   readonly lapsed: AbortSignalLike
+  /** Whether an outage ends the wait. */
+  readonly failFast: boolean
   /** Calls made so far, for the error. */
   readonly attempts: number
 }
@@ -47,7 +49,7 @@ export function grantOf(
       if (done) return
       done = true
       cancel()
-      for (const stopListening of listened) stopListening()
+      for (const stopListening of listened) stopListening?.()
       release?.()
       // `watch` is still undefined here if the watch ended synchronously, inside the call that starts it.
       watch?.close()
@@ -56,7 +58,8 @@ export function grantOf(
     const onAbort = (): void => finish(() => reject(aborted(clerk, signal, holding.what, patience.attempts)))
     const onLapsed = (): void => finish(() => resolve(undefined))
     const cancel = clerk.clock.after(Math.max(0, patience.until - clerk.clock.now()), onLapsed)
-    const listened = [whenAborted(signal, onAbort), whenAborted(lapsed, onLapsed)]
+    const listened: ((() => void) | undefined)[] = [whenAborted(signal, onAbort), whenAborted(lapsed, onLapsed)]
+    if (patience.failFast) listened.push(clerk.onUnreachable?.((error) => finish(() => reject(error)), 'write'))
     const topic = new Writer(3 + holding.lock.length + holding.owner.length)
     writeLockTopic(topic, holding.lock, holding.owner)
     let watch: WatchHandle | undefined = undefined

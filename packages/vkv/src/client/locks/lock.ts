@@ -126,6 +126,8 @@ class Attempt {
   #session: Index = 0
   /** Whether the store may have recorded this attempt, either as the lock's holder or as a waiter in its queue. */
   #unsure = false
+  /** Whether the latest attempt has waited in the queue until its session ended. The next one then needs no pause. */
+  #hasLostPlace = false
 
   constructor(clerk: ClerkLike, ports: KvPorts, holding: LockRequest, options: LockOptions, waitMs: Millis) {
     this.#clerk = clerk
@@ -158,7 +160,7 @@ class Attempt {
         turn?.hold()
         if (this.#held.closing) continue
         const pauseMs = this.#failures.pauseMs(this.#clerk.random)
-        await this.#budget.pause(Math.min(pauseMs, this.#left()), this.#holding.what)
+        if (!this.#hasLostPlace) await this.#budget.pause(Math.min(pauseMs, this.#left()), this.#holding.what)
         if (this.#left() <= 0) throw this.#busy()
       }
     } catch (error) {
@@ -175,6 +177,7 @@ class Attempt {
   /** Makes one attempt. Returns undefined after a transient error too, unless the call does not wait. */
   async #try(session: () => Promise<Index>): Promise<HeldLock | undefined> {
     let id: Index | undefined
+    this.#hasLostPlace = false
     try {
       id = await session()
       return await this.#ask(id)
@@ -216,9 +219,10 @@ class Attempt {
         return this.#hold(reply.fence, reply.taken, sentAt)
       case 'queued': {
         const until = Math.min(this.#waitUntil, this.#budget.deadline.at)
-        const { signal, attempts } = this.#budget
-        const patience = { until, signal, lapsed: this.#waiting.lapsed, attempts }
+        const { signal, attempts, failFast } = this.#budget
+        const patience = { until, signal, lapsed: this.#waiting.lapsed, attempts, failFast }
         const grant = await grantOf(this.#clerk, this.#ports, this.#holding, reply.index + 1, patience)
+        this.#hasLostPlace = grant === undefined && patience.lapsed.aborted
         return grant === undefined ? undefined : this.#confirm(grant)
       }
       case 'busy':

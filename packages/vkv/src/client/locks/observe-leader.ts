@@ -135,7 +135,7 @@ class News {
       this.#unreachable = error
       this.#wake()
     }
-    const cancelFailFast = failFast ? clerk.onUnreachable?.(onUnreachable) : undefined
+    const cancelFailFast = failFast ? clerk.onUnreachable?.(onUnreachable, 'read') : undefined
     this.#cancelLate = () => {
       cancelTimeout()
       cancelFailFast?.()

@@ -16,6 +16,8 @@ export interface IdleTime {
   readonly loggedMs: Millis
   /** When the state machine needs its next tick, or Infinity. */
   readonly dueMs: Millis
+  /** The index of the next entry. */
+  readonly nextIndex: number
 }
 
 export class MachineTime implements Task {
@@ -76,7 +78,7 @@ export class MachineTime implements Task {
     const { due, log, role, state, time } = this.#s
     const isBusy = due.any || role.commitIndex < log.nextIndex || this.#trouble.logAt < Infinity
     if (isBusy || !this.#proposer.mayPropose) return undefined
-    return { nowMs: time.elapsedMs, loggedMs: log.elapsedMs, dueMs: state.machineDueAt }
+    return { nowMs: time.elapsedMs, loggedMs: log.elapsedMs, dueMs: state.machineDueAt, nextIndex: log.nextIndex }
   }
 
   /** Moves the log's time forward, and logs an entry so that the next primary continues from there. */
