@@ -65,9 +65,10 @@ function read(
 test('frames that are cut anywhere are read unchanged', () => {
   const random = new Prng(7)
   const lengths = [0, 1, 2, 125, 126, 127, 300, 5_000, 65_535, 65_536, MAX_FRAME_BYTES]
-  for (const masked of [true, false]) {
+  for (const mask of [undefined, [0, 0, 0, 0], [1, 0x80, 7, 0xff]] as const) {
+    const masked = mask !== undefined
     const payloads = lengths.map(payloadOf)
-    const bytes = concat(payloads.map((each) => frame(BINARY, each, masked ? [0, 0, 0, 0] : undefined)))
+    const bytes = concat(payloads.map((each) => frame(BINARY, each, mask)))
     const expected = payloads.map(hashOf)
     for (let run = 0; run < 60; run++) {
       const cuts = Array.from({ length: 1 + random.int(200) }, () => random.int(bytes.length))
@@ -80,7 +81,7 @@ test('frames that are cut anywhere are read unchanged', () => {
 
 test('small frames that arrive byte by byte are read unchanged', () => {
   const payloads = [0, 1, 125, 126, 200].map(payloadOf)
-  const bytes = concat(payloads.map((each) => frame(BINARY, each, [0, 0, 0, 0])))
+  const bytes = concat(payloads.map((each) => frame(BINARY, each, [9, 0, 200, 3])))
   const { frames } = read(true, bytes, [...bytes.keys()])
   expect(frames).toEqual(payloads)
 })

@@ -81,6 +81,8 @@ function connectBy({ trust, reach }: HttpWay): Connect {
   return trust === undefined ? plainConnect : (address) => secureConnect(address, trust)
 }
 
-function shownOn({ token }: HttpWay): Record<string, string> {
-  return token === undefined ? {} : { authorization: `Bearer ${token}` }
+/** A token is never sent without TLS. An open cluster needs none, and a secured one then asks for TLS. */
+function shownOn(way: HttpWay): Record<string, string> {
+  const { token } = way
+  return token === undefined || connectBy(way) === plainConnect ? {} : { authorization: `Bearer ${token}` }
 }

@@ -58,6 +58,10 @@ class PageChannel implements Channel {
     socket.onclose = ({ code, reason }) => this.#end(code, reason)
   }
 
+  get isPlaintext(): boolean {
+    return !this.secure
+  }
+
   get bufferedBytes(): number {
     return this.#socket.bufferedAmount
   }

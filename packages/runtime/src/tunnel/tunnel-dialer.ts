@@ -132,6 +132,10 @@ class DeferredChannel implements Channel {
     if (this.#inner !== undefined) this.#inner.owner = owner
   }
 
+  get isPlaintext(): boolean | undefined {
+    return this.#inner?.isPlaintext
+  }
+
   get secure(): boolean | undefined {
     return this.#inner?.secure
   }

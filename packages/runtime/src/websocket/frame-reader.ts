@@ -1,10 +1,11 @@
 // Reads whole binary frames directly from a socket after the library ws has completed the handshake. At the first frame
 // that is malformed or of any other kind, the reader passes that frame and all later bytes to ws, which implements the
 // full protocol.
-import { MAX_FRAME_BYTES } from '@coppice/protocol'
+import { MAX_FRAME_BYTES, readU32 } from '@coppice/protocol'
 import { joined } from '../process/concat-bytes.js'
 import { uninitialized } from '../process/node-bytes.js'
 import { BINARY_WHOLE, LENGTH_16, LENGTH_64, MASK_BYTES, MASKED } from './frame-writer.js'
+import { applyMask } from './mask.js'
 
 /**
  * Frames of this size or more are assembled in reused memory, because allocating new memory for them would cost more
@@ -33,6 +34,8 @@ export class FrameReader {
   /** A partially received frame: its buffer, and the number of bytes received. */
   #whole: Uint8Array | undefined
   #have = 0
+  /** The masking key of the current frame. */
+  #mask = 0
   /** The start of a frame header that was split between two reads. */
   #head: Uint8Array | undefined
   /** True once the reader has met a frame that it does not handle. All further bytes then go to the library ws. */
@@ -62,7 +65,7 @@ export class FrameReader {
   }
 
   /**
-   * Processes the bytes of one socket read. The caller may overwrite the bytes after this method returns. `mayGoOn` is
+   * Processes the bytes of one socket read, and unmasks them in place. The caller may overwrite the bytes after this method returns. `mayGoOn` is
    * asked between two frames. Returns the number of trailing bytes that were left unread because it said no.
    */
   push(read: Uint8Array, mayGoOn?: () => boolean): number {
@@ -115,14 +118,12 @@ export class FrameReader {
     if (length > MAX_FRAME_BYTES) return this.#giveUp(at)
     if (this.#masked) {
       if (left < headBytes + MASK_BYTES) return at
-      const mask = at + headBytes
+      this.#mask = readU32(bytes, at + headBytes) | 0
       headBytes += MASK_BYTES
-      // Only an all-zero mask is handled here, because it leaves the payload unchanged.
-      const isZero = bytes[mask] === 0 && bytes[mask + 1] === 0 && bytes[mask + 2] === 0 && bytes[mask + 3] === 0
-      if (!isZero) return this.#giveUp(at)
     }
     const start = at + headBytes
     if (length <= bytes.length - start) {
+      applyMask(bytes, start, start + length, this.#mask)
       this.#onFrame(bytes.subarray(start, start + length))
       return start + length
     }
@@ -142,6 +143,7 @@ export class FrameReader {
     this.#have += n
     if (this.#have === whole.length) {
       this.#whole = undefined
+      applyMask(whole, 0, whole.length, this.#mask)
       this.#onFrame(whole)
       giveBack(whole)
     }

@@ -1,4 +1,4 @@
-// The WebSocket settings of both ends: limits, no masking work, no compression, and close reasons.
+// The WebSocket settings of both ends: limits, no compression, and close reasons.
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { WebSocket, type ClientOptions } from './ws.js'
 import { CLOSE_NORMAL, CLOSE_TOO_BIG, shortReason } from '../link/close-codes.js'
@@ -34,7 +34,4 @@ export const SOCKET_LIMITS = {
 export const CLIENT_OPTIONS: ClientOptions = {
   ...SOCKET_LIMITS,
   ...{ lookup },
-  // An all-zero mask lets the library ws skip masking at both ends. This is safe because masks only protect proxies
-  // from hostile scripts in browsers, and this code does not run in a browser.
-  generateMask: (mask) => void mask.fill(0),
 }

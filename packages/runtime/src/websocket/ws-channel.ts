@@ -8,6 +8,7 @@ import type { Connect } from '../http/client.js'
 import type { Channel, ChannelOwner } from '../link/channel.js'
 import type { FrameReader } from './frame-reader.js'
 import { writeFrame } from './frame-writer.js'
+import { randomMask } from './mask.js'
 import type { PacedReads } from '../time/paced-reads.js'
 import { plain } from '../process/node-bytes.js'
 import type { TLSSocket } from '../process/node-types.js'
@@ -69,6 +70,10 @@ export class WsChannel implements Channel {
     return this.#socket !== undefined && proofOf(this.#socket) !== undefined
   }
 
+  get isPlaintext(): boolean {
+    return (this.#socket as TLSSocket | undefined)?.encrypted !== true
+  }
+
   get peer(): CertificateName | undefined {
     return this.#socket === undefined ? undefined : proofOf(this.#socket)?.name
   }
@@ -107,7 +112,7 @@ export class WsChannel implements Channel {
 
   send(frame: Uint8Array, sent?: () => void): void {
     // Once the closing handshake has begun, ws drops the frame, and counts it as buffered so that the sender stops.
-    if (this.#ws.readyState === CoppiceSocket.OPEN) writeFrame(this.#socket!, this.#isDialed, frame, sent)
+    if (this.#ws.readyState === CoppiceSocket.OPEN) writeFrame(this.#socket!, this.#nextMask(), frame, sent)
     else this.#ws.send(frame, BINARY, sent)
   }
 
@@ -133,6 +138,12 @@ export class WsChannel implements Channel {
 
   cut(): void {
     this.#ws.terminate()
+  }
+
+  /** No proxy can read the inside of TLS, so a key of 0 saves the work of masking there. */
+  #nextMask(): number | undefined {
+    if (!this.#isDialed) return undefined
+    return this.isPlaintext ? randomMask() : 0
   }
 
   #begin(socket: Socket, accepted: boolean): void {
