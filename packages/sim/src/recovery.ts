@@ -3,7 +3,7 @@
 // cluster's history.
 import { DEFAULT_GROUP, NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { Epoch, Index } from '@coppice/protocol'
-import { claimOf, firstIndexAbove, firstIndexAfter, type StoreContent, type SurvivorClaim } from '@coppice/replica'
+import { claimOf, firstIndexAbove, type StoreContent, type SurvivorClaim } from '@coppice/replica'
 import { checkHistory, type Operation } from './checker/index.js'
 import type { Cluster, SimPorts } from './cluster.js'
 import { found, stateIn } from './hosts/rebuild.js'
@@ -68,7 +68,7 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
   if (disaster === undefined || !before.ok) return { violation: before.violation, standing: undefined, lossless: false }
   const { store, claim, lastEpoch, highestIndex } = disaster
   const lossless = claim.standing === 'member' && claim.completeThrough >= lastEpoch
-  const start = (claim.standing === 'member' ? firstIndexAfter : firstIndexAbove)(store.end, RECOVERED_AT_MS, 0)!
+  const start = firstIndexAbove(store.end, RECOVERED_AT_MS, 0)!
   const verify = async (script: Script): Promise<void> => {
     check(start > highestIndex, 'I12', () => `the new log starts at ${start}, and the old one reached ${highestIndex}`)
     await script.until(() => script.members.length === script.c.plan.wanted)

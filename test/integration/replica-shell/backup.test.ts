@@ -13,7 +13,8 @@ import {
 } from '@coppice/replica/server'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { firstIndexAbove, firstIndexAfter } from '../../../packages/replica/src/core/storage/restored.js'
+import fc from '../../unit/seeded-fast-check.js'
+import { firstIndexAbove } from '../../../packages/replica/src/core/storage/restored.js'
 import { BLOCK_HEAD, encodeBlock, firstLine } from '../../../packages/replica/src/shell/backup/blocks.js'
 import { takeBackup } from '../../../packages/replica/src/shell/backup/take-backup.js'
 import { pause } from '../../kit/index.mjs'
@@ -197,25 +198,27 @@ test('an interrupted restore cannot be opened until it is repeated', async () =>
   expect(readdirSync(dataDir)).not.toContain('restoring')
 })
 
-test('the first index of a restore exceeds all earlier ones, also for a repeated restore', () => {
-  const now = Date.parse('2027-03-01')
-  const first = firstIndexAbove(1_000, now, 0.5)!
-  expect(first).toBeGreaterThan(2 ** 44)
-  // A minute later, after 100,000 writes.
-  expect(firstIndexAbove(1_000, now + 60_000, 0)!).toBeGreaterThan(first + 100_000)
-  // What was restored is backed up and restored.
-  expect(firstIndexAbove(first + 9, now, 0)!).toBeGreaterThan(2 ** 45)
-  expect(firstIndexAbove(Number.MAX_SAFE_INTEGER, now, 0)).toBeUndefined()
+test('the first index of a restore exceeds all earlier indexes, whichever backup it restores', () => {
+  const step = fc.record({ backup: fc.nat(), ms: fc.integer({ min: 10, max: 2e10 }), perMs: fc.nat(1_000) })
+  // The first cluster may have been restored by an older release.
+  const property = fc.property(fc.nat(63), fc.array(step, { maxLength: 30 }), (life, steps) => {
+    const ends = [1_000, life * 2 ** 44 + 2 ** 40]
+    let now = Date.parse('2027-03-01')
+    for (const { backup, ms, perMs } of steps) {
+      const first = firstIndexAbove(ends[backup % ends.length]!, now, (backup % 100) / 100)!
+      expect(first).toBeGreaterThan(Math.max(...ends))
+      ends.push(first + ms * perMs)
+      now += ms
+    }
+  })
+  fc.assert(property)
 })
 
-test('the first index of a recovery stays in its range while there is space, and below a later restore', () => {
-  const now = Date.parse('2027-01-01T00:00:00Z')
-  const recovered = firstIndexAfter(1_000, now, 0)!
-  expect(recovered).toBeGreaterThan(2 ** 32)
-  expect(firstIndexAfter(recovered, now, 0)).toBe(recovered + 2 ** 32)
-  expect(recovered).toBeLessThan(2 ** 44)
-  expect(firstIndexAbove(1_000, now, 0)).toBeGreaterThan(recovered)
-  expect(firstIndexAfter(2 ** 44 - 5, now, 0)).toBeGreaterThan(2 ** 44)
+test('with a wrong clock, the first index of a restore is still far above its backup', () => {
+  const first = firstIndexAbove(1_000, Date.parse('2028-03-01'), 0)!
+  for (const wrong of ['1970-01-01', '2027-03-01', '2200-01-01'])
+    expect(firstIndexAbove(first, Date.parse(wrong), 0)).toBeGreaterThan(first + 2 ** 40)
+  expect(firstIndexAbove(Number.MAX_SAFE_INTEGER, Date.parse('2027-03-01'), 0)).toBeUndefined()
 })
 
 /** A file of format 2 with the groups `main` and `orders`. */

@@ -1,9 +1,13 @@
 // Tokens, the audit log and CA rotation, on a secured cluster of one host with two groups.
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { createConnection, createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { STREAM_CACHES, topicOfHolder } from '../../../packages/vkv/src/core/wire/changes.js'
 import { COMMAND, type Ran, runCommand } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
@@ -136,6 +140,58 @@ test('a team reaches its quota alone, and the operator sees who uses what', asyn
   await logs.kv.put('logs/2', '')
   expect([await admin.quotas.delete('logs/'), await admin.quotas.delete('logs/')]).toEqual([true, false])
   await Promise.all([logs.kv.delete('logs/2'), shop.kv.delete('web/1')])
+})
+
+test("a token receives no change of another team's cache that names a key outside its prefixes", async () => {
+  const teamOf = async (name: string) => {
+    const token = await operator('token', 'create', name, '--scope', 'read,write', '--prefix', `${name}/`)
+    const db = await connect(printed.url, { token, timeout: '60s' })
+    onTestFinished(() => db.close())
+    return db
+  }
+  const [carts, spy] = [await teamOf('carts'), await teamOf('spy')]
+  const operators = await connect(printed.url, { token: printed.appToken, timeout: '60s' })
+  onTestFinished(() => operators.close())
+  // The cache has a key of each team, so the second event shows that the first was left out.
+  const keys = ['carts/secret', 'spy/own']
+  const { version } = await operators.kv.put('carts/first', '')
+  const cache = operators.cached({ lease: '30s' })
+  for (const key of keys) await cache.get(key)
+  const { version: last } = await operators.kv.put('carts/last', '')
+  const seenBy = (db: Db): string[] => {
+    const seen: string[] = []
+    for (let id = version + 1; id < last; id++)
+      db.clerk.watch(
+        { stream: STREAM_CACHES, topic: topicOfHolder(id), exact: true, from: id + 1 },
+        { changes: (batch) => void seen.push(...batch.map(({ payload }) => `${Buffer.from(payload)}`)), end() {} },
+      )
+    return seen
+  }
+  const seen = [seenBy(carts), seenBy(spy)]
+  for (const key of keys) await operators.kv.put(key, 'changed')
+  await expect.poll(() => seen).toEqual([['carts/secret'], ['spy/own']])
+})
+
+test('neither the SDK nor the command sends a token without TLS', async () => {
+  const sent: Buffer[][] = []
+  const forwarder = createServer((client) => {
+    const [server, chunks] = [createConnection(Number(listen.split(':')[1]), '127.0.0.1'), [] as Buffer[]]
+    sent.push(chunks)
+    client.on('data', (chunk: Buffer) => chunks.push(chunk))
+    pipeline(client, server, client, () => undefined)
+  })
+  await once(forwarder.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void forwarder.close())
+  const address = `127.0.0.1:${(forwarder.address() as AddressInfo).port}`
+  const { token } = printed
+  await expect(connect(`coppice://${address}`, { token, timeout: '60s' })).rejects.toThrow(/TLS/)
+  for (const args of [['status'], ['backup', join(host.dataDir, 'never.backup'), '--from', address]]) {
+    const env = { COPPICE_CONFIG: address, COPPICE_TOKEN: token }
+    expect(await runCommand([...args, '--timeout', '60s'], { env })).toMatchObject({
+      err: expect.stringContaining('TLS'),
+    })
+  }
+  for (const chunks of sent) expect(Buffer.concat(chunks).includes(token)).toBe(false)
 })
 
 test('a token for several groups is rotated and revoked in all, and another token of that name is kept', async () => {

@@ -155,7 +155,7 @@ test('calls with large replies run only as far as their replies fit', () => {
   ])
 })
 
-test('a call of a restored group does not get a reply from before the restore', () => {
+test.each(['an older release', 'this release'])('a call after a restore by %s gets no earlier reply', (by) => {
   const there = hosted(bank)
   const heardOf = (here: ReturnType<typeof hosted>) => {
     deliver(here, there)
@@ -172,7 +172,9 @@ test('a call of a restored group does not get a reply from before the restore', 
     [1, 5, 3],
     [1.5, 6, 4],
   ] as const) {
-    const restored = hosted(shop, { from: backup, index: life * INDEXES_OF_A_LIFE })
+    const isOlder = by === 'an older release'
+    const restored = hosted(shop, { from: backup, index: life * (isOlder ? INDEXES_OF_A_LIFE : 1_000) })
+    if (!isOlder) restored.restored(first.index, false)
     restored.do('buy', price)
     expect(heardOf(restored)).toEqual([
       [1, 1],
@@ -180,6 +182,18 @@ test('a call of a restored group does not get a reply from before the restore', 
     ])
   }
   expect(there.state.paid).toEqual([1, 2, 5, 6])
+})
+
+test('a call that was in flight at a recovery without loss runs once', () => {
+  const there = hosted(bank)
+  const first = hosted(shop)
+  first.do('buy', 1)
+  const survivor = first.capture()
+  deliver(first, there)
+  const recovered = hosted(shop, { from: survivor, index: 64 * INDEXES_OF_A_LIFE })
+  recovered.restored(first.index, true)
+  deliver(recovered, there)
+  expect([recovered.state.answers, there.state.paid]).toEqual([[[1, 1]], [1]])
 })
 
 test('malformed batches of calls and replies are refused by name', () => {

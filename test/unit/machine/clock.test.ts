@@ -5,6 +5,7 @@ import type { StateMachine } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
 import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
+import { hosted } from './hosted.js'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 
@@ -99,6 +100,16 @@ test('two restores of one backup keep the ids of pending effects, and give new e
   const [kept, added] = ask('$pending')
   expect(kept.id).toBe(id)
   expect(added.id.split('-')[2]).not.toBe(id.split('-')[2])
+})
+
+test('a restore within the same range of indexes gives new effects different ids too', () => {
+  const group = hosted(app, { logFormat: 8 })
+  group.attach({ originMs: () => START, random: Math.random })
+  group.do('mail', undefined)
+  group.restored(group.index, false)
+  group.do('mail', undefined)
+  const identities = group.ask('$pending', undefined).value.map(({ id }: Any) => id.split('-')[2])
+  expect(new Set(identities).size).toBe(2)
 })
 
 test.each([

@@ -72,6 +72,8 @@ export function hosted(machine: AnyMachine, { from, index: last = 0, logFormat }
       return seen
     },
     capture,
+    attach: (inputs: object) => live.supervision.attach(inputs),
+    restored: (end: number, isLossless: boolean) => live.supervision.onRestored({ index, end, isLossless }),
     /** Of its last entry. */
     get index() {
       return index

@@ -24,7 +24,7 @@ class Group {
   tokens = new TokenTable()
   readonly serials = new Map<Name, number>()
 
-  constructor(version = 'vkv/12') {
+  constructor(version = 'vkv/13') {
     this.m.machine.use(version)
     for (const name of Object.keys(PREFIXES)) this.create(name as Name)
   }
@@ -100,7 +100,19 @@ test.each<[string, (group: Group) => Name | undefined]>([
   ])
 })
 
-test('all tokens share the keys of an expired token, and those from before the switch', () => {
+test.each(['revoked', 'expired'])("a token that is %s keeps its keys apart from another team's", (how) => {
+  const group = new Group()
+  group.replace('billing', 1_000)
+  group.put('billing', 'billing/1', 'event')
+  if (how === 'revoked') group.replace('billing')
+  else group.m.passTo(1_000)
+  expect([group.put('shipping', 'shipping/1', 'event'), group.put('billing-2', 'billing/1', 'event')]).toEqual([
+    'applied',
+    'repeated',
+  ])
+})
+
+test('entries of vkv/12 share the keys of an expired token, and those from before the switch', () => {
   const group = new Group('vkv/11')
   group.put('billing', 'billing/1', 'early')
   group.m.machine.use('vkv/12')
@@ -144,17 +156,15 @@ test('every verdict agrees with the model, and no write is applied twice while i
     /** `name` is undefined for a write whose key all callers share. */
     let applied: { id: string; key: string; name: Name | undefined; at: number }[] = []
     for (const step of steps) {
-      if (step === 'switch') group.m.machine.use('vkv/12')
+      if (step === 'switch') group.m.machine.use('vkv/13')
       else if (step === 'time passes') group.m.passTo(group.m.now + 0.6 * KEEP_MS)
       else if (step === 'snapshot') {
         const { limitsInUse } = group.m.machine
         group.m = group.m.reloaded()
         const figures = (all: typeof limitsInUse) => all.map(({ used, limit, holder }) => [used, limit, holder?.used])
         expect(figures(group.m.machine.limitsInUse)).toEqual(figures(limitsInUse))
-      } else if ('change' in step) {
-        group[step.change](step.of)
-        for (const write of applied) if (step.change === 'replace' && write.name === step.of) write.name = undefined
-      } else {
+      } else if ('change' in step) group[step.change](step.of)
+      else {
         const { name, id } = step
         const own = KEYS.filter((each) => mayWrite(name, each))
         const key = own[step.choice % own.length]!
@@ -164,7 +174,7 @@ test('every verdict agrees with the model, and no write is applied twice while i
         const verdict = all.some((write) => write.key === key) ? 'repeated' : shared.length > 0 ? 'conflict' : 'applied'
         expect(group.put(name, key, id)).toBe(verdict)
         if (verdict !== 'applied') continue
-        applied.push({ id, key, name: group.m.machine.digest === 'vkv/12' ? name : undefined, at: group.m.now })
+        applied.push({ id, key, name: group.m.machine.digest === 'vkv/13' ? name : undefined, at: group.m.now })
         separate += all.length
       }
     }

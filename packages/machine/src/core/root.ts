@@ -30,7 +30,7 @@ export interface Stamp {
   readonly shiftMs: Millis
   /** Distinguishes this group from every other group, and from every restore of its backups. */
   readonly identity: string
-  /** The number of restores before `identity` was chosen. */
+  /** The range of 2^44 indexes in which `identity` was chosen, or -1 after a restore. */
   readonly restores: number
 }
 
@@ -109,10 +109,12 @@ export interface SentCalls {
   /** The queues by target group. The property names here are part of the snapshot format. */
   readonly rows: Map<string, Map<number, SentCall>>
   /**
-   * The index of the first entry that sent calls after the group's latest restore from a backup file. A restored group
+   * An index that identifies the group's latest restore from a backup file. A restored group
    * reuses call numbers, so other groups must treat it as a new caller. Absent if the group was never restored.
    */
   born?: Index
+  /** Set once a restore or a recovery has brought `born` up to date. Until then, `born` follows from the log's index. */
+  isBornExact?: true
 }
 
 /** The deduplication state for one calling group. */

@@ -8,8 +8,8 @@ export type LineageEntry = readonly [epoch: Epoch, start: Index]
 export type Lineage = readonly LineageEntry[]
 
 /**
- * The size of the range of indexes that is reserved for a restored log. The range lies above all indexes that were used
- * before the restore.
+ * The size of a range of indexes that no log fills. In the data of releases up to 0.10.0, each restore has continued the
+ * log in the next such range.
  * @internal
  */
 export const INDEXES_OF_A_LIFE = 2 ** 44

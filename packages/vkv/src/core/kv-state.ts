@@ -27,6 +27,7 @@ import {
   SINCE_ETCD,
   SINCE_GRACE,
   SINCE_LEASE_GRACE,
+  SINCE_ENDED_TOKENS,
   SINCE_OWN_LIFETIMES,
   SINCE_SHORT_GRACE,
   SINCE_TOKEN_LIMITS,
@@ -272,6 +273,7 @@ export abstract class KvState extends KvRules {
     this.store.ttlUnbinds = this.registry.has(SINCE_OWN_LIFETIMES)
     this.store.locks.knowsPlain = this.registry.has(SINCE_SHORT_GRACE)
     this.store.sessions.owners.hasOwnLimits = this.registry.has(SINCE_TOKEN_LIMITS)
+    this.store.sessions.owners.separatesEndedTokens = this.registry.has(SINCE_ENDED_TOKENS)
     this.store.limitsLeases = !this.registry.has(SINCE_UNLIMITED_LEASES)
   }
 }

@@ -3,7 +3,7 @@
 import { INDEXES_OF_A_LIFE, type Index, type Millis } from '@coppice/protocol'
 import type { WorkContext } from '../context.js'
 import type { Data } from '../data/data.js'
-import type { Effect, GroupCall, Outbox, SentCall } from '../root.js'
+import type { Effect, GroupCall, Outbox, SentCall, SentCalls } from '../root.js'
 
 /** Calls or replies with their call numbers, in ascending order. */
 export type Numbered = readonly (readonly [number: number, bytes: Uint8Array])[]
@@ -135,7 +135,7 @@ export function nextCalls(
     calls!.rows.delete(group)
     return undefined
   }
-  if (restoresBefore(index) > restoresBefore(calls!.born ?? 0)) calls!.born = index
+  noteOlderRestore(calls!, index)
   const batch: (readonly [number, Uint8Array])[] = []
   let bytes = 0
   for (const [number, { call }] of queue) {
@@ -148,7 +148,10 @@ export function nextCalls(
 }
 
 /**
- * Returns how often the group was restored from a backup file before entry `index`. Each restore continues the log in a
- * new range of indexes.
+ * Sets `born` if a release up to 0.10.0 has restored the group before entry `index`. Such a restore has left the state
+ * unchanged, and has continued the log in a new range of indexes.
  */
-const restoresBefore = (index: Index): number => Math.floor(index / INDEXES_OF_A_LIFE)
+export function noteOlderRestore(calls: SentCalls, index: Index): void {
+  const lifeOf = (each: Index): number => Math.floor(each / INDEXES_OF_A_LIFE)
+  if (calls.isBornExact !== true && lifeOf(index) > lifeOf(calls.born ?? 0)) calls.born = index
+}

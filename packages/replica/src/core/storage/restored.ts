@@ -7,44 +7,28 @@ import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '../stored.js'
 import type { StoredState } from './stored-state.js'
 import { StateImage } from './snapshot/state-image.js'
 
-/**
- * The first index of a restored log grows by this much per second of wall time. A second restore of the same file
- * therefore starts above the entries that were written after the first.
- */
-const INDEXES_PER_SECOND = 2 ** 13
-/** 2026-01-01, in seconds since 1970. */
-const FIRST_SECOND = 1_767_225_600
-/** The assumed maximum number of entries that the lost hosts may have appended after the end of the survivor's log. */
-const RECOVERY_GAP = 2 ** 32
+/** 2026-01-01, in milliseconds since 1970. */
+const FIRST_MS = 1_767_225_600_000
+/** The clock's index at FIRST_MS. It is above the logs that a release up to 0.10.0 has restored, even 63 times over. */
+const FIRST_CLOCK_INDEX = 64 * INDEXES_OF_A_LIFE
+/** The clock's index grows by two million a second, which is faster than any log, and lasts for 120 years. */
+const CLOCK_INDEXES_PER_MS = 2 ** 11
+/** Where the clock's index is unusable, the first index still grows slowly with the time. */
+const SPARE_INDEXES_PER_MS = 8
 
 /**
- * Returns the first index of a restored log. Indexes are divided into ranges of 2^44, called lives. The result lies in
- * the life after the one that contains `least`. `random` is in [0, 1), and makes two simultaneous restores pick
- * different indexes. Returns undefined if no indexes are left.
+ * Returns the first index of a restored or recovered log, or undefined if no indexes are left. The index is derived from
+ * the wall clock, so it is above those of all earlier restores, of which a backup file knows nothing. If the clock's index
+ * is not above `least`, as with a wrong clock, the log continues in the next range of 2^44 indexes. `random` is in [0, 1),
+ * and makes two simultaneous restores pick different indexes.
  * @internal
  */
 export function firstIndexAbove(least: Index, wallMs: number, random: number): Index | undefined {
-  const life = lifeStartOf(least) + INDEXES_OF_A_LIFE
-  return life + INDEXES_OF_A_LIFE > Number.MAX_SAFE_INTEGER ? undefined : life + offsetAt(wallMs, random)
-}
-
-/**
- * Returns the first index of a log that continues an earlier log without losing any acknowledged write. If there is
- * space, the result stays in the same range of 2^44 indexes (called a life). Other groups use that range to recognize
- * this group as a caller, so its calls that were in flight are still executed exactly once.
- * @internal
- */
-export function firstIndexAfter(end: Index, wallMs: number, random: number): Index | undefined {
-  const life = lifeStartOf(end)
-  const first = Math.max(end + RECOVERY_GAP, life + offsetAt(wallMs, random))
-  return first < life + INDEXES_OF_A_LIFE / 2 ? first : firstIndexAbove(end, wallMs, random)
-}
-
-const lifeStartOf = (index: Index): Index => Math.floor(index / INDEXES_OF_A_LIFE) * INDEXES_OF_A_LIFE
-
-function offsetAt(wallMs: number, random: number): number {
-  const seconds = Math.max(0, Math.floor(wallMs / 1_000) - FIRST_SECOND)
-  return Math.floor((seconds + random) * INDEXES_PER_SECOND)
+  const ms = Math.max(0, Math.floor(wallMs) - FIRST_MS) + random
+  const nextLife = (Math.floor(least / INDEXES_OF_A_LIFE) + 1) * INDEXES_OF_A_LIFE
+  return [FIRST_CLOCK_INDEX + ms * CLOCK_INDEXES_PER_MS, nextLife + ms * SPARE_INDEXES_PER_MS]
+    .map(Math.floor)
+    .find((first) => first > least && first + INDEXES_OF_A_LIFE <= Number.MAX_SAFE_INTEGER)
 }
 
 /**

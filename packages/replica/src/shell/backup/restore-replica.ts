@@ -6,7 +6,7 @@ import { explainNoSpace } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../../core/stored.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { restoredTimeline } from '../../core/services/time/timeline.js'
-import { firstIndexAbove, firstIndexAfter, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'
+import { firstIndexAbove, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'
 import type { StoredState } from '../../core/storage/stored-state.js'
 import { storeBytes } from '../store/checksums.js'
 import type { DiskStore } from '../store/disk-store.js'
@@ -39,7 +39,7 @@ export interface RestoreReplicaOptions {
   readonly onProgress?: ((line: string) => void) | undefined
   /**
    * The highest log index that any client may have seen. The restored log starts above this index. It needs to be set
-   * only if it is above 2^44.
+   * only if the clock is wrong, now or at an earlier restore.
    */
   readonly above?: Index | undefined
   /** Creates a store that this release can open, if it can read the backup. Default: no limit. */
@@ -59,9 +59,7 @@ export interface Placement {
   readonly within?: StoreId | undefined
   /** Makes the store the only member of an epoch above `afterEpoch` in a rebuilt cluster (P8). */
   readonly founds?: { readonly clusterId: ClusterId; readonly afterEpoch: Epoch } | undefined
-  /**
-   * True if no acknowledged write of any group is missing. The log then continues in the same range of 2^44 indexes.
-   */
+  /** True if no acknowledged write of any group is missing. Calls between groups then still run exactly once. */
   readonly lossless?: boolean | undefined
 }
 
@@ -98,8 +96,7 @@ async function createStore(
   options: RestoreReplicaOptions,
 ): Promise<RestoredReplica> {
   const { dataDir, id, above = 0, placement: { as, within, founds, lossless } = {} } = options
-  const firstIndex = lossless === true ? firstIndexAfter : firstIndexAbove
-  const index = firstIndex(Math.max(backup.index, above), wallMs(), randomSeed() / 2 ** 32)
+  const index = firstIndexAbove(Math.max(backup.index, above), wallMs(), randomSeed() / 2 ** 32)
   if (index === undefined)
     throw new BackupError(`cannot be restored: ${above} is too high for log indexes to continue above it`)
   makeDirectory(dataDir)
@@ -114,6 +111,7 @@ async function createStore(
   try {
     const { journalUser } = state.machine
     journalUser?.onRestored?.(index - 1)
+    state.machine.supervision?.onRestored?.({ index, end: backup.index, isLossless: lossless === true })
     if (journalUser !== undefined) await writeTimeline(dataDir, meta.storeId, restoredTimeline(backup, index))
     await write(store, state, index, marks, meta, (phrase) =>
       options.onProgress?.(`writing group ${meta.group}: ${phrase}`),

@@ -47,6 +47,8 @@ export const SINCE_TOKEN_LIMITS = 12
 export const SINCE_JSON = 12
 /** An operation changes the TTL of a key without sending its value. */
 export const SINCE_EXPIRE = 13
+/** A revoked or expired token keeps its prefixes when idempotency keys are compared. */
+export const SINCE_ENDED_TOKENS = 13
 /** A transaction can have increments. */
 export const SINCE_INCREMENT_STEPS = 13
 

@@ -1,14 +1,16 @@
 // One watch at a replica: which changes it selects, and how far it has come.
-import { changeTopicEnd, copyOf, EMPTY_BYTES } from '@coppice/protocol'
+import { changeEnd, changeTopicEnd, copyOf, EMPTY_BYTES } from '@coppice/protocol'
 import type { BytesPort, ConnectionId, Index, WatchMessage } from '@coppice/protocol'
 import { probeOf } from '../../journal/filter.js'
 import type { ChangeForm, Position, WatchView } from '../../journal/record.js'
+import type { PayloadFilter } from '../../state/capabilities.js'
 
 const withoutPayload: ChangeForm = (out, b, start) => {
   const topicEnd = changeTopicEnd(b, start)
   out.u32(topicEnd - start - 4)
   out.rawRange(b, start + 4, topicEnd)
 }
+const whole: ChangeForm = (out, b, start, end) => out.rawRange(b, start, end)
 const TOPICS_ONLY: WatchView = () => withoutPayload
 
 export class Watch {
@@ -23,11 +25,13 @@ export class Watch {
   /** Whether a gateway holds the watch for its own watchers. Such a watch has a view of the state machine. */
   readonly isFeed: boolean
   /** Undefined if the watcher receives the changes as the journal has them. */
-  readonly view: WatchView | undefined
+  view: WatchView | undefined
   /** The view as the watcher has sent it. */
   readonly encodedView: Uint8Array | undefined
   /** Watches with the same name and the same variant receive the same bytes. */
-  readonly variant: string
+  variant: string
+  /** Whether the watcher receives only the changes that its token may see. */
+  isRestricted = false
   /** The first index whose changes are wanted, or 0 until the start of a watch from "now" is determined. */
   from: Index
   /** Whether the watch began before its first entry was logged, and thus before any purge of that entry. */
@@ -57,5 +61,13 @@ export class Watch {
     this.variant = `${m.exact} ${m.topicsOnly} ${textOf(m.view ?? EMPTY_BYTES)}`
     this.from = m.from
     this.credit = m.credit
+  }
+
+  /** Leaves out the changes that the watcher's token may not see. The watch must not have joined a scan yet. */
+  restrict(maySee: PayloadFilter): void {
+    const view = this.view ?? (() => whole)
+    this.view = (b, start) => (maySee(b, changeTopicEnd(b, start), changeEnd(b, start)) ? view(b, start) : undefined)
+    this.variant = `connection ${this.connection} ${this.variant}`
+    this.isRestricted = true
   }
 }

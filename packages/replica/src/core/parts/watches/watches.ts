@@ -12,6 +12,7 @@ import type {
   WatchEndReason,
   WatchMessage,
 } from '@coppice/protocol'
+import type { PayloadFilter } from '../../state/capabilities.js'
 import { refusalOfWatch } from '../../state/tokens/permit.js'
 import type { Journal } from '../../journal/journal.js'
 import type { Position } from '../../journal/record.js'
@@ -164,6 +165,8 @@ export class Watches implements Task {
    */
   #begin(watch: Watch): void {
     if (this.#endIfDenied(watch)) return
+    const filter = this.#payloadFilterOf(watch)
+    if (filter !== undefined) watch.restrict(filter)
     this.#beginAt(watch, watch.from > 0 ? watch.from : this.#s.log.nextIndex)
   }
 
@@ -178,7 +181,16 @@ export class Watches implements Task {
 
   /** Like `recheck`, for one caller that may have presented a different token. */
   recheckOf(connection: ConnectionId): void {
-    for (const watch of this.#open.of(connection)) this.#endIfDenied(watch)
+    for (const watch of this.#open.of(connection)) {
+      if (this.#endIfDenied(watch)) continue
+      // The watcher asks again, and gets the filter of its present token.
+      if (watch.isRestricted || this.#payloadFilterOf(watch) !== undefined) this.#end(watch, 'moved', 0)
+    }
+  }
+
+  #payloadFilterOf({ connection, stream }: Watch): PayloadFilter | undefined {
+    const { allowed } = this.#s.access.permitOf(connection)
+    return allowed && this.#s.rules.payloadFilterOf?.(stream, allowed)
   }
 
   #endIfDenied(watch: Watch): boolean {

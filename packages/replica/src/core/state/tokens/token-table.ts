@@ -78,9 +78,9 @@ export class TokenTable {
   askerOf(token: Token, elapsedMs: Millis): Asker {
     const { prefixes } = token
     if (prefixes.length === 0) return token
-    const isSeparateFrom = (serial: Index): boolean => {
-      // Nothing is known about the successor of a token that is no longer valid, so it is separate from none.
-      const others = this.live(serial, elapsedMs)?.prefixes ?? []
+    const isSeparateFrom = (serial: Index, countsEnded: boolean): boolean => {
+      // Nothing is known about a token that the table has forgotten, so it is separate from none.
+      const others = (countsEnded ? this.#bySerial.get(serial) : this.live(serial, elapsedMs))?.prefixes ?? []
       return others.length > 0 && !others.some((a) => prefixes.some((b) => a.startsWith(b) || b.startsWith(a)))
     }
     return { ...token, isSeparateFrom }

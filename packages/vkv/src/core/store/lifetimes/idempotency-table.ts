@@ -5,7 +5,7 @@
 //   name → u53 expiry · u32 length, u32 crc and u32 hash of the operation · reply [· u8 has value · value]
 //   name: key,  or, for a token from vkv/12 on,  u8 OWNED · u8 n · key · the token's serial (8 bytes, big-endian)
 //
-// A caller sees all records of its key, except those of the valid tokens with which it can write no common key.
+// A caller sees all records of its key, except those of the tokens with which it can write no common key.
 //
 // Only operations that wrote are stored. A failed comparison, a lost lock, a rejection or a read-only transaction
 // changed nothing, so the operation runs again on retry. The stored reply of a transaction includes the results of its
@@ -103,7 +103,8 @@ export class IdempotencyTable {
     table.scan(buffer, 0, length, false, (handle) => {
       if (!table.hasPrefix(handle, buffer, 0, length)) return false
       const token = tokenOf(table.pageOf(handle), table.keyOffset(handle), table.valueOffset(handle))
-      if (token !== 0 && asker?.isSeparateFrom?.(token) !== true) known = this.#compare(handle, op, b)
+      const isSeparate = asker?.isSeparateFrom?.(token, this.#owners.separatesEndedTokens) === true
+      if (token !== 0 && !isSeparate) known = this.#compare(handle, op, b)
       return known !== 'same'
     })
     return known

@@ -19,6 +19,8 @@ export class Owners {
   asker: Asker | undefined
   /** Whether limits count for each token, and not for all callers together (vkv/12). */
   hasOwnLimits = false
+  /** Whether a revoked or expired token keeps its prefixes when idempotency keys are compared (vkv/13). */
+  separatesEndedTokens = false
   readonly #table: Table
   readonly #name = new Uint8Array(NAME_BYTES)
   readonly #serial = new Writer(8)
