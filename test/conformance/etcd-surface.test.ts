@@ -77,6 +77,7 @@ test('each method is served at the paths that it has in etcd, or names the comma
   expect(DEFAULT_ETCD_VERSION).toMatch(/^3\.7\./)
   const refused = rpcs.filter(({ ours }) => ours === undefined)
   expect(refused.map(({ name }) => name.split('/')[2])).toEqual(REFUSED_METHODS)
+  expect(unsupported('/cluster/member/promote').message).toContain('"coppice host promote"')
   for (const { name, paths } of refused) {
     expect(unsupported(name).message).toMatch(/"coppice (?!--help)/)
     const response = await fetch(`http://${address}/v3${paths[0]}`, { method: 'POST' })

@@ -21,7 +21,15 @@ vi.mock('../../../packages/monitoring/src/routes/liveness.js', async (original) 
   livenessOf: async () => ({
     configServers: { up: ['c2', 'c3'], down: ['c1'] },
     groups: {
-      main: { members: ['r1', 'r2'], wanted: 2, up: ['r1', 'r2'], down: [], missingHistory: [{ id: 'r2', bytes: 1 }] },
+      main: {
+        members: ['r1', 'r2'],
+        wanted: 2,
+        up: ['r1', 'r2', 'r3', 'r4'],
+        down: [],
+        namedStandbys: ['r3'],
+        nonVoting: ['r4'],
+        missingHistory: [{ id: 'r2', bytes: 1 }],
+      },
     },
   }),
 }))
@@ -97,6 +105,21 @@ test.each([
     .get('/readyz')!
     .answer({ response, url: new URL('http://host/readyz?all') } as never)
   expect(response.writeHead.mock.calls[0]![0]).toBe(status)
+})
+
+test.each([
+  ['has yet to learn that it is one', {}, 503],
+  ['is fetching its copy', { standbyLagMs: 20, standbyProblem: 'the standby is 0 s behind' }, 503],
+  ['has a current copy', { standbyLagMs: 20 }, 200],
+])('the readiness of a standby that %s', async (_, replica, status) => {
+  for (const id of ['r3', 'r4']) {
+    const server = { id, role: 'replica', group: 'main', figures: () => ({ replica }) } as never
+    const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
+    await readyRoutes(server, () => [server])
+      .get('/readyz')!
+      .answer({ response, url: new URL('http://host/readyz?all') } as never)
+    expect(response.writeHead.mock.calls[0]![0]).toBe(status)
+  }
 })
 
 test('a host is not ready for the next restart while it copies the history', async () => {

@@ -105,7 +105,7 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
     await db.kv.put(key, '4')
     await shows(page, 'key-note', 'Another client has changed')
     await edits(page, '3')
-    await save(page, '5', 'Nothing was changed')
+    expect(await page.isDisabled('#key-save')).toBe(true)
     await click(page, 'Discard edit')
     await edits(page, '4')
 

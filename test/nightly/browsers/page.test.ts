@@ -43,7 +43,7 @@ function agreedPrimary(): Promise<string> {
 test.skipIf(BROWSER === undefined)(
   'the dashboard shows the new primary after its button has killed the old one',
   async () => {
-    const [, first] = await shown(/Healthy: (r\d) is the primary/)
+    const [, first] = await shown(/(r\d) is the primary/)
     await page.getByRole('button', { name: `Kill ${first}` }).press('Enter')
     await shown(new RegExp(`${first} was killed`))
     await click(page, 'Events')
@@ -73,11 +73,11 @@ test.skipIf(BROWSER === undefined)('the dashboard shows the age of a lock, and a
 })
 
 test.skipIf(BROWSER === undefined)('a button of the dashboard makes a member the primary', async () => {
-  const [, first] = await shown(/Healthy: (r\d) is the primary/)
+  const [, first] = await shown(/(r\d) is the primary/)
   const another = page.getByRole('button', { name: /^Make primary r\d$/ }).first()
   const [, next] = /(r\d)$/.exec((await another.getAttribute('aria-label'))!)!
   await page.getByRole('button', { name: `Make primary ${next}` }).press('Enter')
-  await shown(new RegExp(`Healthy: ${next} is the primary`))
+  await shown(new RegExp(`${next} is the primary`))
   expect(next).not.toBe(first)
   const { members } = JSON.parse((await dev.coppice(['status', '-o', 'json'])).out)
   expect(members[0]).toBe(next)
@@ -96,7 +96,7 @@ test.skipIf(BROWSER === undefined)(
     await Promise.all([1, 2, 3].map(() => db.kv.watch('present').ready))
     await click(page, 'Locks and sessions')
     await shown(
-      new RegExp(`${name}\\s+lock\\s+\\S+ token ${lock.token}, held for (at least )?[\\d.]+ s\\s+Revoke\\s+1`),
+      new RegExp(`${name}\\s+lock\\s+\\S+ token ${lock.token}, held for (at least )?[\\d.]+ s\\s+Revoke\\s+1: \\S+`),
     )
     await shown(new RegExp(`${name}\\s+10 s\\s+1`))
     await click(page, 'Cluster')

@@ -45,6 +45,16 @@ export async function eventually(what: string, assert: () => unknown): Promise<v
   await until(what, holds, STEP_MS)
 }
 
+/** After a runbook, an operator on any of these hosts must find nothing left to do. */
+export async function expectNoAdvice(hosts: readonly Host[]): Promise<void> {
+  for (const host of hosts)
+    await eventually('status without advice', async () => {
+      const { problems, processes } = JSON.parse(await succeeds(host, 'status', '-o', 'json'))
+      const notes: string[] = processes.map(({ note }: { note: string }) => note)
+      expect([...problems, ...notes.filter((note) => /coppice |can be stopped/.test(note))]).toEqual([])
+    })
+}
+
 export class Site {
   hosts: Host[] = []
   size = 3
@@ -110,6 +120,7 @@ export class Site {
     }[procedure]()
     await this.untilWhole()
     await this.write()
+    await expectNoAdvice(this.hosts)
   }
 
   async write(): Promise<void> {

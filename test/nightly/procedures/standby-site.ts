@@ -5,7 +5,7 @@ import { readMachine } from '@coppice/server/internal/host'
 import { expect } from 'vitest'
 import type { Host } from '../../process/support/host.js'
 import { layoutOf, succeeds } from '../../process/support/sized-cluster.js'
-import { eventually, serversOf, Site } from './site.js'
+import { eventually, expectNoAdvice, serversOf, Site } from './site.js'
 
 /** `far voter`: the third host is a named standby. `far copy`: a fourth host has joined with `--standby`. */
 export type Layout = 'far voter' | 'far copy'
@@ -41,6 +41,7 @@ export class StandbySite extends Site {
       move: () => this.#moveAndReturn(),
     }[procedure]()
     await this.untilLayout()
+    await expectNoAdvice(this.hosts)
     await this.#followAdvice()
     await this.untilLayout()
   }
@@ -150,6 +151,7 @@ export class StandbySite extends Site {
       this.#layout === 'far voter' ? this.#nameMembers(to, from) : this.#moveVotes(to, from)
     await move(far, near)
     await this.#untilMembers(far)
+    await expectNoAdvice(this.hosts)
     await this.write()
     await move(near, far)
   }

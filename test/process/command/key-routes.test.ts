@@ -67,4 +67,15 @@ test('the routes of the key browser list, read, edit, restore and delete a key',
     quotas: [{ prefix: hex('app/b/'), limit: 4_096, used: 107 }],
   })
   expect(await ask('list', 'app/')).not.toHaveProperty('quotas')
+  await db.quotas.set('app/b/', 100)
+  expect((await ask('list', 'app/')) as object).toMatchObject({ quotas: [{ prefix: hex('app/b/'), limit: 100 }] })
+
+  // A member that was passed over may execute its copy of a request later.
+  const body = JSON.stringify({ action: 'put', key: hex('once'), ifVersion: 0, value: '', requestId: 'a' })
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+  const create = async () => (await fetch(`http://${dev.clusterJson.replicas[0]!.address}/keys/change`, init)).text()
+  const saved = await create()
+  expect(saved).toContain('Saved as version')
+  await db.kv.delete('once')
+  expect([await create(), await db.kv.has('once')]).toEqual([saved, false])
 })

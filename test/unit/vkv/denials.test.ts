@@ -4,6 +4,7 @@ import fc from '../seeded-fast-check.js'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
 import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/operations/purge-history.js'
+import { encodeWaiters } from '../../../packages/vkv/src/core/wire/queries/waiters.js'
 import { encodeListQuotas, encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.js'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
 import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
@@ -78,6 +79,8 @@ type ScopeName = 'read' | 'write' | 'lock'
 /** Makes one of its names; the test decides which of them are outside. */
 type Name = (text: string) => Uint8Array
 interface Case {
+  /** A scope that serves as well as those in `needs`. */
+  readonly or?: ScopeName
   readonly of: string
   /** All of them are needed. */
   readonly needs: readonly ScopeName[]
@@ -243,6 +246,7 @@ const QUERIES: readonly Case[] = [
   },
   { of: 'entry', needs: ['read'], make: (n) => encodeEntry(n('a')) },
   { of: 'entries', needs: ['read'], make: (n) => encodeEntries([n('a'), n('b')]) },
+  { of: 'waiters', needs: ['read'], or: 'lock', make: (n) => encodeWaiters(n('a')) },
   { of: 'quotas', needs: ['read'], make: encodeListQuotas },
   { of: 'index of a time ago', needs: ['read'], make: () => encodeIndexAgo(7) },
   { of: 'count', needs: ['read'], make: (n) => encodeCount(TABLE_KEYS, { prefix: n('a') }) },
@@ -271,13 +275,14 @@ const ALL = [
   ...QUERIES.map((each) => ['query', each.of, each] as const),
 ]
 
-test.each(ALL)('the %s %s needs its scopes and no other', (what, _, { needs, make }) => {
+test.each(ALL)('the %s %s needs its scopes and no other', (what, _, { needs, or, make }) => {
   const b = make(inside)
   const denialFor = (scopes: readonly ScopeName[]) =>
     machine.denialOf(what, b, 0, b.length, allowed(scopes, 'other/', 'in/'))
   expect(denialFor(needs)).toBeUndefined()
+  if (or !== undefined) expect(denialFor([or])).toBeUndefined()
   for (const scope of needs) {
-    const denial = denialFor((['read', 'write', 'lock'] as const).filter((each) => each !== scope))
+    const denial = denialFor((['read', 'write', 'lock'] as const).filter((each) => each !== scope && each !== or))
     expect(denial).toMatchObject({ why: 'scope', message: expect.stringContaining(`the scope ${scope}`) })
   }
 })

@@ -8,6 +8,8 @@ import * as wire from '@coppice/vkv/internal'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
 import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/operations/purge-history.js'
+import { queueOf } from '../../../packages/vkv/src/core/store/locks/permits.js'
+import { encodeWaiters } from '../../../packages/vkv/src/core/wire/queries/waiters.js'
 import { encodeListQuotas, encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.js'
 import { MAX_MANY, MAX_RANGE_LIMIT } from '../../../packages/vkv/src/core/wire/queries/queries.js'
 import { rounds } from '../../kit/index.mjs'
@@ -184,6 +186,7 @@ function* locksAndSessions(): Batches {
     'permit',
     times(1_000, (i) => wire.encodeAcquire(permitOf(i), owner, HOUR_MS, session, undefined, OP_ACQUIRE_PERMIT)),
   )
+  yield queries('waiters', repeated(encodeWaiters(queueOf(permitOf(0))!), 16))
   yield operations('release a permit for all waiters', [wire.encodeRelease(permitOf(0), owner, 0)])
   yield operations('open a sticky session', [wire.encodeOpenSession(HOUR_MS, bytes('session'), true)])
   const bound = { kind: wire.STEP_PUT_LASTING, value: EMPTY_BYTES, ttlMs: 0, session } as const

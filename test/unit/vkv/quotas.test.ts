@@ -228,3 +228,14 @@ test('a token or a user sees only the quotas that concern its keys', () => {
   const read = [{ start: bytes('m'), end: bytes('shop/b/') }]
   expect(seenBy({ prefixes: [], ranges: { read, write: [] } })).toEqual(['', 'shop/', 'shop/a/'])
 })
+
+test('a change of one quota takes the same work among 1,000 quotas as among 10', () => {
+  const workAmong = (count: number): number => {
+    const m = new DrivenMachine([])
+    for (let i = 1; i < count; i++) m.apply(setQuota(`tenants/${i}/`, 1_000))
+    const before = wire.workDone()
+    for (const prefix of ['tenants/0/', 'tenants/']) for (const limit of [1, 2, 0]) m.apply(setQuota(prefix, limit))
+    return wire.workDone() - before
+  }
+  expect(workAmong(999)).toBeLessThanOrEqual(1.5 * workAmong(10))
+})

@@ -1,19 +1,20 @@
 // The dashboard's entry point: it shows the view that the address names, and passes each update to all views.
 import { openCharts, showCharts } from './charts/charts.js'
 import { byId, say } from './base/dom.js'
+import { keepFocus } from './base/focus.js'
 import { showEpochs } from './cluster/epochs.js'
 import { openEvents, showEvents } from './cluster/events.js'
-import { showGroups } from './cluster/groups.js'
+import { showGroups, showGroupsUnknown } from './cluster/groups.js'
 import { openKeyList } from './keys/key-list.js'
 import { openKeyPanel } from './keys/key-panel.js'
 import { addressOf, type Address } from './base/links.js'
 import { openLocks } from './lists/locks.js'
 import { poller } from './base/requests.js'
 import { loadRights } from './base/rights.js'
-import { showServers } from './cluster/servers.js'
+import { showServers, showServersUnknown } from './cluster/servers.js'
 import { follow } from './stream.js'
 import { labelOf } from './base/value-text.js'
-import { showVerdict } from './cluster/verdict.js'
+import { showNoVerdict, showVerdict } from './cluster/verdict.js'
 import { openWork } from './lists/work.js'
 
 type Hosted = 'store' | 'machine'
@@ -64,6 +65,7 @@ function showTitle(): void {
   say(document.querySelector('title')!, `${healthMark} ${title} – Coppice`)
 }
 
+keepFocus()
 addEventListener('hashchange', navigate)
 navigate()
 poller(byId('group-problem'), 1_000, async () => {
@@ -87,5 +89,9 @@ follow(
   (message) => {
     source.className = 'lost'
     say(source, message)
+    healthMark = showNoVerdict(message)
+    showTitle()
+    showServersUnknown()
+    showGroupsUnknown()
   },
 )

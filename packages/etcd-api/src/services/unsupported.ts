@@ -2,14 +2,12 @@
 // tells the user which command to run.
 import { Code, EtcdError } from '../errors.js'
 
-const ADD_MEMBER = '"coppice replica add" makes a spare a member'
-
 /**
  * Each row has a gRPC method of the package etcdserverpb, the method's JSON path, and advice on what to use instead.
  */
 const UNSUPPORTED: readonly (readonly [string, string, string])[] = [
-  ['Cluster/MemberAdd', '/cluster/member/add', ADD_MEMBER],
-  ['Cluster/MemberPromote', '/cluster/member/promote', ADD_MEMBER],
+  ['Cluster/MemberAdd', '/cluster/member/add', '"coppice replica add" makes a spare a member'],
+  ['Cluster/MemberPromote', '/cluster/member/promote', '"coppice host promote" gives a standby a vote'],
   ['Cluster/MemberRemove', '/cluster/member/remove', '"coppice replica remove" makes a member a spare'],
   ['Cluster/MemberUpdate', '/cluster/member/update', '"coppice run --listen" gives a server another address'],
   ['Maintenance/Downgrade', '/maintenance/downgrade', '"coppice status" shows the versions that the servers run'],

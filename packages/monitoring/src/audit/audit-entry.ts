@@ -1,4 +1,5 @@
 // The entries of the audit log. They contain no keys, values or secrets.
+import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
 import type { CallerCredentials, Identity } from '@coppice/runtime/server'
 import { identityOf } from '@coppice/runtime/internal/helpers'
 
@@ -29,16 +30,10 @@ export interface AuditEntry {
   readonly suppressed?: number
 }
 
-const FINGERPRINT_CHARS = 16
-
-export function fingerprintOf(hash: string): string {
-  return hash.slice(0, FINGERPRINT_CHARS)
-}
-
 /** @internal */
 export function actorOf(who: Pick<CallerCredentials, 'peer' | 'token'>, address: string): Actor {
   const { hash, ...identity } = identityOf(who)
-  return hash === undefined ? { ...identity, address } : { ...identity, fingerprint: fingerprintOf(hash), address }
+  return hash === undefined ? { ...identity, address } : { ...identity, fingerprint: tokenFingerprint(hash), address }
 }
 
 /** The same text for all connections of one caller from one host. */

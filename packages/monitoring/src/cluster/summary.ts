@@ -1,13 +1,17 @@
 // The summary that each server sends to the server that hosts a dashboard. It contains everything that the dashboard
 // needs, so a poll costs one request per server.
-import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaStats } from '@coppice/protocol'
+import type { ConfigState, GroupName, Liveness, NodeId, ProcessStatus, ReplicaStats } from '@coppice/protocol'
+import { wallMs } from '@coppice/runtime'
 import type { CallerCredentials } from '@coppice/runtime/server'
+import { isNearLimit } from '../diagnosis/resources/limits.js'
+import type { Vitals } from '../diagnosis/view/inspection.js'
 import type { EventRing } from '../events/event-ring.js'
 import { describeEvent } from '../events/event-messages.js'
 import type { EpochTimes } from '../history/epoch-times.js'
 import type { Sampler } from '../history/sampler.js'
 import { sendJson, type Route } from '../http/route.js'
 import type { ReportedEvent } from '../routes/events.js'
+import { vitalsOf } from '../routes/process.js'
 import type { ObservedServer } from '../observed-server.js'
 
 /** The number of events in the first summary of a server. */
@@ -33,6 +37,17 @@ export interface Summary {
   readonly events: readonly ReportedEvent[]
   /** The start times of epochs, by this server's clock. */
   readonly begun: readonly (readonly [epoch: number, atMs: number])[]
+  /** Upgrade from 0.10.0: its servers do not send this. */
+  readonly checkup?: Checkup
+}
+
+/** What `coppice doctor` asks a server for, besides its status and its events. */
+interface Checkup {
+  readonly nowMs: number
+  readonly vitals: Vitals
+  readonly certificateEndsMs: number | undefined
+  /** The groups that a replica hosts, beginning with the one for which it was started. */
+  readonly groups: readonly { readonly group: GroupName; readonly isNearLimit: boolean }[] | undefined
 }
 
 /** The part of a replica's statistics that the dashboard shows outside the charts. */
@@ -52,11 +67,13 @@ export interface Memory {
   readonly events: EventRing
   readonly epochs: EpochTimes
   readonly sampler: Sampler
+  /** All groups of the process. */
+  hosted(): readonly ObservedServer[]
 }
 
 export async function summaryOf(
   server: ObservedServer,
-  { events, epochs, sampler }: Memory,
+  { events, epochs, sampler, hosted }: Memory,
   who: CallerCredentials,
   cursor: EventCursor | undefined,
 ): Promise<Summary> {
@@ -76,6 +93,18 @@ export async function summaryOf(
     run: events.run,
     events: news.map((event) => ({ ...event, words: describeEvent(event) })),
     begun: epochs.of(who.group),
+    checkup: {
+      nowMs: wallMs(),
+      vitals: vitalsOf(server),
+      certificateEndsMs: server.certificate()?.notAfterMs,
+      groups:
+        server.role === 'config'
+          ? undefined
+          : hosted().map((each) => ({
+              group: each.group,
+              isNearLimit: each.replica?.().limits?.some(isNearLimit) === true,
+            })),
+    },
   }
 }
 

@@ -1,65 +1,88 @@
-// /page/keys, /page/locks, /page/sessions and /page/work with their actions: forwards the request to a member of the group, with the
-// viewer's token.
-import { askHttp, pathOfGroup, readBody } from '@coppice/runtime'
+// The dashboard's lists and changes: forwards each request to a member of the group, with the viewer's token.
+import { askHttp, pathOfGroup, randomId, readBody, type HttpAnswer } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
 import type { IncomingMessage } from '../http/node-types.js'
 import type { Views } from '../cluster/views.js'
-import { sendText, type Route } from '../http/route.js'
+import { sendText, type Call, type Route } from '../http/route.js'
 import type { ObservedServer } from '../observed-server.js'
 import { askingFor } from '../http/callers.js'
+import { askAnyMember, type Member } from './forward.js'
 
-const TIMEOUT_MS = 3_000
+const PING_TIMEOUT_MS = 3_000
 /** Holds the largest value that the key browser edits, in hexadecimal. */
 const MAX_REQUEST_BYTES = 1024 * 1024
 /** Longer than the member waits for its group. */
-const CHANGE_TIMEOUT_MS = 40_000
+const TIMEOUT_MS = 40_000
 /** A server takes an unknown path for a WebSocket request that lacks its upgrade. */
 const NO_SUCH_PATH = 426
 
-export function tableRoute(
-  server: ObservedServer,
-  views: Views,
-  path: '/keys' | '/locks' | '/sessions' | '/work',
-): Route {
+export function tableRoute(server: ObservedServer, views: Views, path: string): Route {
   return {
     for: 'readers',
-    answer: async ({ response, url, who }) => {
-      const { connect } = server
-      const [member] = await views.of(who.group).replicas()
-      if (member === undefined || connect === undefined)
-        return sendText(response, 'no member of the group answers', 503)
-      const asked = { headers: askingFor(who), withinMs: path === '/keys' ? CHANGE_TIMEOUT_MS : TIMEOUT_MS }
-      const { status, body } = await askHttp(member.address, pathOfGroup(path + url.search, who.group), connect, asked)
+    answer: async (call) => {
+      const { response } = call
+      const { status, body } = await askAnyMember(await membersFor(call, server, views, path))
       if (status === 401) throw new HttpError(status, body.trim())
       // Only a user-defined state machine has pending work, and only the key-value store has keys.
-      if (status === NO_SUCH_PATH && (path === '/work' || path === '/keys')) return void response.writeHead(204).end()
+      if (status === NO_SUCH_PATH) return void response.writeHead(204).end()
       response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
     },
   }
 }
 
-/** Changes a key, a lock or pending work. The group checks the viewer's token. */
-export function changeRoute(
-  server: ObservedServer,
-  views: Views,
-  path: '/keys/change' | '/work/cancel' | '/work/retry',
-): Route {
+/** Changes a key or a lock. Several members may get the request, which takes effect once because of its `requestId`. */
+export function keyChangeRoute(server: ObservedServer, views: Views): Route {
+  return changeRoute(async (call, question) =>
+    askAnyMember(await membersFor(call, server, views, '/keys/change', { ...question, requestId: randomId() })),
+  )
+}
+
+/** Changes pending work. Such a request must not be repeated, so it goes to the first member that responds. */
+export function workChangeRoute(server: ObservedServer, views: Views, path: string): Route {
+  return changeRoute(async (call, question) => {
+    const members = await membersFor(call, server, views, path, question)
+    const { member } = await askAnyMember<{ status: number; member: Member<HttpAnswer> }>(
+      members.map((each) => ({ ...each, ask: () => each.ping().then(() => ({ status: 200, member: each })) })),
+    )
+    return member.ask()
+  })
+}
+
+/** The group checks the viewer's token. */
+function changeRoute(send: (call: Call, question: object) => Promise<HttpAnswer>): Route {
   return {
     for: 'readers',
     method: 'POST',
     isPageAction: true,
-    answer: async ({ request, response, url, who }) => {
-      const question = await readPageRequest(request)
-      const { connect } = server
-      const [member] = await views.of(who.group).replicas()
-      if (member === undefined || connect === undefined)
-        return sendText(response, 'no member of the group answers', 503)
-      const asked = { headers: askingFor(who), question, withinMs: CHANGE_TIMEOUT_MS }
-      const { status, body } = await askHttp(member.address, pathOfGroup(path + url.search, who.group), connect, asked)
+    answer: async (call) => {
+      const { status, body } = await send(call, await readPageRequest(call.request)).catch((error: Error) => {
+        if (error instanceof HttpError) throw error
+        throw new HttpError(502, `No member has confirmed the change, so its outcome is unknown: ${error.message}`)
+      })
       if (status === 401) throw new HttpError(status, body.trim())
-      sendText(response, body.trim(), status)
+      sendText(call.response, body.trim(), status)
     },
   }
+}
+
+/** The members that respond, primary first. Other replicas would answer from an outdated state. */
+async function membersFor(
+  { url, who }: Call,
+  { connect }: ObservedServer,
+  views: Views,
+  path: string,
+  question?: object,
+): Promise<Member<HttpAnswer>[]> {
+  const view = views.of(who.group)
+  const members = await view.members()
+  // The group may be about to form, so the page keeps asking.
+  if (view.isGroupUnknown) throw new HttpError(503, `The cluster has no group named ${who.group}.`)
+  if (members.length === 0 || connect === undefined) throw new HttpError(503, 'no member of the group answers')
+  const asked = { headers: askingFor(who), question, withinMs: TIMEOUT_MS }
+  return members.map(({ address }) => ({
+    ask: () => askHttp(address, pathOfGroup(path + url.search, who.group), connect, asked),
+    ping: () => askHttp(address, '/livez', connect, { withinMs: PING_TIMEOUT_MS }),
+  }))
 }
 
 /** @internal Returns the JSON body of a request for a change. */

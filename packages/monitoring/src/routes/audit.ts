@@ -1,7 +1,7 @@
 // /audit, /clients and /tokens: the audit log, the clients of this process, and a group's tokens with their usage.
 import type { TokenUsage } from '@coppice/protocol'
+import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
 import { identityOf, isServer } from '@coppice/runtime/internal/helpers'
-import { fingerprintOf } from '../audit/audit-entry.js'
 import type { AuditLog } from '../audit/audit-log.js'
 import type { ClientRegistry } from '../audit/client-registry.js'
 import { sendJson, sendText, type Route } from '../http/route.js'
@@ -62,7 +62,7 @@ export function tokensRoute(server: ObservedServer): Route {
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
       const tokens = [...server.tokens.all()].map(({ id, hashes, usage }): TokenFingerprints => ({
         id,
-        fingerprints: hashes.map(fingerprintOf),
+        fingerprints: hashes.map(tokenFingerprint),
         usage,
       }))
       sendJson(response, tokens)

@@ -1,6 +1,6 @@
 // /livez and /readyz, for supervisors and load balancers, with the single checks that etcd has below them. A lost quorum
 // makes a server unready but does not fail /livez, because a restart would not help.
-import { historyHolders } from '@coppice/protocol'
+import { historyHolders, type GroupLiveness } from '@coppice/protocol'
 import { sendText, type Route } from '../http/route.js'
 import { configurationOf, itself, type ObservedServer } from '../observed-server.js'
 import { whyNoReads } from './forwarded-reads.js'
@@ -16,7 +16,8 @@ export const LIVE_ROUTES: ReadonlyMap<string, Route> = routesOf('/livez', { seri
 
 /**
  * The routes below /readyz, which succeeds when the server can serve reads. With `?all`, it checks every group of the
- * process and the host's config server instead, and a spare counts as ready if its group has enough members. A rolling
+ * process and the host's config server instead, and a spare counts as ready if its group has enough members. A standby also
+ * needs a current copy. A rolling
  * restart waits for `?all` to succeed before restarting the next host.
  */
 export function readyRoutes(server: ObservedServer, allGroups: () => readonly ObservedServer[]): Map<string, Route> {
@@ -115,6 +116,14 @@ async function problemOfAll(server: ObservedServer, hosted: readonly ObservedSer
   // The next host may hold the history that this one lacks. If no member holds it, waiting might never end.
   if (groups.some(([, view]) => view.missingHistory?.some((each) => each.id === id) && historyHolders(view).length > 0))
     return 'the server is still copying the history'
+  // The leader sees a standby as up from its start. The standby knows that it is one only once it has the configuration.
+  const hasCopy = (name: string): boolean => {
+    const stats = hosted.find(({ group }) => group === name)?.figures().replica
+    return stats?.standbyLagMs !== undefined && stats.standbyProblem === undefined
+  }
+  const isStandbyIn = ({ members, namedStandbys = [], nonVoting = [] }: GroupLiveness): boolean =>
+    !members.includes(id) && [...namedStandbys, ...nonVoting].includes(id)
+  if (groups.some(([name, view]) => isStandbyIn(view) && !hasCopy(name))) return 'the standby has no current copy yet'
   const isReady = groups.every(
     ([, { members, wanted, up }]) => up.includes(id) && (members.includes(id) || members.length >= wanted),
   )

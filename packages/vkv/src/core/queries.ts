@@ -31,6 +31,7 @@ import {
   TABLE_KEYS,
   TABLE_LOCKS,
 } from './wire/queries/queries.js'
+import { MAX_NAMED_WAITERS, QUERY_WAITERS, writeWaiter } from './wire/queries/waiters.js'
 import { QUERY_QUOTAS } from './wire/quotas.js'
 
 export function problemOfQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
@@ -100,6 +101,13 @@ export function answerQuery(
     case QUERY_COUNT:
       readCount(tableOf(store, buffer[start + 1]!), buffer, start, out)
       // A count may depend on any insertion or deletion, up to the last applied entry.
+      return lastIndex
+    case QUERY_WAITERS:
+      for (const session of store.locks.sessionsWaitingFor(buffer.subarray(start + 3, end), MAX_NAMED_WAITERS)) {
+        // The waiters of a session that has ended stay in the queue until they are swept.
+        const name = store.sessions.nameOf(session)
+        if (name !== undefined) writeWaiter(out, name)
+      }
       return lastIndex
     case QUERY_QUOTAS:
       listQuotas(store.quotas, caller?.allowed, out)

@@ -41,14 +41,6 @@ export async function head(read: Read, key: Uint8Array, mayListSessions: boolean
   return { version, ttlMs, session: { ...session, lease, name } }
 }
 
-/** Whether a put at this version may have a TTL or a session to keep. Both change only with the version. */
-export async function mayExpire(read: Read, key: Uint8Array, version: number): Promise<boolean> {
-  if (version === 0) return false
-  // A token may have the right to write without the right to read.
-  const found = await head(read, key, false).catch(ignoreRefusal)
-  return found === undefined || found.version < version || found.ttlMs !== undefined || found.session !== null
-}
-
 /** For a query whose answer is optional. */
 function ignoreRefusal(error: unknown): undefined {
   if (!(error instanceof HttpError)) throw error
@@ -87,10 +79,11 @@ export async function list(read: Read, prefix: Uint8Array, start: Uint8Array): P
 }
 
 async function quotasOver(read: Read, prefix: Uint8Array): Promise<KeyAnswers['list']['quotas']> {
+  const hex = hexOf(prefix)
   const reply = await read(encodeListQuotas()).catch(ignoreRefusal)
   const quotas = (reply === undefined ? [] : decodeQuotas(reply))
     .map((quota) => ({ prefix: hexOf(quota.prefix), limit: quota.limit, used: quota.used }))
-    .filter((quota) => hexOf(prefix).startsWith(quota.prefix))
+    .filter((quota) => hex.startsWith(quota.prefix) || (quota.prefix.startsWith(hex) && quota.used >= quota.limit))
   return quotas.length === 0 ? undefined : quotas
 }
 

@@ -15,9 +15,12 @@ import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { HttpError } from '@coppice/runtime/server'
 import { isServer, showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { Db } from '../client/db.js'
-import { earlier, head, history, list, mayExpire, valueOf, type Read } from './key-queries.js'
+import { earlier, head, history, list, valueOf, type Read } from './key-queries.js'
 
 const TIMEOUT_MS = 30_000
+/** A member that was paused may execute its copy of a change much later. */
+const REQUEST_TTL = '1h' as const
+const CHANGED = 'has been changed meanwhile'
 const STATUS: Partial<Record<ErrorCode, number>> = { UNAUTHORIZED: 403, INVALID_ARGUMENT: 400, CONFLICT: 409 }
 
 export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<string, Route> {
@@ -77,14 +80,15 @@ function rightsOf({ who }: Call, access: GroupAccess): KeyAnswers['rights'] {
 
 async function change(db: Db, read: Read, key: Uint8Array, given: Record<string, unknown>): Promise<string> {
   const ifVersion = numberIn(given, 'ifVersion')
-  const why = ifVersion === 0 ? 'the key already exists' : 'another client has changed the key meanwhile'
-  const conflict = new HttpError(409, `Nothing was changed, because ${why}.`)
   const put = async (value: Uint8Array): Promise<string> => {
-    // Keeping a lifetime would switch a new group to a later data format.
-    const ttl = (await mayExpire(read, key, ifVersion)) ? 'keep' : undefined
-    const result = await db.kv.bytes.put(key, value, { ifVersion, ttl })
-    if (!result.ok) throw conflict
-    return `Saved as version ${result.version}.`
+    const { requestId } = given
+    const once = typeof requestId === 'string' && {
+      idempotencyKey: `dashboard ${requestId}`,
+      idempotencyTtl: REQUEST_TTL,
+    }
+    const result = await db.kv.bytes.put(key, value, { ifVersion, ...(ifVersion > 0 && { ttl: 'keep' }), ...once })
+    if (result.ok) return `Saved as version ${result.version}.`
+    throw conflict(ifVersion === 0 ? 'already exists' : result.current ? CHANGED : 'has expired or was deleted')
   }
   switch (given['action'] as KeyAction['action']) {
     case 'put':
@@ -93,9 +97,11 @@ async function change(db: Db, read: Read, key: Uint8Array, given: Record<string,
       const saved = await put((await earlier(read, nonEmpty(key), numberIn(given, 'version'))).value)
       return ifVersion === 0 ? `${saved} The key is now permanent: it has no TTL, session or lease.` : saved
     }
-    case 'delete':
-      if (!(await db.kv.bytes.delete(key, { ifVersion })).ok) throw conflict
-      return 'Deleted.'
+    case 'delete': {
+      const result = await db.kv.bytes.delete(key, { ifVersion })
+      if (!result.ok && result.current !== undefined) throw conflict(CHANGED)
+      return result.ok ? 'Deleted.' : 'The key has already expired or been deleted.'
+    }
     case 'revoke':
       if (await db.releaseLock(key, { token: ifVersion })) return 'The lock was revoked.'
       throw new HttpError(409, 'That holder no longer has the lock.')
@@ -103,6 +109,8 @@ async function change(db: Db, read: Read, key: Uint8Array, given: Record<string,
       throw new HttpError(400, 'action must be put, restore, delete or revoke')
   }
 }
+
+const conflict = (what: string): HttpError => new HttpError(409, `Nothing was changed, because the key ${what}.`)
 
 async function withDb<T>(
   clients: ViewerClients<Db>,

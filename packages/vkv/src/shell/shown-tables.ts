@@ -3,7 +3,7 @@ import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { sendJson, type Route } from '@coppice/monitoring'
 import { nodeText } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
-import { readLocks } from '../client/locks/list-locks.js'
+import { queueOfSemaphore, readLocks, waitersOf } from '../client/locks/list-locks.js'
 import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'
 import { decodeLock } from '../core/store/locks/lock-record.js'
@@ -46,7 +46,9 @@ async function locksShown(read: Read, parameters: URLSearchParams, ageOf: AgeOf)
   const entries: object[] = []
   for await (const lock of parameters.get('semaphores') === 'true' ? withSemaphores(locks, prefix) : locks) {
     if (entries.length === MOST) return { more: true, entries }
-    entries.push('entry' in lock ? lockShown(lock.entry, ageOf) : semaphoreShown(lock, ageOf))
+    const queue = 'entry' in lock ? lock.entry.key : queueOfSemaphore(lock, nodeText)
+    const waiting = lock.waiters === 0 ? undefined : await waitersOf(read, queue, nodeText)
+    entries.push({ ...('entry' in lock ? lockShown(lock.entry, ageOf) : semaphoreShown(lock, ageOf)), waiting })
   }
   return { more: false, entries }
 }

@@ -11,7 +11,7 @@ import { runbook } from '../../../drill/runbook.mjs'
 import { freeAddress } from '../../../kit/index.mjs'
 import { Host } from '../../../process/support/host.js'
 import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../../process/support/sized-cluster.js'
-import { eventually, serversOf } from '../site.js'
+import { eventually, expectNoAdvice, serversOf } from '../site.js'
 
 const HOME = { voters: 'c1 c2 c3', main: 'r1 r2 r3', orders: 'r1 r2 r3' }
 const NAME = 'coppice.test'
@@ -110,6 +110,7 @@ describe.skipIf(process.platform !== 'linux')('two sites', { timeout: 4 * STEP_M
       for (const step of steps.splice(0, 2)) await writer.more().then(() => run(step))
       expect(await layoutOf(host(4))).toMatchObject(layout)
       await expectServed(url, i + 1)
+      await expectNoAdvice([...hosts.values()])
     }
     await writer.more()
     await writer.finish()
@@ -151,6 +152,7 @@ describe.skipIf(process.platform !== 'linux')('two sites', { timeout: 4 * STEP_M
     expect([voters, main, orders]).toEqual(['c5 c6 c7', 'r5 r6 r7', 'r5 r6 r7'])
     await expectServed(url, 4)
     await eventually('the copy', () => on(4, 'kv get steps/4 --stale'))
+    await expectNoAdvice([...hosts.values()])
     await expectHealthy(host(1))
   })
 })

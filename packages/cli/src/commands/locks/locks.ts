@@ -22,6 +22,7 @@ export function addLocks(program: Command): void {
       `
 Token 0 marks a free lock that has waiters, or whose last holder did not release it. A semaphore consists of the locks
 NAME/queue and NAME/permit/…, and the line of each held permit ends with the semaphore's use. JSON has it in "semaphores".
+A line ends with the process names of the first ten waiters, in the order of their turns. JSON has them in "waiting".
 
 Examples:
   coppice locks
@@ -42,8 +43,10 @@ async function asTable(db: Db, prefix: string): Promise<void> {
     const use = `${weight} of ${limit} in use, ${waiters} waiting`
     for (const holder of holders) remarks.set(holder.name, ` (semaphore ${name}: weight ${holder.weight}, ${use})`)
   }
-  for await (const { name, token, waiters, owner } of db.locks({ prefix })) {
-    const text = `${name}${owner === '' ? '' : `, ${owner}`}${remarks.get(name) ?? ''}`
+  for await (const { name, token, waiters, owner, waiting = [] } of db.locks({ prefix, waiting: true })) {
+    const queue =
+      waiting.length === 0 ? '' : ` (waiting: ${waiting.join(', ')}${waiters > waiting.length ? ', …' : ''})`
+    const text = `${name}${owner === '' ? '' : `, ${owner}`}${remarks.get(name) ?? ''}${queue}`
     print(`${String(token).padStart(12)} ${String(waiters).padStart(8)} ${onOneLine(text)}`)
   }
 }
@@ -51,7 +54,8 @@ async function asTable(db: Db, prefix: string): Promise<void> {
 async function asJson(db: Db, prefix: string): Promise<void> {
   const locks: object[] = []
   const semaphores: object[] = []
-  for await (const { name, token, waiters, owner } of db.locks({ prefix })) locks.push({ name, token, waiters, owner })
+  for await (const { name, token, waiters, owner, waiting } of db.locks({ prefix, waiting: true }))
+    locks.push({ name, token, waiters, owner, waiting })
   for await (const { holders, ...use } of semaphoresOf(db, prefix))
     semaphores.push({ ...use, holders: holders.map(({ token, owner, weight }) => ({ token, owner, weight })) })
   printJson(semaphores.length === 0 ? { locks } : { locks, semaphores })

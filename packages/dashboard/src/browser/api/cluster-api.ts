@@ -36,6 +36,8 @@ export interface ClusterLook {
   readonly atMs: number
   readonly clusterId: string | null
   readonly group: GroupName
+  /** True if the cluster has no group of this name. */
+  readonly isGroupUnknown: boolean
   readonly epoch: number | null
   /** The members of the current epoch, primary first. */
   readonly members: readonly NodeId[]

@@ -24,11 +24,11 @@ export interface KeyAnswers {
   list: {
     entries: { key: string; isFolder: boolean }[]
     next?: string | undefined
-    /** The quotas that count all keys of the prefix, in bytes. */
+    /** The quotas that count all keys of the prefix, and the full ones within it, in bytes. */
     quotas?: { prefix: string; limit: number; used: number }[] | undefined
   }
   /** The version of a missing key is 0. `session` is null if the key has none. */
-  head: { version: number; ttlMs: number | undefined; session?: KeySession | null }
+  head: { version: number; ttlMs: number | undefined; session: KeySession | null }
   /** `value` is cut short if `size` is large. */
   value: { version: number; value: string; size: number }
   /** Newest first, each with the start of its value. A version without a value is a deletion. */

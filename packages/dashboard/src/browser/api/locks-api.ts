@@ -13,6 +13,8 @@ export interface LockEntry {
   readonly token: number
   readonly state: 'held' | 'passed on' | 'free'
   readonly waiters: number
+  /** The process names of the first waiters, in order. */
+  readonly waiting?: readonly string[]
   /** The holder's description of itself. */
   readonly says: string
   /** For how long the holder has had the lock. */

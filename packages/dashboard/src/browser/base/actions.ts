@@ -1,5 +1,5 @@
 // The buttons that inject faults into a development cluster or move its primary, and those that change pending work.
-import { button } from './dom.js'
+import { button, enable } from './dom.js'
 
 const LABELS = {
   kill: 'Kill',
@@ -24,9 +24,9 @@ export function offer(
   const hadFocus = cell.contains(document.activeElement)
   const buttons = offered.map((what) => {
     const click = async (): Promise<void> => {
-      made.disabled = true
+      enable(made, false)
       await perform(what)
-      made.disabled = false
+      enable(made, true)
     }
     const made = button(LABELS[what], click, `${LABELS[what]} ${id}`)
     return made

@@ -46,7 +46,17 @@ export function list<T, Child extends Element>(
 }
 
 export function button(label: string, click: () => void, name?: string): HTMLButtonElement {
-  return make('button', { type: 'button', 'aria-label': name, click }, label)
+  return whenPressed(make('button', { type: 'button', 'aria-label': name }, label), click)
+}
+
+/** Unlike the attribute `disabled`, this lets a button keep the focus. */
+export function enable(element: HTMLButtonElement, isEnabled: boolean): void {
+  element.ariaDisabled = String(!isEnabled)
+}
+
+function whenPressed(element: HTMLButtonElement, click: () => void): HTMLButtonElement {
+  element.addEventListener('click', () => element.ariaDisabled === 'true' || click())
+  return element
 }
 
 /** Returns an element of index.html. */
@@ -56,9 +66,7 @@ export function byId<T extends HTMLElement>(id: string): T {
 
 /** Gives a button of index.html its action, and returns it. */
 export function onClick(id: string, click: () => void): HTMLButtonElement {
-  const element = byId<HTMLButtonElement>(id)
-  element.addEventListener('click', click)
-  return element
+  return whenPressed(byId(id), click)
 }
 
 export function report(status: HTMLElement, outcome: string | Error): void {

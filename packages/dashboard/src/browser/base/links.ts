@@ -18,7 +18,7 @@ export function linkTo(view: Address['view'], subject = ''): string {
   return path === '' ? `#/${view}` : `#/${view}/${path}`
 }
 
-/** Any other fragment leads to the cluster. */
+/** Any other fragment leads to the cluster, and names the charts' time range. */
 export function addressOf(fragment: string): Address {
   const [, name, path = ''] = /^#\/([^/]*)\/?(.*)$/s.exec(fragment) ?? []
   const view = VIEWS.find((each) => each === name)

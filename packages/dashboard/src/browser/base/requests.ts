@@ -37,21 +37,28 @@ export function ask<Q extends keyof KeyAnswers>(query: Q, parameters: Query): Pr
   return get('page/keys', { query, ...parameters })
 }
 
-/** Requests a change, shows its outcome in `status`, and returns whether it was made. */
-export async function post(url: URL, body: object, status: HTMLElement): Promise<boolean> {
+/** Requests a change. Returns the server's confirmation or the error, which begins with the `subject` if there is one. */
+export async function post(url: URL, body: object, subject?: string): Promise<string | Error> {
   const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
-  report(status, '…')
+  const prefix = subject === undefined ? '' : `${subject}: `
   try {
-    report(status, await (await request(url, init)).text())
-    return true
+    return prefix + (await (await request(url, init)).text())
   } catch (error) {
-    report(status, error as Error)
-    return false
+    return Object.assign(error as Error, { message: prefix + (error as Error).message })
   }
 }
 
-export function change(action: KeyAction, status: HTMLElement): Promise<boolean> {
-  return post(urlOf('page/keys/change'), action, status)
+/** Shows the outcome of a change in `status`, and returns whether the change was made. */
+export async function shownIn(status: HTMLElement, pending: Promise<string | Error>): Promise<boolean> {
+  report(status, '…')
+  const outcome = await pending
+  report(status, outcome)
+  return typeof outcome === 'string'
+}
+
+/** `subject` names the key or the lock, because the viewer may have opened another one before the answer. */
+export function change(action: KeyAction, subject: string): Promise<string | Error> {
+  return post(urlOf('page/keys/change'), action, subject)
 }
 
 /**

@@ -24,6 +24,18 @@ export function labelOf(hex: string): string {
   )
 }
 
+/**
+ * The bytes of a name in a field of one line that was filled with the label of `filled`. Such a field drops line ends and
+ * cannot hold other bytes than text, so the longest start of `filled` whose label is still there stands for those bytes.
+ */
+export function nameIn(typed: string, filled: string): string {
+  for (let end = filled.length; end > 0; end -= 2) {
+    const label = labelOf(filled.slice(0, end))
+    if (typed.startsWith(label)) return filled.slice(0, end) + hexOf(typed.slice(label.length))
+  }
+  return hexOf(typed)
+}
+
 /** Whether the bytes are valid UTF-8. */
 export function isText(hex: string): boolean {
   return hexOf(textOf(hex)) === hex

@@ -1,24 +1,34 @@
-// One row for each group of the cluster, with a link to that group's dashboard.
+// The switch between the groups of the cluster, and one row for each of them.
 import type { ClusterLook } from '../api/cluster-api.js'
 import { byId, list, make, say } from '../base/dom.js'
 import { names } from '../base/text.js'
 
 const table = byId<HTMLTableElement>('groups')
+const groupSwitch = byId<HTMLDetailsElement>('group-switch')
+
+addEventListener('click', ({ target }) => (groupSwitch.open &&= groupSwitch.contains(target as Node)))
+groupSwitch.addEventListener('keydown', ({ key }) => (groupSwitch.open &&= key !== 'Escape'))
 
 export function showGroups({ group: shown, groups }: ClusterLook): void {
+  const link = ({ group }: { group: string }): HTMLElement =>
+    make(
+      'a',
+      { href: `?${new URLSearchParams({ group })}`, 'aria-current': group === shown ? 'page' : undefined },
+      group,
+    )
+  groupSwitch.hidden = false
+  say(groupSwitch.querySelector('summary')!, `Group ${shown}`)
+  // The switch keeps its entries while no config leader lists the groups.
+  if (groups.length > 0) list(groupSwitch.querySelector('div')!, groups, ({ group }) => group, link)
   byId('groups-unknown').hidden = groups.length > 0
   table.hidden = groups.length === 0
   list(
     table.tBodies[0]!,
     groups,
     ({ group }) => group,
-    ({ group }) => {
-      const attributes = {
-        href: `?${new URLSearchParams({ group })}`,
-        'aria-current': group === shown ? 'page' : undefined,
-      }
+    (entry) => {
       const cells = ['Primary', 'Members up', 'Spares', 'State'].map((name) => make('td', { 'data-name': name }))
-      return make('tr', {}, make('th', { scope: 'row' }, make('a', attributes, group)), ...cells)
+      return make('tr', {}, make('th', { scope: 'row' }, link(entry)), ...cells)
     },
     (row, { members, wanted, up, eligible }) => {
       const serving = members.filter((id) => up.includes(id)).length
@@ -39,4 +49,9 @@ function stateOf(serving: number, members: number, wanted: number): string {
   if (members === 0) return 'not formed yet'
   if (serving < members) return 'writes are paused'
   return serving < wanted ? 'degraded' : 'healthy'
+}
+
+export function showGroupsUnknown(): void {
+  table.hidden = true
+  byId('groups-unknown').hidden = false
 }

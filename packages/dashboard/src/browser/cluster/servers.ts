@@ -3,7 +3,7 @@ import type { ClusterLook, ClusterUpdate, SeenServer } from '../api/cluster-api.
 import { byId, list, make, report, say } from '../base/dom.js'
 import { bytes, count, duration } from '../base/text.js'
 import { offer, type Action } from '../base/actions.js'
-import { post, urlOf } from '../base/requests.js'
+import { post, shownIn, urlOf } from '../base/requests.js'
 import { isStillTrue, type ServerAction } from './server-notice.js'
 
 const table = byId<HTMLTableElement>('servers')
@@ -26,7 +26,7 @@ let shown: (ServerAction & { readonly at: number }) | undefined
 async function perform(what: Action, id: string): Promise<void> {
   const before = latest
   shown = undefined
-  const isDone = await post(urlOf('page/do'), { what, id }, done)
+  const isDone = await shownIn(done, post(urlOf('page/do'), { what, id }))
   shown = { what, id, isDone, before, at: performance.now() }
 }
 
@@ -60,6 +60,15 @@ export function showServers(look: ClusterUpdate): void {
       if (from.canBreak) offer(row.cells[CELLS.length + 1]!, actionsOf(server, look), id, (what) => perform(what, id))
     },
   )
+}
+
+/** Without updates, nothing is known about any server. */
+export function showServersUnknown(): void {
+  for (const row of table.tBodies[0]!.rows) {
+    row.classList.remove('leads')
+    for (const [i, [name]] of CELLS.entries())
+      if (name !== 'Address') say(row.cells[i + 1]!, name === 'Status' ? 'unknown' : '')
+  }
 }
 
 function actionsOf({ id, kind, silence }: SeenServer, { members }: ClusterLook): Action[] {

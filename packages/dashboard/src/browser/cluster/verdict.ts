@@ -6,39 +6,56 @@ import { count, duration, figure, moment, names } from '../base/text.js'
 
 const box = byId('verdict')
 const MARKS = { good: '✓', warn: '▲', bad: '✕' }
-const STATES = { good: 'Healthy', warn: 'Needs attention', bad: 'Writes are paused' }
+
+interface Verdict {
+  readonly kind: keyof typeof MARKS
+  /** The short form, for the top of every view. */
+  readonly state: string
+  readonly headline: string
+}
 
 /** Returns the symbol for the cluster's health. */
 export function showVerdict(look: ClusterLook, writesPerSecond: number | undefined): string {
-  const { kind, headline } = verdictOf(look)
+  showFacts(byId('facts'), look.isGroupUnknown ? [] : factsOf(look, writesPerSecond))
+  return show(verdictOf(look), look.problems)
+}
+
+/** Replaces the summary while there are no updates. Returns the symbol for that. */
+export function showNoVerdict(reason: string): string {
+  showFacts(byId('facts'), [])
+  return show({ kind: 'bad', state: 'No connection', headline: 'The state of the cluster is unknown' }, [reason])
+}
+
+function show({ kind, state, headline }: Verdict, problems: readonly string[]): string {
   box.className = byId('health').className = kind
   say(box.querySelector('.mark')!, MARKS[kind])
   say(byId('headline'), headline)
-  say(byId('health'), `${MARKS[kind]} ${STATES[kind]}`)
+  say(byId('health'), `${MARKS[kind]} ${state}`)
   list(
     byId('problems'),
-    look.problems,
+    problems,
     (problem) => problem,
     (problem) => make('li', {}, problem),
   )
-  showFacts(byId('facts'), factsOf(look, writesPerSecond))
   return MARKS[kind]
 }
 
-function verdictOf({ members, servers, problems, failureTolerance }: ClusterLook): {
-  kind: keyof typeof MARKS
-  headline: string
-} {
+function verdictOf({ group, isGroupUnknown, members, servers, problems, failureTolerance }: ClusterLook): Verdict {
+  const warning = (headline: string): Verdict => ({ kind: 'warn', state: 'Needs attention', headline })
+  if (isGroupUnknown) return { kind: 'bad', state: 'Unknown group', headline: `The group ${group} is unknown` }
   const [primary] = members
-  if (primary === undefined) return { kind: 'warn', headline: 'The group has not formed yet' }
+  if (primary === undefined) return warning('The group has not formed yet')
   const seen = servers.find(({ id, kind }) => kind === 'replica' && id === primary)
   if (seen === undefined || seen.silence !== null)
-    return { kind: 'bad', headline: `The primary ${primary} does not answer: writes are paused` }
-  if (seen.status?.role !== 'primary')
-    return { kind: 'warn', headline: `${primary} is becoming the primary: writes are paused` }
+    return {
+      kind: 'bad',
+      state: 'Writes are paused',
+      headline: `The primary ${primary} does not answer: writes are paused`,
+    }
+  if (seen.status?.role !== 'primary') return warning(`${primary} is becoming the primary: writes are paused`)
   if (problems.length > 0 || failureTolerance?.isLow === true)
-    return { kind: 'warn', headline: `${primary} is the primary, and the cluster needs attention` }
-  return { kind: 'good', headline: `Healthy: ${primary} is the primary` }
+    return warning(`${primary} is the primary, and the cluster needs attention`)
+  return { kind: 'good', state: 'Healthy', headline: `Healthy: ${primary} is the primary` }
 }
 
 function factsOf(

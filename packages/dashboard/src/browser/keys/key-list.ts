@@ -1,12 +1,15 @@
 // The keys and folders under a prefix, one page at a time.
-import { byId, list, make, onClick, say } from '../base/dom.js'
+import { byId, enable, list, make, onClick, say } from '../base/dom.js'
 import type { KeyAnswers } from '../api/keys-api.js'
 import { foldersOf, linkTo, type Address } from '../base/links.js'
 import { ask, poller } from '../base/requests.js'
 import { coveredWithin, may, whyUnreadable } from '../base/rights.js'
 import { bytes } from '../base/text.js'
-import { hexOf, labelOf, textOf } from '../base/value-text.js'
+import { labelOf, nameIn } from '../base/value-text.js'
 
+type Quota = NonNullable<KeyAnswers['list']['quotas']>[number]
+
+const MAX_QUOTAS = 5
 const input = byId<HTMLInputElement>('key-prefix')
 const create = byId<HTMLAnchorElement>('key-create')
 const openTyped = byId<HTMLAnchorElement>('key-open')
@@ -30,16 +33,13 @@ const refresh = poller(byId('key-list-problem'), 1_000, async (current) => {
       : { entries: may('read') || may('view') ? coveredWithin(prefix).map((key) => ({ key, isFolder: true })) : [] }
   const folder = folderOf(prefix)
   nextStart = page.next
-  next.disabled = nextStart === undefined
-  byId('key-pages').hidden = previous.disabled && next.disabled
+  enable(next, nextStart !== undefined)
+  byId('key-pages').hidden = starts.length === 0 && nextStart === undefined
   say(byId('key-page'), `Page ${starts.length + 1}`)
   say(byId('key-list-note'), refusal ?? (page.entries.length === 0 ? 'No keys here.' : ''))
-  const quotas = (page.quotas ?? []).map(
-    (quota) =>
-      `Quota of ${quota.prefix === '' ? 'all keys' : labelOf(quota.prefix)}: ${bytes(quota.used)} of ${bytes(quota.limit)} used.`,
-  )
-  byId('key-quota').hidden = quotas.length === 0
-  say(byId('key-quota'), quotas.join(' '))
+  const { quotas = [] } = page
+  const full = quotas.filter(isFull)
+  showQuotas(quotas)
   // A deleted key is not listed, but its history can be opened.
   openTyped.hidden = refusal !== undefined || prefix === folder || page.entries[0]?.key === prefix
   list(
@@ -50,12 +50,29 @@ const refresh = poller(byId('key-list-problem'), 1_000, async (current) => {
       const link = make('a', { href: linkTo(isFolder ? 'keys' : 'key', key) }, labelOf(key.slice(folder.length) || key))
       return make('li', { class: isFolder ? 'folder' : undefined }, link)
     },
-    (item, { key }) => (item.ariaCurrent = key === selected ? 'true' : null),
+    (item, { key, isFolder }) => {
+      item.ariaCurrent = key === selected ? 'true' : null
+      item.classList.toggle('full', isFolder && full.some((quota) => quota.prefix === key))
+    },
   )
 })
 
+const isFull = ({ used, limit }: Quota): boolean => used >= limit
+
+function showQuotas(quotas: readonly Quota[]): void {
+  const lines = quotas.slice(0, MAX_QUOTAS).map((quota) => {
+    const name = `Quota of ${quota.prefix === '' ? 'all keys' : labelOf(quota.prefix)}`
+    return `${name}${isFull(quota) ? ' is full' : ''}: ${bytes(quota.used)} of ${bytes(quota.limit)} used.`
+  })
+  if (quotas.length > MAX_QUOTAS) lines.push(`${quotas.length - MAX_QUOTAS} more quotas are not shown.`)
+  const element = byId('key-quota')
+  element.hidden = lines.length === 0
+  element.className = quotas.some(isFull) ? 'notice failed' : 'hint'
+  say(element, lines.join('\n'))
+}
+
 input.addEventListener('input', () => {
-  const link = linkTo('keys', hexOf(input.value))
+  const link = linkTo('keys', nameIn(input.value, prefix))
   // Typing adds at most one entry to the browser's history.
   if (location.hash.startsWith(linkTo('keys'))) location.replace(link)
   else location.assign(link)
@@ -66,16 +83,19 @@ export function openKeyList({ view, subject }: Address): void {
   const wanted = selected === undefined ? subject : prefixFor(selected)
   const pages = wanted === prefix ? starts : []
   prefix = wanted
-  if (input.value !== textOf(prefix)) input.value = textOf(prefix)
+  if (nameIn(input.value, prefix) !== prefix) input.value = labelOf(prefix)
   create.hidden = view === 'new-key' || !may('write') || !may('read')
   create.href = linkTo('new-key', coveredWithin(prefix)[0] ?? coveredWithin('')[0])
   openTyped.href = linkTo('key', prefix)
   say(openTyped, `Look up ${labelOf(prefix)} in the history`)
-  byId('key-path').replaceChildren(
-    make('a', { href: linkTo('keys') }, 'All keys'),
-    ...foldersOf(prefix).map((folder, i, all) =>
-      make('a', { href: linkTo('keys', folder) }, labelOf(folder.slice(all[i - 1]?.length, -2)) || '/'),
-    ),
+  list(
+    byId('key-path'),
+    ['', ...foldersOf(prefix)],
+    (folder) => folder,
+    (folder) => {
+      const name = labelOf(folder.slice(folderOf(folder.slice(0, -2)).length, -2)) || '/'
+      return make('a', { href: linkTo('keys', folder) }, folder === '' ? 'All keys' : name)
+    },
   )
   turnTo(pages)
 }
@@ -90,7 +110,7 @@ function prefixFor(key: string): string {
 function turnTo(pages: string[]): void {
   if (pages !== starts) rows.scrollTop = 0
   starts = pages
-  previous.disabled = starts.length === 0
-  next.disabled = true
+  enable(previous, starts.length > 0)
+  enable(next, false)
   refresh()
 }

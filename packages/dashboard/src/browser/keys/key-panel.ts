@@ -1,55 +1,50 @@
 // The view of one key: its live value, its lifetime and its history. Every change names the version that the viewer has
 // seen, so it never overwrites a write that the viewer has not seen.
-import { button, byId, list, make, onClick, report, say, showFacts } from '../base/dom.js'
-import type { KeyAction, KeyAnswers } from '../api/keys-api.js'
+import { byId, enable, onClick, report, say, showFacts } from '../base/dom.js'
+import type { KeyAction } from '../api/keys-api.js'
 import { linkTo, type Address } from '../base/links.js'
-import { ask, change, poller } from '../base/requests.js'
+import { ask, change, poller, RequestError } from '../base/requests.js'
 import { may, whyUnreadable } from '../base/rights.js'
-import { bytes, duration } from '../base/text.js'
-import { draftOf, ValueEditor, type Draft } from './value-editor.js'
-import { hexOf, isText, labelOf, textOf } from '../base/value-text.js'
+import { bytes } from '../base/text.js'
+import { showHistory } from './key-history.js'
+import { factsOf, isWhole, noteOf, type OpenKey } from './open-key.js'
+import { draftOf, ValueEditor } from './value-editor.js'
+import { bestFormat, labelOf, nameIn, render } from '../base/value-text.js'
 
 const HISTORY_PAGE = 10
-/** Stands for a key that is being created. No key is empty. */
-const NEW = ''
+/** A purge or a compaction removes versions without changing the key, so the history is read again after this many ms. */
+const HISTORY_MS = 3_000
+const CONFLICT = 409
 
-interface OpenKey {
-  readonly key: string
-  draft: Draft
-  head?: KeyAnswers['head']
-  /** The value in the editor, before any edit. */
-  shown?: KeyAnswers['value'] | undefined
-  /** The earlier version that the viewer has chosen to look at. */
-  earlier?: number | undefined
-  /** The history that is shown: the key's version then, and the time at which it was read. */
-  history?: KeyAnswers['history'] & { readonly of: number; readonly readAt: number }
-  versions: number
-}
-
-const panel = byId<HTMLFieldSetElement>('key-panel')
+const panel = byId('key-panel')
 const newName = byId<HTMLInputElement>('key-new-name')
 const done = byId('key-done')
 const editor = new ValueEditor(showState)
-/** The open key and those with unsaved edits, which are still there when the viewer returns to them. */
+/** By their links: the open key, and those with an unsaved edit or a pending change, to which the viewer may return. */
 const opened = new Map<string, OpenKey>()
 let open: OpenKey
-/** Set while `done` reports a change: the key's version after that change, once it has been read. */
-let reported: { version?: number } | undefined
+/** Set while `done` reports a change: its key, and the key's version after that change, once it has been read. */
+let reported: { readonly key: string; version?: number } | undefined
 
-const save = onClick('key-save', () => {
-  if (open.key === NEW) void create(hexOf(newName.value))
-  else void apply({ action: 'put', key: open.key, ifVersion: open.shown!.version, value: editor.value })
-})
+const save = onClick('key-save', () => void (open.newName === undefined ? put(open.shown!.version) : create()))
+const overwrite = onClick('key-overwrite', () => void put(open.theirs!.version))
 const reset = onClick('key-reset', () => view(undefined))
 const remove = onClick('key-delete', () => {
-  const action = { action: 'delete', key: open.key, ifVersion: open.shown!.version } as const
+  const action = { action: 'delete', key: open.key, ifVersion: (open.theirs ?? open.shown!).version } as const
   if (confirm(`Delete ${labelOf(open.key)}?`)) void apply(action)
 })
-const older = onClick('key-older', () => {
+onClick('key-yield', () => load(undefined))
+onClick('key-older', () => {
   open.versions *= 4
   refresh()
 })
-newName.addEventListener('input', showState)
+newName.addEventListener('input', () => {
+  open.newName = newName.value
+  showState()
+})
+newName.addEventListener('keydown', ({ key, isComposing }) => {
+  if (key === 'Enter' && !isComposing) save.click()
+})
 panel.addEventListener('input', () => showOutcome(''))
 addEventListener('beforeunload', (event) => {
   if (hasUnsavedEdits()) event.preventDefault()
@@ -57,10 +52,10 @@ addEventListener('beforeunload', (event) => {
 
 const refresh = poller(byId('key-problem'), 1_000, async (current) => {
   const { key, earlier, versions } = open
-  if (key === NEW || whyUnreadable(key) !== undefined) return
+  if (open.newName !== undefined || open.isChanging === true || whyUnreadable(key) !== undefined) return
   const head = await current(ask('head', { key }))
   open.head = head
-  if (reported !== undefined && (reported.version ??= head.version) !== head.version) showOutcome('')
+  if (reported?.key === key && (reported.version ??= head.version) !== head.version) showOutcome('')
   if (!open.draft.isEdited && open.shown?.version !== (earlier ?? head.version)) {
     const shown = await current(ask('value', { key, ...(earlier && { version: String(earlier) }) }))
     if (!open.draft.isEdited) {
@@ -69,13 +64,18 @@ const refresh = poller(byId('key-problem'), 1_000, async (current) => {
       editor.show(open.draft)
     }
   }
+  if (!open.draft.isEdited || open.shown?.version === head.version) open.theirs = undefined
+  else if (open.theirs?.version !== head.version) open.theirs = await current(ask('value', { key }))
   showState()
   const { history } = open
-  if (history?.of !== head.version || (history.more && history.versions.length < versions)) {
+  const isOutdated = history?.of !== head.version || Date.now() - history.readAt > HISTORY_MS
+  if (isOutdated || (history.more && history.versions.length < versions)) {
     const read = await current(ask('history', { key, limit: String(versions) }))
     open.history = { ...read, of: head.version, readAt: Date.now() }
+    if (earlier !== undefined && !read.more && read.versions.every(({ version }) => version !== earlier))
+      load(undefined)
   }
-  showHistory()
+  showHistory(open, { view, restore })
 })
 
 function showOutcome(outcome: string | Error): void {
@@ -87,119 +87,71 @@ export function hasUnsavedEdits(): boolean {
   return [...opened.values()].some(({ draft }) => draft.isEdited)
 }
 
-export function openKeyPanel({ view: kind, subject }: Address): void {
+export function openKeyPanel({ view: kind, subject: key }: Address): void {
   panel.hidden = kind === 'keys'
   if (panel.hidden) return
-  const key = kind === 'key' ? subject : NEW
+  const isNew = kind === 'new-key'
   // The outcome of creating a key stays while the page moves on to that key.
-  if (!opened.has(NEW) || key !== hexOf(newName.value)) showOutcome('')
-  for (const each of opened.values()) if (!each.draft.isEdited) opened.delete(each.key)
-  if (key === NEW && !opened.has(NEW)) newName.value = textOf(subject)
-  open = opened.get(key) ?? { key, draft: draftOf('', key === NEW && may('write')), versions: HISTORY_PAGE }
-  opened.set(key, open)
-  say(byId('key-name'), key === NEW ? 'New key' : labelOf(key))
-  newName.parentElement!.hidden = key !== NEW
-  byId<HTMLTextAreaElement>('key-value').placeholder = key === NEW ? 'Value' : ''
-  if (key === NEW) newName.focus()
+  if (isNew || reported?.key !== key) showOutcome('')
+  for (const [link, each] of opened) if (!each.draft.isEdited && each.isChanging !== true) opened.delete(link)
+  const draft = draftOf('', isNew && may('write'))
+  open = opened.get(linkTo(kind, key)) ?? {
+    key,
+    draft,
+    versions: HISTORY_PAGE,
+    ...(isNew && { newName: labelOf(key) }),
+  }
+  opened.set(linkTo(kind, key), open)
+  say(byId('key-name'), isNew ? 'New key' : labelOf(key))
+  const wasNaming = document.activeElement === newName
+  newName.parentElement!.hidden = !isNew
+  newName.value = open.newName ?? ''
+  const field = byId<HTMLTextAreaElement>('key-value')
+  field.placeholder = isNew ? 'Value' : ''
+  if (isNew) newName.focus()
+  else if (wasNaming) field.focus()
   editor.show(open.draft)
-  showHistory()
+  showHistory(open, { view, restore })
   refresh()
 }
 
 function view(earlier: number | undefined): void {
-  if (open.draft.isEdited && !confirm('Discard your edit?')) return
-  Object.assign(open, { earlier, shown: undefined, draft: draftOf('', open.key === NEW, open.draft) })
+  if (!open.draft.isEdited || confirm('Discard your edit?')) load(earlier)
+}
+
+/** Replaces the editor's content with an earlier version, or with the current value. */
+function load(earlier: number | undefined): void {
+  const draft = draftOf('', open.newName !== undefined, open.draft)
+  Object.assign(open, { earlier, shown: undefined, theirs: undefined, draft })
   showOutcome('')
   editor.show(open.draft)
   refresh()
 }
 
-async function create(key: string): Promise<void> {
+function put(ifVersion: number, key = open.key): Promise<string | Error> {
+  return apply({ action: 'put', key, ifVersion, value: editor.value })
+}
+
+async function create(): Promise<void> {
+  const created = open
+  const key = nameIn(newName.value, open.key)
   const refusal = whyUnreadable(key)
-  if (refusal !== undefined) showOutcome(new Error(refusal))
-  else if (await apply({ action: 'put', key, ifVersion: 0, value: editor.value })) location.replace(linkTo('key', key))
-}
-
-async function apply(action: KeyAction): Promise<boolean> {
-  const changed = open
-  panel.disabled = true
-  reported = undefined
-  const isDone = await change(action, done)
-  panel.disabled = false
-  if (isDone) {
-    reported = {}
-    // The editor is locked until the new version is loaded, because an edit of the old one would conflict.
-    const draft = { ...changed.draft, isEdited: false, isWritable: false }
-    Object.assign(changed, { earlier: undefined, shown: undefined, draft })
-    editor.show(open.draft)
+  if (refusal !== undefined) return showOutcome(new Error(refusal))
+  const outcome = await put(0, key)
+  if (open !== created || location.hash !== linkTo('new-key', created.key)) return
+  const link = linkTo('key', key)
+  if (typeof outcome !== 'string') {
+    if (!(outcome instanceof RequestError && outcome.status === CONFLICT) || opened.has(link)) return
+    // The key exists, so the value becomes an edit of it, and the viewer chooses between the two.
+    const shown = { version: 0, value: '', size: 0 }
+    opened.set(link, { key, shown, draft: { ...created.draft, isEdited: true }, versions: HISTORY_PAGE })
+    opened.delete(linkTo('new-key', created.key))
   }
-  refresh()
-  return isDone
-}
-
-const isWhole = ({ size, value }: KeyAnswers['value']): boolean => size === value.length / 2
-
-function showState(): void {
-  const { key, draft, shown, earlier } = open
-  const hasChange =
-    key === NEW
-      ? newName.value !== '' && (draft.isEdited || !newName.value.endsWith('/'))
-      : draft.isEdited || shown?.version === 0
-  save.hidden = !may('write')
-  save.disabled = !hasChange || !draft.isWritable || !editor.isValid
-  reset.hidden = !draft.isEdited && earlier === undefined
-  say(reset, draft.isEdited ? 'Discard edit' : 'Show current value')
-  remove.hidden = !may('write') || !shown?.version || earlier !== undefined
-  say(byId('key-note'), key === NEW ? '' : (whyUnreadable(key) ?? noteOf(open)))
-  showFacts(byId('key-facts'), factsOf(open))
-}
-
-function noteOf({ draft, head, shown, earlier }: OpenKey): string {
-  if (shown === undefined) return ''
-  if (!isWhole(shown)) return `This value is too large to edit. Its first ${bytes(shown.value.length / 2)} are shown.`
-  if (earlier !== undefined) return 'This is an earlier version.'
-  if (draft.isEdited && shown.version !== head?.version)
-    return head?.version === 0
-      ? 'This key has expired or was deleted since you began to edit.'
-      : 'Another client has changed this key since you began to edit.'
-  return shown.version === 0 ? `This key does not exist.${may('write') ? ' Saving a value creates it.' : ''}` : ''
-}
-
-function factsOf({ head, shown, earlier }: OpenKey): [string, string][] {
-  if (head === undefined || (earlier ?? head.version) === 0) return []
-  const facts: [string, string][] = [
-    ['Version', String(shown?.version ?? '…')],
-    ['Size', shown === undefined ? '…' : bytes(shown.size)],
-  ]
-  if (earlier !== undefined) return facts
-  const { ttlMs, session } = head
-  const ends = ttlMs === undefined ? [] : [`in ${duration(ttlMs)}`]
-  if (session) ends.push(`with its ${session.lease === undefined ? 'session' : 'lease'}`)
-  facts.push(['Expires', ends.join(', or ') || (session === null ? 'never' : 'no TTL')])
-  if (!session) return facts
-  const name = session.name ? ` (${labelOf(hexOf(session.name))})` : ''
-  const ttl = `, TTL ${duration(session.ttlMs)}`
-  return [
-    ...facts,
-    session.lease === undefined ? ['Session', session.id + name + ttl] : ['etcd lease', session.lease + ttl],
-  ]
-}
-
-function showHistory(): void {
-  const { versions = [], more = false, of = 0, readAt = 0 } = open.history ?? {}
-  byId('key-past').hidden = versions.length === 0
-  older.hidden = !more
-  list(
-    byId('key-history'),
-    versions,
-    ({ version }) => `${open.key} ${version} ${version === of}`,
-    (each) => rowOf(each, of),
-    (row, { agoMs }) =>
-      say(row.children[1]!, agoMs === undefined ? '' : `${duration(agoMs + Date.now() - readAt)} ago`),
-  )
+  location.replace(link)
 }
 
 function restore(version: number): void {
+  if (open.isChanging === true) return
   const ifVersion = open.history!.of
   const question = [`Give ${labelOf(open.key)} the value of version ${version} again?`]
   if (ifVersion === 0)
@@ -208,20 +160,60 @@ function restore(version: number): void {
   if (confirm(question.join('\n\n'))) void apply({ action: 'restore', key: open.key, ifVersion, version })
 }
 
-function rowOf({ version, value }: KeyAnswers['history']['versions'][number], present: number): Element {
-  const actions = [button('View', () => view(version), `View version ${version}`)]
-  if (may('write')) actions.push(button('Restore', () => restore(version), `Restore version ${version}`))
-  const preview = value === undefined ? make('em', {}, 'deleted or expired') : make('code', {}, previewOf(value))
-  return make(
-    'tr',
-    {},
-    make('td', {}, String(version)),
-    make('td'),
-    make('td', { class: 'preview' }, preview),
-    make('td', { class: 'actions' }, ...(version === present ? ['current'] : value === undefined ? [] : actions)),
-  )
+async function apply(action: KeyAction): Promise<string | Error> {
+  const changed = open
+  const { draft } = changed
+  // The editor is locked until the new version is loaded, because an edit of the old one would conflict.
+  Object.assign(changed, { isChanging: true, draft: { ...draft, isWritable: false } })
+  showOutcome('…')
+  editor.show(open.draft)
+  // This abandons a poll, which might take the change for that of another client.
+  refresh()
+  const outcome = await change(action, labelOf(action.key))
+  changed.isChanging = false
+  showOutcome(outcome)
+  if (typeof outcome === 'string') {
+    reported = { key: action.key }
+    changed.draft.isEdited = false
+    Object.assign(changed, { earlier: undefined, shown: undefined, theirs: undefined })
+  } else changed.draft = draft
+  editor.show(open.draft)
+  refresh()
+  return outcome
 }
 
-function previewOf(value: string): string {
-  return labelOf(isText(value) ? hexOf(textOf(value).replace(/\s+/g, ' ')) : value)
+function showState(): void {
+  const { key, newName: name, draft, shown, theirs, earlier, isChanging = false } = open
+  const hasChange =
+    name === undefined ? draft.isEdited || shown?.version === 0 : name !== '' && (draft.isEdited || !name.endsWith('/'))
+  const maySave = hasChange && draft.isWritable && editor.isValid
+  save.hidden = !may('write')
+  enable(save, maySave && theirs === undefined)
+  enable(overwrite, maySave)
+  for (const each of [reset, remove, byId<HTMLButtonElement>('key-yield')]) enable(each, !isChanging)
+  newName.readOnly = isChanging
+  reset.hidden = !draft.isEdited && earlier === undefined
+  say(reset, draft.isEdited ? 'Discard edit' : 'Show current value')
+  remove.hidden = !may('write') || !(theirs ?? shown)?.version || earlier !== undefined
+  say(byId('key-note'), name === undefined ? (whyUnreadable(key) ?? noteOf(open)) : '')
+  showFacts(byId('key-facts'), factsOf(open))
+  showCollision()
+}
+
+/** Shows the key's current value beside the viewer's edit, and lets the viewer choose. */
+function showCollision(): void {
+  const { theirs } = open
+  byId('key-collision').hidden = theirs === undefined
+  if (theirs === undefined) return
+  const { version, value } = theirs
+  const part = isWhole(theirs) ? '' : `, first ${bytes(value.length / 2)}`
+  const isGone = version === 0
+  say(
+    byId('key-theirs-title'),
+    isGone ? 'Saving creates it again, without a TTL or a session.' : `Current value (version ${version}${part})`,
+  )
+  byId('key-theirs').hidden = isGone
+  say(byId('key-theirs'), render(value, bestFormat(value)))
+  say(overwrite, isGone ? 'Create it with my value' : 'Replace it with my value')
+  say(byId('key-yield'), isGone ? 'Leave it deleted' : 'Keep the current value')
 }

@@ -1,5 +1,5 @@
 // The text field in which a value is read and edited. It shows the stored text as it is, and checks JSON and bytes.
-import { byId, onClick, report } from '../base/dom.js'
+import { byId, enable, onClick, report } from '../base/dom.js'
 import { bestFormat, indented, isText, parse, problemOf, render, type Format } from '../base/value-text.js'
 
 /** The state of the editor for one key. */
@@ -56,7 +56,7 @@ export class ValueEditor {
     this.#problem = problemOf(text, format)
     this.#field.ariaInvalid = String(!this.isValid)
     this.#indent.hidden = format !== 'json'
-    this.#indent.disabled = !this.isValid
+    enable(this.#indent, this.isValid)
     const note = isLossy && isWritable ? 'Not UTF-8: editable as bytes only' : format === 'json' ? '✓ Valid JSON' : ''
     report(byId('key-check'), this.isValid ? note : new Error(this.#problem))
     this.#onChange()

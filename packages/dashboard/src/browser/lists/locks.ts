@@ -2,7 +2,7 @@
 import { button, byId, list, make, report, say } from '../base/dom.js'
 import { linkTo, type Address } from '../base/links.js'
 import type { Listing, LockEntry, SessionEntry } from '../api/locks-api.js'
-import { change, get, poller } from '../base/requests.js'
+import { change, get, poller, shownIn } from '../base/requests.js'
 import { coveredWithin, covers, may } from '../base/rights.js'
 import { table, TABLE_POLL_MS } from './table.js'
 import { count, duration } from '../base/text.js'
@@ -24,7 +24,7 @@ const showLocks = table<LockEntry>('locks', (row) => `${row.hex} ${'semaphore' i
       (holder) => holderItem(row, holder),
       showAge,
     ),
-  Waiting: ({ waiters }) => count(waiters),
+  Waiting: waitersOf,
 })
 
 const showSessions = table<SessionEntry>('sessions', ({ id }) => id, {
@@ -77,6 +77,13 @@ function kindOf({ semaphore }: LockEntry): string {
   return `semaphore, ${count(weight)} of ${count(limit)} in use${omitted}`
 }
 
+function waitersOf({ waiters, waiting = [] }: LockEntry): string {
+  const names = waiting.map((name) => labelOf(hexOf(name)) || 'unnamed')
+  return names.length === 0
+    ? count(waiters)
+    : `${count(waiters)}: ${names.join(', ')}${waiters > names.length ? ', …' : ''}`
+}
+
 function showAge(item: Element, { age }: LockEntry): void {
   const element = item.querySelector('.age')
   if (element === null || age === undefined) return
@@ -90,7 +97,7 @@ function holderItem(row: LockEntry, { hex, token, state, says, weight = 1 }: Loc
   const name = 'semaphore' in row ? `permit ${token} of ${labelOf(row.hex)}` : labelOf(hex)
   const revoke = (): void => {
     if (confirm(`Take ${name} from its holder? The holder learns of it only at its next renewal.`))
-      void change({ action: 'revoke', key: hex, ifVersion: token }, done).then((isDone) => {
+      void shownIn(done, change({ action: 'revoke', key: hex, ifVersion: token }, name)).then((isDone) => {
         revoked = isDone ? { hex, token } : undefined
         refresh()
       })

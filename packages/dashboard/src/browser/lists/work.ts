@@ -2,7 +2,7 @@
 import { offer } from '../base/actions.js'
 import { byId } from '../base/dom.js'
 import type { Listing } from '../api/locks-api.js'
-import { get, poller, post, urlOf } from '../base/requests.js'
+import { get, poller, post, shownIn, urlOf } from '../base/requests.js'
 import { table, TABLE_POLL_MS } from './table.js'
 import { count } from '../base/text.js'
 
@@ -27,7 +27,7 @@ const show = table<Work>('work', ({ id }) => id, {
   Actions: ({ id, kind, state, tries }, cell) => {
     const hasFailed = state === 'dead' || (kind !== 'call' && tries > 0)
     offer(cell, hasFailed ? ['retry', 'cancel'] : ['cancel'], id, (what) =>
-      post(urlOf(`page/work/${what}`, { id }), {}, byId('work-done')).then(openWork),
+      shownIn(byId('work-done'), post(urlOf(`page/work/${what}`, { id }), {})).then(openWork),
     )
   },
 })

@@ -25,11 +25,15 @@ export function limitFindings(cluster: InspectedCluster): Finding[] {
   return [...cluster.servers.flatMap(watchMemory), ...[cluster, ...(cluster.otherGroups ?? [])].flatMap(groupLimits)]
 }
 
+export function isNearLimit({ used, limit }: LimitUse): boolean {
+  return used >= limit * NEARLY
+}
+
 function groupLimits({ state, servers }: Pick<InspectedCluster, 'state' | 'servers'>): Finding[] {
   const primary = servers.find(({ id }) => id === state?.members[0])
   return (primary?.vitals?.replica?.limits ?? []).flatMap((use): Finding | [] => {
     const { name, used, limit, holder } = use
-    if (used < limit * NEARLY) return []
+    if (!isNearLimit(use)) return []
     if (name === 'quota') return quotaFinding(state!.group, use)
     // A later release may report further limits.
     if (!Object.hasOwn(LIMITS, name)) return []

@@ -2,6 +2,7 @@
 // store and the connections stay with the host, whose driver sees a stand-in that forwards inputs and returns effects.
 import type { MessagePort } from 'node:worker_threads'
 import type { Millis } from '@coppice/protocol'
+import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
 import { monotonicMs, systemClock } from '@coppice/runtime'
 import { StartupError, type DrivenCore, type Logger } from '@coppice/runtime/server'
 import type { ReplicaEffect, ReplicaInput } from '../../core/io.js'
@@ -17,7 +18,7 @@ import type { FromThread, Health, ToThread } from './thread-messages.js'
 
 /** A core as its host uses it, in either thread. */
 export type HostedCore = DrivenCore<ReplicaInput, ReplicaEffect> &
-  Pick<ReplicaNode, 'end' | 'wantsFinalSnapshot'> &
+  Pick<ReplicaNode, 'end' | 'tokenWith' | 'wantsFinalSnapshot'> &
   Partial<Pick<ReplicaNode, 'isMemberInContact' | 'activeEpoch' | 'rightsOfUser' | 'etcdLeases' | 'idleTime'>> &
   CoreStats
 
@@ -146,6 +147,10 @@ class StandIn implements HostedCore {
 
   add(effects: readonly ReplicaEffect[]): void {
     this.#effects = this.#effects.concat(effects)
+  }
+
+  tokenWith(fingerprint: string): ReturnType<HostedCore['tokenWith']> {
+    return [...this.tokens].find(({ hashes }) => hashes.some((hash) => tokenFingerprint(hash) === fingerprint))
   }
 
   step(_now: Millis, input: ReplicaInput): readonly ReplicaEffect[] {

@@ -38,7 +38,7 @@ export const KNOWN = {
   elect: new Set([...LOCK, 'value', 'suspend']),
   campaign: new Set(['signal', 'ttl', 'value', 'suspend']),
   session: new Set([...CALL, 'ttl', 'name', 'suspend']),
-  locks: new Set([...CALL, 'prefix', 'semaphores']),
+  locks: new Set([...CALL, 'prefix', 'semaphores', 'waiting']),
   mirror: new Set([...CALL, 'onInvalid']),
   register: new Set([...CALL, 'ttl', 'suspend']),
   semaphore: new Set(['limit']),

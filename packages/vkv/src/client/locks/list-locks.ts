@@ -1,18 +1,23 @@
 // Lists locks with their holders and waiters.
-import { copyOf, EMPTY_BYTES, utf8Of } from '@coppice/protocol'
+import { copyOf, EMPTY_BYTES, utf8Of, type TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
+import { QUEUE_SUFFIX } from '../../core/wire/operations/permit-names.js'
 import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.js'
+import { decodeWaiters, encodeWaiters } from '../../core/wire/queries/waiters.js'
 import { decodeRangeReply, type RangeEntry } from '../../core/wire/replies/replies.js'
 import { abortCheck, Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { KvPorts } from '../ports.js'
 import { lockInfoOf, withSemaphores, type LockInfo } from './lock-info.js'
+import { hasCode } from './wait-rules.js'
 
 /** Options of the list of locks. */
 export interface ListLocksOptions extends Options {
   readonly prefix?: string
   /** Lists each semaphore as one entry, in place of the locks of its permits and its queue. Default false. */
   readonly semaphores?: boolean | undefined
+  /** Also lists who waits, with one more request for each lock that has waiters. Default false. */
+  readonly waiting?: boolean | undefined
 }
 
 const PAGE = 1_000
@@ -29,12 +34,42 @@ export async function* listLocks(
   checkOptions(options, KNOWN.locks, 'locks')
   const prefix = options.prefix === undefined ? EMPTY_BYTES : utf8Of(options.prefix, 'prefix', ports.text)
   const read = (query: Uint8Array) => clerk.read(query, new Budget(clerk, ports, options).next('locks'))
-  const locks = readLocks(read, prefix, (entry) => lockInfoOf(entry, ports.text))
+  // A name need not be valid UTF-8.
+  const nameBytes = new WeakMap<LockInfo, Uint8Array>()
+  const locks = readLocks(read, prefix, (entry) => {
+    const lock = lockInfoOf(entry, ports.text)
+    if (lock.waiters > 0) nameBytes.set(lock, entry.key)
+    return lock
+  })
   const check = abortCheck(clerk, options, 'locks')
   for await (const lock of options.semaphores === true ? withSemaphores(locks, options.prefix) : locks) {
     check()
-    yield lock
+    if (options.waiting !== true || lock.waiters === 0) yield lock
+    else {
+      const queue = nameBytes.get(lock) ?? queueOfSemaphore(lock, ports.text)
+      const waiting = await waitersOf(read, queue, ports.text).catch(ifUnknown)
+      yield waiting === undefined ? lock : { ...lock, waiting }
+    }
   }
+}
+
+/** Upgrade from 0.10.0: its servers do not know the query. */
+function ifUnknown(error: unknown): undefined {
+  if (!hasCode(error, 'INVALID_ARGUMENT')) throw error
+}
+
+/** The name of the lock in whose queue the waiters of a semaphore are. */
+export function queueOfSemaphore({ name }: LockInfo, text: TextPort): Uint8Array {
+  return utf8Of(name + QUEUE_SUFFIX, 'name', text)
+}
+
+/** The process names of a lock's first waiters. */
+export async function waitersOf(
+  read: (query: Uint8Array) => Promise<Uint8Array>,
+  lock: Uint8Array,
+  text: TextPort,
+): Promise<string[]> {
+  return decodeWaiters(await read(encodeWaiters(lock))).map((name) => text.decode(name))
 }
 
 /** Reads the records of the locks with a prefix, one page at a time. */

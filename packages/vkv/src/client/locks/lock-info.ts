@@ -18,6 +18,8 @@ export interface LockInfo {
    */
   readonly expiry: number
   readonly waiters: number
+  /** With the option `waiting`: the process names of the first ten waiters, in order. Absent if nobody waits. */
+  readonly waiting?: readonly string[]
   /** The holder's description: the `owner` of a lock, or the `value` of a leader. */
   readonly owner: string
   /** Present if the entry is a semaphore. `token`, `expiry` and `owner` are then those of its oldest holder. */

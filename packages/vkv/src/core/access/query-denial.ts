@@ -28,6 +28,7 @@ import {
   TABLE_KEYS,
   TABLE_SESSIONS,
 } from '../wire/queries/queries.js'
+import { QUERY_WAITERS } from '../wire/queries/waiters.js'
 import { QUERY_QUOTAS } from '../wire/quotas.js'
 import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.js'
 import { guardsDenial } from './operation-denial.js'
@@ -58,6 +59,10 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
       return spanDenial('a range', b, TABLE_KEYS, start + 14, allowed)
     case QUERY_INDEX_AGO:
       return scopeDenial(allowed, 'reading the history', 'read')
+    case QUERY_WAITERS:
+      return (
+        scopeDenial(allowed, 'the list of waiters', 'read', 'lock') ?? nameDenial(allowed, 'lock', b, start + 3, end)
+      )
     case QUERY_QUOTAS:
       return scopeDenial(allowed, 'the list of quotas', 'read', 'admin')
     default:

@@ -3,9 +3,9 @@
 //
 //   u8 QUOTA · prefix → u53 limit        stored in the `settings` table
 import { firstWhere, readU53, writeU53, type Index } from '@coppice/protocol'
-import { beginsWith, compareBytes } from '../table/compare-bytes.js'
+import { compareBytes } from '../table/compare-bytes.js'
+import { PrefixTree } from '../table/prefix-tree.js'
 import type { Table } from '../table/table.js'
-import { COMPARED_BYTES_SHIFT, countWork, VISIT_WORK } from '../table/work.js'
 import { compareKeys } from '../wire/etcd/model.js'
 import { countedBytes, MAX_QUOTAS, type ListedQuota } from '../wire/quotas.js'
 import { QUOTA_CHANGED, QUOTA_NOT_FOUND, QUOTA_TOO_MANY } from '../wire/quotas.js'
@@ -21,8 +21,6 @@ class Quota implements ListedQuota {
   used = 0
   /** Undefined once all keys are counted. */
   uncountedFrom: Uint8Array | undefined
-  /** The quota with the longest prefix that this one's prefix begins with. */
-  outer: Quota | undefined = undefined
 
   constructor(prefix: Uint8Array, limit: number) {
     this.prefix = prefix
@@ -40,8 +38,8 @@ export class Quotas {
   readonly #keys: Table
   /** Sorted by prefix. */
   readonly #all: Quota[] = []
-  /** The same quotas, for lookups by key. Undefined if there are none. */
-  #root: TreeNode | undefined
+  /** The same quotas, for lookups by key. */
+  readonly #tree = new PrefixTree<Quota>()
   /** The quotas whose existing keys have yet to be counted. */
   readonly #counting = new Set<Quota>()
   /** The quotas whose usage has reached their limit. */
@@ -77,6 +75,7 @@ export class Quotas {
     if (limit === 0) {
       this.#settings.remove(handle, index)
       this.#all.splice(at, 1)
+      this.#tree.delete(prefix)
       this.#counting.delete(quota)
       this.#full.delete(quota)
     } else {
@@ -123,29 +122,31 @@ export class Quotas {
     }
   }
 
-  /** Returns the innermost full quota whose prefix the key b[start, end) has. Some quota must be full. */
+  /** Returns the innermost full quota whose prefix the key b[start, end) has. */
   fullOneOf(b: Uint8Array, start: number, end: number): ListedQuota | undefined {
-    let quota = this.#innermostOf(b, start, end)
-    while (quota !== undefined && quota.used < quota.limit) quota = quota.outer
-    return quota
+    for (let node = this.#tree.innermost(b, start, end); node !== undefined; node = node.parent)
+      if (node.item !== undefined && node.item.used >= node.item.limit) return node.item
+    return undefined
   }
 
   #add(at: number, rowName: Uint8Array, limit: number): void {
     const quota = new Quota(rowName.subarray(QUOTA.length), limit)
     this.#all.splice(at, 0, quota)
+    this.#tree.set(quota.prefix, quota)
     this.#counting.add(quota)
   }
 
-  /** Renews what follows from the list of quotas. Without quotas, writes pay nothing for them. */
+  /** Without quotas, writes pay nothing for them. */
   #link(): void {
-    this.#root = this.#all.length === 0 ? undefined : treeOf(this.#all, undefined)
-    this.#keys.onResize = this.#root && this.#onResize
+    this.#keys.onResize = this.#all.length === 0 ? undefined : this.#onResize
   }
 
   readonly #onResize = (b: Uint8Array, start: number, end: number, keys: number, valueBytes: number): void => {
     const bytes = keys * countedBytes(end - start, 0) + valueBytes
     if (bytes === 0) return
-    for (let quota = this.#innermostOf(b, start, end); quota !== undefined; quota = quota.outer) {
+    for (let node = this.#tree.innermost(b, start, end); node !== undefined; node = node.parent) {
+      const quota = node.item
+      if (quota === undefined) continue
       const from = quota.uncountedFrom
       if (from !== undefined && compareBytes(b, start, end, from, 0, from.length) >= 0) continue
       const wasFull = quota.used >= quota.limit
@@ -158,43 +159,4 @@ export class Quotas {
     if (quota.used >= quota.limit) this.#full.add(quota)
     else this.#full.delete(quota)
   }
-
-  #innermostOf(b: Uint8Array, start: number, end: number): Quota | undefined {
-    let node = this.#root!
-    while (start + node.depth < end) {
-      const next = node.children[b[start + node.depth]!]
-      if (next === undefined) break
-      node = next
-    }
-    // The descent has skipped the bytes in which no two prefixes differ.
-    let { quota } = node
-    while (quota !== undefined && !beginsWith(b, start, end, quota.prefix)) quota = quota.outer
-    return quota
-  }
-}
-
-/** A node of a radix tree. The prefixes below it have their first `depth` bytes in common, and branch at the next one. */
-interface TreeNode {
-  readonly depth: number
-  readonly children: (TreeNode | undefined)[]
-  /** The innermost quota at this node or above it. */
-  readonly quota: Quota | undefined
-}
-
-/** Builds the tree of a sorted list that is not empty, and sets each quota's `outer`. */
-function treeOf(quotas: readonly Quota[], outer: Quota | undefined): TreeNode {
-  const [first, last] = [quotas[0]!, quotas.at(-1)!]
-  let depth = 0
-  while (depth < first.prefix.length && first.prefix[depth] === last.prefix[depth]) depth++
-  countWork(VISIT_WORK + (depth >> COMPARED_BYTES_SHIFT))
-  const endsHere = first.prefix.length === depth
-  if (endsHere) first.outer = outer
-  const node: TreeNode = { depth, children: [], quota: endsHere ? first : outer }
-  for (let from = endsHere ? 1 : 0; from < quotas.length;) {
-    const byte = quotas[from]!.prefix[depth]!
-    const to = firstWhere(quotas, ({ prefix }) => (prefix[depth] ?? -1) > byte)
-    node.children[byte] = treeOf(quotas.slice(from, to), node.quota)
-    from = to
-  }
-  return node
 }

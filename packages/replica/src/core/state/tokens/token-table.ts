@@ -2,6 +2,7 @@
 // entries change them, and every snapshot contains them.
 import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS, type LargestHolder, type LimitUse } from '@coppice/protocol'
 import type { Index, Millis, TokenChange, UserChange, UsersAnswer } from '@coppice/protocol'
+import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
 import type { Asker } from '../machine-types.js'
 import { isOver, isReplaced } from './token.js'
 import type { Token } from './token.js'
@@ -52,6 +53,9 @@ export class TokenTable {
   /** The tokens in order of creation. */
   readonly #bySerial = new Map<Index, Token>()
   readonly #serialByHash = new Map<string, Index>()
+  readonly #serialByFingerprint = new Map<string, Index>()
+  /** The total length of the prefixes of all tokens. */
+  #prefixChars = 0
   /** The serial number of the newest token with each name. A name can be reused once its token is no longer valid. */
   readonly #newestById = new Map<string, Index>()
 
@@ -66,6 +70,11 @@ export class TokenTable {
   /** Returns the token that has, or had, the secret with this hash. */
   withHash(hash: string): Token | undefined {
     return this.#bySerial.get(this.#serialByHash.get(hash) ?? 0)
+  }
+
+  /** Like `withHash`, for a caller that only names the token and authorizes nothing. */
+  withFingerprint(fingerprint: string): Token | undefined {
+    return this.#bySerial.get(this.#serialByFingerprint.get(fingerprint) ?? 0)
   }
 
   /** Returns the token that was created by the log entry at index `serial`, if that token is still valid. */
@@ -97,8 +106,13 @@ export class TokenTable {
   /** Adds a token, or replaces an earlier version of it. */
   set(token: Token): void {
     const { serial, id, hashes } = token
-    for (const hash of this.#bySerial.get(serial)?.hashes ?? []) this.#serialByHash.delete(hash)
-    for (const hash of hashes) this.#serialByHash.set(hash, serial)
+    const before = this.#bySerial.get(serial)
+    if (before !== undefined) this.#unindex(before)
+    for (const hash of hashes) {
+      this.#serialByHash.set(hash, serial)
+      this.#serialByFingerprint.set(tokenFingerprint(hash), serial)
+    }
+    this.#prefixChars += charsOf(token.prefixes)
     this.#bySerial.set(serial, token)
     this.#newestById.set(id, Math.max(serial, this.#newestById.get(id) ?? 0))
   }
@@ -187,21 +201,33 @@ export class TokenTable {
   /** Frees space by removing tokens that are no longer valid, oldest first. */
   #capacityProblem({ prefixes }: Create, elapsedMs: Millis): string | undefined {
     if (this.#bySerial.size >= MAX_TOKENS) {
-      const oldest = [...this.#bySerial.values()].find((token) => isOver(token, elapsedMs))
+      const oldest = this.#oldestOver(elapsedMs)
       if (oldest === undefined) return `there are ${MAX_TOKENS} tokens: revoke some that are not needed`
       this.#forget(oldest)
     }
-    let chars = charsOf(prefixes)
-    for (const token of this.#bySerial.values()) chars += charsOf(token.prefixes)
-    return chars > MAX_TOKEN_PREFIX_CHARS
+    return this.#prefixChars + charsOf(prefixes) > MAX_TOKEN_PREFIX_CHARS
       ? 'the total length of the prefixes of all tokens exceeds the limit'
       : undefined
   }
 
-  #forget({ id, serial, hashes }: Token): void {
+  #oldestOver(elapsedMs: Millis): Token | undefined {
+    for (const token of this.#bySerial.values()) if (isOver(token, elapsedMs)) return token
+    return undefined
+  }
+
+  #forget(token: Token): void {
+    const { id, serial } = token
     this.#bySerial.delete(serial)
     if (this.#newestById.get(id) === serial) this.#newestById.delete(id)
-    for (const hash of hashes) this.#serialByHash.delete(hash)
+    this.#unindex(token)
+  }
+
+  #unindex({ hashes, prefixes }: Token): void {
+    for (const hash of hashes) {
+      this.#serialByHash.delete(hash)
+      this.#serialByFingerprint.delete(tokenFingerprint(hash))
+    }
+    this.#prefixChars -= charsOf(prefixes)
   }
 }
 

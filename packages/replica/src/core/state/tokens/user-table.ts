@@ -48,6 +48,8 @@ export class UserTable {
   readonly #roles = new Map<string, Role>()
   readonly #bySerial = new Map<Index, User>()
   readonly #byHash = new Map<string, User>()
+  /** For each role, the names of the users that have it. */
+  readonly #holders = new Map<string, Set<string>>()
   /** A cache, which every change clears. */
   readonly #rights = new Map<Index, UserRights>()
 
@@ -147,7 +149,8 @@ export class UserTable {
     if ('permission' in change && isEmptyRange(change.permission)) return 'emptyRange'
     if (role === undefined) return 'roleNotFound'
     if (change.kind === 'role.delete') {
-      for (const user of this.#users.values()) this.#revokeRole(user, name)
+      for (const holder of [...(this.#holders.get(name) ?? [])]) this.#revokeRole(this.#users.get(holder)!, name)
+      this.#holders.delete(name)
       return this.#setRole(name, undefined)
     }
     const { key, rangeEnd } = 'permission' in change ? change.permission : change
@@ -171,7 +174,9 @@ export class UserTable {
     if (!this.#set(this.#users, name, user)) return 'full'
     for (const hash of hashesOf(before)) this.#byHash.delete(hash)
     if (before !== undefined) this.#bySerial.delete(before.serial)
+    for (const role of before?.roles ?? []) this.#holders.get(role)!.delete(name)
     if (user === undefined) return undefined
+    for (const role of user.roles) this.#holders.set(role, (this.#holders.get(role) ?? new Set<string>()).add(name))
     for (const hash of hashesOf(user)) this.#byHash.set(hash, user)
     this.#bySerial.set(user.serial, user)
     return undefined

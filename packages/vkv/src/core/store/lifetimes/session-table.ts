@@ -183,6 +183,12 @@ export class SessionTable {
     return { kind: EXPIRY_SESSION, name: this.#id, expiry: this.expiryOf(id), ttlMs: this.ttlOf(id), isLease }
   }
 
+  /** Returns the session's name, or undefined if it does not exist. */
+  nameOf(id: Index): Uint8Array | undefined {
+    const handle = this.#find(id)
+    return handle === 0 ? undefined : this.table.valueOf(handle).subarray(HEAD_BYTES)
+  }
+
   /** Returns the TTL of an existing session. */
   ttlOf(id: Index): Millis {
     return readU53(this.#copyOf(this.#find(id)).buffer, 8)

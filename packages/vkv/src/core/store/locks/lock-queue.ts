@@ -80,9 +80,9 @@ export class LockQueue {
     return value.length > 8 ? readU53(value, 8) : 0
   }
 
-  /** Returns the waiter at the head of the lock's queue. */
-  first(name: Uint8Array): Waiter | undefined {
-    this.#placeKey(name, 0)
+  /** Returns the waiter at the head of the lock's queue, or the first one from the place `from` on. */
+  first(name: Uint8Array, from: Index = 0): Waiter | undefined {
+    this.#placeKey(name, from)
     const prefixEnd = this.#key.length - ID_BYTES
     const handle = this.#next(prefixEnd)
     if (handle === 0) return undefined

@@ -100,6 +100,16 @@ export class LockTable {
     return this.#owners.useOf(this.#queue.counts, this.#maxWaiters)
   }
 
+  /** The sessions of the first `limit` waiters for a lock, in order. */
+  sessionsWaitingFor(name: Uint8Array, limit: number): Index[] {
+    const sessions = []
+    for (let waiter = this.#queue.first(name); waiter !== undefined && sessions.length < limit;) {
+      sessions.push(waiter.session)
+      waiter = this.#queue.first(name, waiter.place + 1)
+    }
+    return sessions
+  }
+
   /** The table of waiters, which snapshots capture together with the locks. */
   get waiting(): Table {
     return this.#queue.table

@@ -10,6 +10,7 @@ import { compareBytes } from '../../table/compare-bytes.js'
 import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.js'
 import { QUERY_QUOTAS } from '../quotas.js'
 import { wholeNumber } from '../whole-number.js'
+import { QUERY_WAITERS } from './waiters.js'
 
 export const QUERY_GET = 1
 /** The first byte of a query for several keys. */
@@ -228,6 +229,10 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
     case QUERY_MERGEABLE: {
       const at = keyEnd(b, start + 1, end, 'get: key')
       return typeof at === 'string' ? at : trailing('get', at, end)
+    }
+    case QUERY_WAITERS: {
+      const at = keyEnd(b, start + 1, end, 'waiters: lock name')
+      return typeof at === 'string' ? at : trailing('waiters', at, end)
     }
     case QUERY_MERGEABLE_SINCE: {
       if (start + SINCE_HEAD_BYTES > end || b[start + 1]! > 3 || wholeNumber(b, start + 2, end) < 0)

@@ -1,0 +1,60 @@
+// What the page knows about a key that the viewer has opened, and the texts that describe it.
+import type { KeyAnswers } from '../api/keys-api.js'
+import { may } from '../base/rights.js'
+import { bytes, duration } from '../base/text.js'
+import { hexOf, labelOf } from '../base/value-text.js'
+import type { Draft } from './value-editor.js'
+
+export interface OpenKey {
+  /** For a key that is being created, the folder in which the viewer began. */
+  readonly key: string
+  /** The typed name of a key that is being created. */
+  newName?: string
+  draft: Draft
+  head?: KeyAnswers['head']
+  /** The value in the editor, before any edit. */
+  shown?: KeyAnswers['value'] | undefined
+  /** The current value, if the key has changed since the viewer began to edit. */
+  theirs?: KeyAnswers['value'] | undefined
+  /** The earlier version that the viewer has chosen to look at. */
+  earlier?: number | undefined
+  /** The history that is shown: the key's version then, and the time at which it was read. */
+  history?: KeyAnswers['history'] & { readonly of: number; readonly readAt: number }
+  versions: number
+  /** True while a change awaits its answer. */
+  isChanging?: boolean
+}
+
+export const isWhole = ({ size, value }: KeyAnswers['value']): boolean => size === value.length / 2
+
+export function noteOf({ shown, theirs, earlier }: OpenKey): string {
+  if (shown === undefined) return ''
+  if (!isWhole(shown)) return `This value is too large to edit. Its first ${bytes(shown.value.length / 2)} are shown.`
+  if (earlier !== undefined) return 'This is an earlier version.'
+  if (theirs?.version === 0) return 'This key has expired or was deleted since you began to edit.'
+  if (theirs !== undefined)
+    return shown.version === 0
+      ? 'This key already exists.'
+      : 'Another client has changed this key since you began to edit.'
+  return shown.version === 0 ? `This key does not exist.${may('write') ? ' Saving a value creates it.' : ''}` : ''
+}
+
+export function factsOf({ head, shown, earlier }: OpenKey): [string, string][] {
+  if (head === undefined || (earlier ?? head.version) === 0) return []
+  const facts: [string, string][] = [
+    ['Version', String(shown?.version ?? '…')],
+    ['Size', shown === undefined ? '…' : bytes(shown.size)],
+  ]
+  if (earlier !== undefined) return facts
+  const { ttlMs, session } = head
+  const ends = ttlMs === undefined ? [] : [`in ${duration(ttlMs)}`]
+  if (session) ends.push(`with its ${session.lease === undefined ? 'session' : 'lease'}`)
+  facts.push(['Expires', ends.join(', or ') || 'never'])
+  if (!session) return facts
+  const name = session.name ? ` (${labelOf(hexOf(session.name))})` : ''
+  const ttl = `, TTL ${duration(session.ttlMs)}`
+  return [
+    ...facts,
+    session.lease === undefined ? ['Session', session.id + name + ttl] : ['etcd lease', session.lease + ttl],
+  ]
+}
