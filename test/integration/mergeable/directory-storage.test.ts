@@ -1,10 +1,21 @@
 // Copies in files: they outlive the process, a damaged one is refused by name, and one process has
 // them.
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
+import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { counter, openWorkspace, set } from '@coppice/mergeable'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { directoryStorage } from '../../../packages/mergeable/src/shell/directory-storage.js'
 import { FakeStore } from '../../unit/mergeable/fake-store.js'
 
@@ -17,6 +28,13 @@ const fileOf = (part: string): string =>
     dir,
     readdirSync(dir).find((name) => name.startsWith(part))!,
   )
+
+const both = (text: string | undefined) => new Map([...'ab'].map((name) => [name, text]))
+
+async function readBoth(from: string) {
+  const storage = await directoryStorage(from)
+  return Promise.all([storage.read('a'), storage.read('b')]).finally(() => storage.close())
+}
 
 test('reopened copies have their edits', async () => {
   const store = new FakeStore()
@@ -105,21 +123,72 @@ test('the application settles a merge that was in flight when a damaged workspac
   await workspace.close()
 })
 
-test('the next process completes a write that ended between two files', async () => {
+test('the next process completes a close that ended between two files', async () => {
+  const first = await directoryStorage(dir)
+  await first.write(both('old'))
+  await first.close()
   const storage = await directoryStorage(dir)
-  await storage.write(new Map([['a', 'old']]))
-  await storage.write(new Map([['b', 'old']]))
+  await storage.write(both('new'))
   // A directory where the second file should be ends it there.
   const second = fileOf('b-')
   rmSync(second)
   mkdirSync(join(second, 'x'), { recursive: true })
-  await expect(storage.write(new Map([...'ab'].map((name) => [name, 'new'])))).rejects.toThrow()
-  await storage.close()
+  await expect(storage.close()).rejects.toMatchObject({ code: 'STORAGE' })
   rmSync(second, { recursive: true })
+  expect(await readBoth(dir)).toEqual(['new', 'new'])
+})
 
-  const next = await directoryStorage(dir)
-  expect([await next.read('a'), await next.read('b')]).toEqual(['new', 'new'])
-  await next.close()
+/** Makes three saves, and returns the log that a crash would leave, with its length after each save. */
+async function crashedLog() {
+  const storage = await directoryStorage(dir)
+  const ends = []
+  for (const text of ['ü1', 'two\nlines', undefined]) {
+    await storage.write(both(text))
+    ends.push(statSync(fileOf('journal')).size)
+  }
+  const [path, bytes] = [fileOf('journal'), readFileSync(fileOf('journal'))]
+  await storage.close()
+  return { path, bytes, ends }
+}
+
+test('after a crash in the middle of the log, each acknowledged save exists, and no save exists in part', async () => {
+  const { path, bytes, ends } = await crashedLog()
+  for (let length = 0; length <= bytes.length; length += length % 7 === 0 ? 1 : 3) {
+    for (const name of readdirSync(dir).filter((each) => each.endsWith('.json'))) rmSync(join(dir, name))
+    writeFileSync(path, bytes.subarray(0, length))
+    // A line is whole without its line end.
+    const text = [undefined, 'ü1', 'two\nlines', undefined][ends.filter((end) => end - 1 <= length).length]
+    expect(await readBoth(dir), `${length} bytes`).toEqual([text, text])
+  }
+})
+
+test('a log with a damaged save before an intact one is refused by name', async () => {
+  const { path, bytes } = await crashedLog()
+  writeFileSync(path, String(bytes).replace('lines', 'lives'))
+  await expect(directoryStorage(dir)).rejects.toMatchObject({ code: 'DAMAGED', message: expect.stringContaining(path) })
+})
+
+test('a write that 0.10.0 had begun before it crashed is completed', async () => {
+  const { path } = await crashedLog()
+  const batch = JSON.stringify([...both('begun')])
+  const hashOf = (text: string) => createHash('sha256').update(text).digest('hex')
+  writeFileSync(path, `coppice-copies-1 ${hashOf('journal')} ${hashOf(batch)}\n${batch}`)
+  expect(await readBoth(dir)).toEqual(['begun', 'begun'])
+})
+
+test('a save of several records flushes once, and the log does not grow without bound', async () => {
+  const storage = await directoryStorage(dir)
+  await storage.write(both('first'))
+  const handle = await open(fileOf('journal'))
+  const flushes = (['sync', 'datasync'] as const).map((name) => vi.spyOn(Object.getPrototypeOf(handle), name))
+  onTestFinished(() => void vi.restoreAllMocks())
+  await handle.close()
+  await storage.write(both('second'))
+  expect(flushes.flatMap(({ mock }) => mock.calls)).toHaveLength(1)
+  for (let i = 0; i < 6; i++) await storage.write(both(`${i}`.repeat(2 ** 20)))
+  expect(statSync(fileOf('journal')).size).toBeLessThan(7 * 2 ** 20)
+  expect((await storage.read('a'))![0]).toBe('5')
+  await storage.close()
 })
 
 test('a workspace without a directory is refused', async () => {

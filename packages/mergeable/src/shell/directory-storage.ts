@@ -1,17 +1,19 @@
-// Stores records as files in a directory. Each file is replaced atomically and has a checksum. A write
-// of several records goes through a batch file, so that after a crash either all of them exist or none
-// does.
-import { createHash } from 'node:crypto'
+// Stores records as files in a directory. Each file is replaced atomically and has a checksum. A write only appends to a
+// log (save-log.ts), whose records move to their files when it is long, and when the directory is closed or opened.
 import { readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFileInBatch, syncDirectory } from '@coppice/runtime/internal/files'
 import { lockDataDir } from '@coppice/runtime/lock'
 import { CopiesError } from '../client/copies-error.js'
 import type { CopyStorage } from '../client/ports.js'
+import { hashOf, parseRecords, recordsIn, SaveLog, type Records } from './save-log.js'
 
-type Records = ReadonlyMap<string, string | undefined>
-
-const BATCH = 'journal'
+/**
+ * The log's name. Up to 0.10.0, a record of this name held the one write in progress, so those releases refuse a directory
+ * with a log, instead of overlooking its saves.
+ */
+const LOG = 'journal'
+const MAX_LOG_BYTES = 4 * 1024 * 1024
 /** The first line of a file has this marker, the hash of the record's name and the hash of its content. */
 const FORMAT = 'coppice-copies-1'
 
@@ -24,13 +26,17 @@ export async function directoryStorage(dir: string): Promise<CopyStorage> {
     const { code, message } = error as { code?: string; message: string }
     throw new CopiesError(code === 'DIRECTORY_IN_USE' ? 'IN_USE' : 'STORAGE', message, error)
   })
+  const log = new SaveLog(pathOf(dir, LOG))
+  /** The records that are in the log, and not yet in their files. */
+  let logged = new Map<string, string | undefined>()
+  const moveToFiles = async (): Promise<void> => {
+    if (logged.size > 0) await writeFiles(dir, logged)
+    await log.remove()
+    logged = new Map()
+  }
   try {
-    const batch = await readRecord(dir, BATCH)
-    if (batch !== undefined) {
-      // The previous process crashed while it was writing these records, so complete that write.
-      const records = JSON.parse(batch) as [string, string | null][]
-      await apply(dir, new Map(records.map(([name, text]) => [name, text ?? undefined])))
-    }
+    logged = new Map(await readLog(dir))
+    await moveToFiles()
   } catch (error) {
     lock.release()
     throw error
@@ -38,15 +44,41 @@ export async function directoryStorage(dir: string): Promise<CopyStorage> {
   let lost: string | undefined
   lock.onLost = (reason) => (lost = reason)
   return {
-    read: (name) => readRecord(dir, name),
+    read: async (name) => (logged.has(name) ? logged.get(name) : readRecord(dir, name)),
     async write(records) {
       // The lock has been lost, so another process may be using the directory.
       if (lost !== undefined) throw new CopiesError('STORAGE', lost)
-      await writeAll(dir, records)
+      if (log.bytes > MAX_LOG_BYTES) await moveToFiles()
+      await log.append(records)
+      for (const [name, text] of records) logged.set(name, text)
     },
-    scan: (prefix) => scan(dir, prefix),
-    close: () => Promise.resolve(lock.release()),
+    async *scan(prefix) {
+      await moveToFiles()
+      yield* scan(dir, prefix)
+    },
+    async close() {
+      try {
+        if (lost === undefined) await moveToFiles()
+      } catch (error) {
+        throw new CopiesError(
+          'STORAGE',
+          `the workspace is saved, but cannot be closed: ${(error as Error).message}`,
+          error,
+        )
+      } finally {
+        await log.close().finally(() => lock.release())
+      }
+    },
   }
+}
+
+/** Returns the records that a process has saved before it crashed. */
+async function readLog(dir: string): Promise<Records> {
+  const path = pathOf(dir, LOG)
+  const content = (await readIfPresent(path)) ?? ''
+  const records = content.startsWith(`${FORMAT} `) ? parseRecords(checked(path, LOG, content)) : recordsIn(content)
+  if (records === undefined) throw damaged(path)
+  return records
 }
 
 /**
@@ -63,44 +95,42 @@ async function* scan(dir: string, prefix: string): AsyncIterable<string> {
   }
 }
 
-async function writeAll(dir: string, records: Records): Promise<void> {
-  if (records.size > 1) {
-    await replace(dir, BATCH, JSON.stringify([...records]))
-    await syncDirectory(dir)
-  }
-  await apply(dir, records)
-}
-
-async function apply(dir: string, records: Records): Promise<void> {
+async function writeFiles(dir: string, records: Records): Promise<void> {
   for (const [name, text] of records) {
     if (text === undefined) await rm(pathOf(dir, name), { force: true })
-    else await replace(dir, name, text)
+    else await replaceFileInBatch(pathOf(dir, name), `${headOf(name, text)}\n${text}`)
   }
   await syncDirectory(dir)
-  await rm(pathOf(dir, BATCH), { force: true })
 }
 
 async function readRecord(dir: string, name: string): Promise<string | undefined> {
   const path = pathOf(dir, name)
-  let content: string
+  const content = await readIfPresent(path)
+  return content === undefined ? undefined : checked(path, name, content)
+}
+
+async function readIfPresent(path: string): Promise<string | undefined> {
   try {
-    content = await readFile(path, 'utf8')
+    return await readFile(path, 'utf8')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw new CopiesError('STORAGE', `${path} cannot be read: ${(error as Error).message}`, error)
   }
+}
+
+/** Returns the record in the content of its file. */
+function checked(path: string, name: string, content: string): string {
   const end = content.indexOf('\n')
   const text = content.slice(end + 1)
-  if (content.slice(0, end) === headOf(name, text)) return text
-  throw new CopiesError(
+  if (content.slice(0, end) !== headOf(name, text)) throw damaged(path)
+  return text
+}
+
+function damaged(path: string): CopiesError {
+  return new CopiesError(
     'DAMAGED',
     `${path} is damaged: its checksum does not match. No edits from this file were sent. Restore the file from a backup, or remove it to discard its unsent edits`,
   )
-}
-
-/** Replaces a record's file atomically. The replacement is durable only after the caller has flushed the directory. */
-function replace(dir: string, name: string, text: string): Promise<void> {
-  return replaceFileInBatch(pathOf(dir, name), `${headOf(name, text)}\n${text}`)
 }
 
 function headOf(name: string, text: string): string {
@@ -114,8 +144,4 @@ function pathOf(dir: string, name: string): string {
 
 function readable(name: string): string {
   return name.replace(/[^A-Za-z0-9.-]+/g, '_').slice(0, 60)
-}
-
-function hashOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex')
 }

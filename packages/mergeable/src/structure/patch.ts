@@ -144,7 +144,8 @@ export function measure(
       else measure(child, a, b, size)
     })
   } else if (!type.equals(before, after)) {
-    const change = traitsOf(type).chunked?.measure(before, after)
+    const traits = traitsOf(type)
+    const change = (traits.chunked ?? traits).measure?.(before, after)
     size.removed += change?.removed ?? storedText(type, before).length
     size.added += change?.added ?? storedText(type, after).length
   }

@@ -56,7 +56,7 @@ export interface Chunked<V = unknown> {
   delta(before: V, after: V): Delta | undefined
   /** Applies a delta to the stored text and reads the result. Returns undefined if the general algorithm is needed. */
   patched(value: V, delta: Json, limits: PatchLimits): V | undefined
-  /** Estimates the size of the change between two unequal values. `added - removed` is exact. */
+  /** See `Traits.measure`. */
   measure(before: V, after: V): ChangeSize
   /** The JSON of a valid value, in a form that `fromJson` reads at no cost, and with the same chunks. */
   reusable(value: V): Json
@@ -69,6 +69,8 @@ export interface Traits<V = unknown> {
   readonly chunked?: Chunked<V>
   /** Builds the result of `storedText` without the intermediate JSON. */
   text?(value: V): string
+  /** Estimates the size of the change between two unequal values. `added - removed` is exact. */
+  measure?(before: V, after: V): ChangeSize
   /** The unique elements of an ordered value. */
   order?(value: V): readonly Element[]
   /** Reports the changes from `base` to `mine` that the type's rule has left out of `merged`. */

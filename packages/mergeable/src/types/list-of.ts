@@ -1,7 +1,8 @@
 // A list of mergeable values. Each element has an id; the ids merge as a list, and the values with
 // the same id merge by their type.
 import { invalid, within } from '../errors.js'
-import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps } from '../merge-type.js'
+import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps, storedText } from '../merge-type.js'
+import type { ChangeSize } from '../structure/patch.js'
 import type { Container, Step } from '../structure/traits.js'
 import { mergeSequences, positionsOf } from './sequence.js'
 
@@ -38,6 +39,7 @@ type Items<V> = readonly Identified<V>[]
 export function listOf<V, View, Draft>(
   type: MergeType<V, View, Draft>,
 ): MergeType<Items<V>, ListOfView<View>, ListOfDraft<Draft>> {
+  const textOfItem = itemTexts(type)
   return mergeType<Items<V>, ListOfView<View>, ListOfDraft<Draft>>(
     {
       name: `listOf<${type.name}>`,
@@ -52,7 +54,8 @@ export function listOf<V, View, Draft>(
       },
       equals: (a, b) =>
         a === b ||
-        (a.length === b.length && a.every(({ id, value }, i) => id === b[i]!.id && type.equals(value, b[i]!.value))),
+        (a.length === b.length &&
+          a.every((item, i) => item === b[i] || (item.id === b[i]!.id && type.equals(item.value, b[i]!.value)))),
       view(items) {
         const views = items.map(({ value }) => type.view(value))
         return Object.defineProperty(views, 'ids', { value: idsOf(items) })
@@ -73,8 +76,38 @@ export function listOf<V, View, Draft>(
       },
       edit: (items, stamps) => new ListOfEditor(type, items, stamps),
     },
-    { container: containerOf(type), order: idsOf },
+    {
+      container: containerOf(type),
+      order: idsOf,
+      text: (items) => `[${items.map(textOfItem).join(',')}]`,
+      measure: (before, after) => measureItems(before, after, textOfItem),
+    },
   )
+}
+
+/** Returns the stored text of an element. Elements are immutable, so an edit needs the text of only those that it changes. */
+function itemTexts<V>(type: MergeType<V>): (item: Identified<V>) => string {
+  const texts = new WeakMap<Identified<V>, string>()
+  return (item) => {
+    let text = texts.get(item)
+    if (text === undefined)
+      texts.set(item, (text = `{"id":${JSON.stringify(item.id)},"value":${storedText(type, item.value)}}`))
+    return text
+  }
+}
+
+/** Measures the elements between the start and the end that two lists share. */
+function measureItems<V>(before: Items<V>, after: Items<V>, textOfItem: (item: Identified<V>) => string): ChangeSize {
+  const shorter = Math.min(before.length, after.length)
+  let [start, end] = [0, 0]
+  while (start < shorter && before[start] === after[start]) start++
+  while (start + end < shorter && before.at(-1 - end) === after.at(-1 - end)) end++
+  // Each element is followed by a comma or a bracket. An empty list has that bracket too.
+  const charsOf = (items: Items<V>): number =>
+    items
+      .slice(start, items.length - end)
+      .reduce((sum, item) => sum + textOfItem(item).length + 1, items.length === 0 ? 1 : 0)
+  return { removed: charsOf(before), added: charsOf(after) }
 }
 
 function idsOf(items: Items<unknown>): readonly string[] {

@@ -2,3 +2,4 @@
 export { lockForReading } from '../disk/data-dir-lock.js'
 export { replaceFile, replaceFileInBatch } from '../disk/replace-file.js'
 export { syncDirectory } from '../disk/sync-directory.js'
+export { explainNoSpace } from '../disk/no-space.js'
