@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { foundRegister, isRegisterFile } from '@coppice/configsvc/server'
-import { ancestryOf, bodyOf, forkOf, INDEXES_OF_A_LIFE, noticeSchema, successorId, supersedes } from '@coppice/protocol'
+import { ancestryOf, bodyOf, forkOf, noticeSchema, successorId, supersedes } from '@coppice/protocol'
 import type { ClusterId, Signed, SuccessionNotice } from '@coppice/protocol'
 import { isReplicaFile } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
@@ -71,8 +71,8 @@ export async function prepareRecovery(
       id: replica.id,
       directory: stagingDirs[1],
       clusterId,
-      lossless,
-      above: aboveSuccessors(plan),
+      // A successor has continued the groups, whose writes this recovery lacks.
+      lossless: lossless && plan.successor === undefined,
     }
     const restored = await restoreGroups(sourcesOf(plan), target)
     const lost = restored.flatMap(({ group, loss }) => missingInState(group, loss))
@@ -104,16 +104,6 @@ export async function prepareRecovery(
 async function* sourcesOf({ groups }: RecoveryPlan): AsyncGenerator<GroupSource, void, void> {
   for (const { group, store, settings, reservedEpoch } of groups)
     yield { head: { group, epoch: reservedEpoch, version: store.version }, settings, bytes: store.backup() }
-}
-
-/**
- * Returns an index that the successors of this host's cluster have not reached, so that versions and fencing tokens keep
- * growing for their clients too. Each rebuild advances the log by at most one life.
- */
-function aboveSuccessors({ successor, clusterId, notices, groups }: RecoveryPlan): number | undefined {
-  if (successor === undefined) return undefined
-  const rebuilds = ancestryOf(successor, noticesIn(notices)).findIndex(({ replaces }) => replaces === clusterId) + 1
-  return Math.max(...groups.map(({ store }) => store.end)) + Math.max(rebuilds, 1) * INDEXES_OF_A_LIFE
 }
 
 /**

@@ -26,7 +26,11 @@ export function addRestore(program: Command): void {
     .argument('<file>', 'a file of "coppice backup": a path or s3://BUCKET/KEY; - reads stdin')
     .argument('[directory]', `data directory of the new cluster's first replica (default: DATA/${FIRST_REPLICA})`)
     .option('--id <id>', 'id of that replica (default: the last component of the directory)', idOption)
-    .option('--above <index>', 'the highest index that any client may have seen, if it is above 2^44', countOption(0))
+    .option(
+      '--above <index>',
+      "the highest index that any client may have seen, if this host's clock is behind",
+      countOption(0),
+    )
     .option('--machine <file>', "the module of the first group's state machine (default: the code in the file)")
     .option('--hold-version <release>', 'create a store that this release can open, which is 0.10.0')
     .option('--identity <file>', 'the private key of an encrypted backup file')
