@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { connect } from '@coppice/vkv'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 
@@ -40,6 +41,19 @@ test('get shows both edits of a text that was merged from two places', async () 
   expect(conflict).toMatchObject({ code: 4, err: expect.stringContaining('both sides have changed the same words') })
   const plain = await coppice('put', 'notes', 'x')
   expect(plain.err).toContain('mergeable value')
+})
+
+test.each([
+  ['Windows', '\ufefftent\r\nmap\n', '\ufefftent\r\nmap\nrope\r\n', '\ufefftent\r\nmap\nrope\r\n'],
+  ['Unix', 'tent\nmap\n', '\ufefftent\r\nmap\r\nrope\r\n', 'tent\nmap\nrope\n'],
+])('a merge keeps the line ends of a text from %s', async (key, stored, edited, merged) => {
+  const db = await connect(cluster.addresses)
+  onTestFinished(() => db.close())
+  await db.kv.merge([{ key, type: 'text', lca: { version: 0 }, incoming: { value: JSON.stringify(stored) } }])
+  const { version } = (await db.kv.getMergeable(key))!
+  const args = ['--type', 'text', '--base-version', `${version}`, '--mine', file('edited.txt', edited)]
+  expect(await coppice('merge', key, ...args)).toMatchObject({ code: 0, err: '' })
+  expect(JSON.parse((await db.kv.getMergeable(key))!.value)).toBe(merged)
 })
 
 test('a rule on the replicas refuses a merge, and the error gives the reason', async () => {

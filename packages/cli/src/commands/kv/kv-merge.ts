@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
-import { refusalMessage, shownView, typeNamed, valueIn } from '../../kv/merged.js'
+import { mergeableOf, refusalMessage, shownView, typeNamed, valueIn } from '../../kv/merged.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 
@@ -33,6 +33,7 @@ export function addMerge(kv: Command): void {
       'after',
       `
 The files hold the value as JSON, as "kv get --stored" prints it. For the type text, they hold the plain text.
+An editor's carriage returns and byte-order mark are dropped, unless the stored text has its own.
 
 Example:
   coppice kv get notes > base.txt; cp base.txt mine.txt; vi mine.txt
@@ -44,10 +45,13 @@ Example:
       if (base !== undefined && baseVersion !== undefined)
         throw new ExitError(EXIT.usage, 'give --base or --base-version, not both')
       const type = typeNamed(flags.type)
-      const lca = base === undefined ? { version: baseVersion ?? 0 } : { value: valueIn(base, type) }
-      const incoming = { value: valueIn(mine, type) }
-      const edit = { key, type: type.name, typeVersion, accept, lca, incoming }
-      const [answer] = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.merge([edit], { idempotencyKey }))
+      const { answer, incoming } = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        const stored = type.name === 'text' ? await mergeableOf(db, key, {}) : undefined
+        const lca = base === undefined ? { version: baseVersion ?? 0 } : { value: valueIn(base, type, stored) }
+        const incoming = { value: valueIn(mine, type, stored) }
+        const edit = { key, type: type.name, typeVersion, accept, lca, incoming }
+        return { answer: (await db.kv.merge([edit], { idempotencyKey }))[0], incoming }
+      })
       const isDone = answer !== undefined && 'ok' in answer
       if (isDone) {
         const { version, value = incoming.value } = answer
