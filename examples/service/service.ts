@@ -14,9 +14,9 @@ traceCalls()
 
 // During an outage, requests get an error at once.
 await using db = await connect(undefined, { timeout: '1m', failFast: true })
-using settings = await db.kv.typed(z.object({ greeting: z.string() }), { prefix: 'settings/', exact: true }).mirror()
+using settings = await db.kv.typed(z.object({ greeting: z.string() }), { prefix: 'settings/' }).mirror()
 const instance = z.object({ url: z.url(), since: z.date() })
-const instances = db.kv.typed(instance, { prefix: 'services/reports/', exact: true })
+const instances = db.kv.typed(instance, { prefix: 'services/reports/' })
 using peers = await instances.mirror()
 // All instances together make at most two reports at a time.
 const reports = db.semaphore('reports', { limit: 2 })

@@ -66,6 +66,8 @@ export type {
   WrittenEntry,
 } from './client/kv/kv-types.js'
 export type { DeletedRange } from './client/kv/writes/delete-range.js'
+export { DELETE, type Change } from './client/values/change.js'
+export type { Transaction } from './client/kv/transactions/transact.js'
 export type { Expiring } from './client/kv/writes/expire.js'
 export type { Counted } from './client/kv/writes/increment.js'
 export type { DeletedMany, WrittenMany } from './client/kv/writes/write-many.js'

@@ -12,7 +12,7 @@ import * as z from 'zod'
 import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine } from '@coppice/machine'
 import { openWorkspace, record, sharedText } from '@coppice/mergeable'
-import { CoppiceError } from '@coppice/vkv'
+import { CoppiceError, DELETE } from '@coppice/vkv'
 import { traceCalls } from '@coppice/vkv/otel'
 
 const counter = defineMachine({
@@ -236,7 +236,7 @@ test('a registration returns after a delete, a revoked session or a namesake, an
   expect([registration.registered, await db.kv.get('api/1')]).toEqual([false, undefined])
 })
 
-test('a registered key ends with its session after any ordinary write, unlike the key of a plain session', async () => {
+test('a registered key ends with its session after any ordinary write, and the key of a plain session only after an update', async () => {
   const writes: Record<string, (key: string) => Promise<unknown>> = {
     update: (key) => db.kv.update(key, () => '2'),
     put: (key) => db.kv.put(key, '2'),
@@ -251,7 +251,7 @@ test('a registered key ends with its session after any ordinary write, unlike th
     await Promise.all([registered, plain].map(write))
     expect(await db.kv.getMany([registered, plain]), name).toEqual(['2', '2'])
     await own.close()
-    expect(await db.kv.getMany([registered, plain]), name).toEqual([undefined, '2'])
+    expect(await db.kv.getMany([registered, plain]), name).toEqual([undefined, name === 'update' ? undefined : '2'])
   }
 })
 
@@ -331,7 +331,7 @@ test('a mirror waits for the result of every kind of write, also for one without
     () => kv.increment('k'),
     () => kv.condPut('k', '2', '3'),
     () => kv.update('k', () => '4'),
-    () => kv.update('k', () => undefined),
+    () => kv.update('k', () => DELETE),
     () => kv.putMany([{ key: 'k', value: '5' }]),
     () => kv.put('k', '6').then(() => kv.put('k', '7', { ifAbsent: true })),
     () => kv.deleteMany(['k']),

@@ -1,18 +1,17 @@
-// Typed views with `exact`: every given field reads back equal, or the write fails. The defaults of omitted fields are
+// Typed views: every given field reads back equal, or the write fails. The defaults of omitted fields are
 // computed once, and stored.
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { expect, expectTypeOf, test, vi } from 'vitest'
 import * as z from 'zod'
 import * as z3 from 'zod/v3'
+import { CoppiceError } from '@coppice/protocol'
 import { InvalidValueError, textKv, type StandardSchema } from '@coppice/vkv/core'
 import fc from '../../unit/seeded-fast-check.js'
 import { World } from '../../unit/vkv/memory-clerk.js'
 
-const EXACT = { exact: true }
-
 function setUp() {
-  const world = new World(1)
+  const world = new World(1, [])
   const warn = vi.fn()
   return { world, warn, kv: textKv(Object.assign(world.client(), { diagnostics: { warn } as never }), world.ports) }
 }
@@ -165,7 +164,7 @@ test.each(LIBRARIES)(
       fc.tuple(fc.constant(drawn), drawn.values),
     )
     const property = fc.asyncProperty(cases, async ([{ schema, isPlain }, value]) => {
-      const view = kv.typed(schema as StandardSchema<unknown>, EXACT)
+      const view = kv.typed(schema as StandardSchema<unknown>)
       await world.run(kv.delete('k'))
       const result = await world.run(view.put('k', structuredClone(value)).catch((error: unknown) => error))
       if (result instanceof Error) {
@@ -179,7 +178,9 @@ test.each(LIBRARIES)(
       const read = await world.run(view.get('k'))
       expect(givenPartsOf(read, value)).toStrictEqual(value)
       expect(await world.run(view.get('k'))).toStrictEqual(read)
+      const stored = await world.run(kv.get('k'))
       await world.run(view.update('k', (same) => same))
+      expect(await world.run(kv.get('k'))).toBe(stored)
       expect(await world.run(view.get('k'))).toStrictEqual(read)
     })
     await fc.assert(property, { numRuns: 200 })
@@ -196,7 +197,7 @@ test.each(LIBRARIES)(
     const schema = library.array(library.object({ id: library.withDefault(library.number, next) }))
     const validate = vi.fn((value: unknown) => schema['~standard'].validate(value))
     next.mockClear()
-    await world.run(kv.typed({ '~standard': { validate } }, EXACT).put('k', Array(500).fill({})))
+    await world.run(kv.typed({ '~standard': { validate } }).put('k', Array(500).fill({})))
     expect([validate.mock.calls.length, next.mock.calls.length]).toEqual([2, 500])
     expect(await world.run(kv.json().get('k'))).toEqual(Array(500).fill({ id: 7 }))
   },
@@ -205,7 +206,7 @@ test.each(LIBRARIES)(
 test('the error names the field and says to normalize first, which then succeeds', async () => {
   const { world, kv } = setUp()
   const schema = z.object({ tags: z.array(z.string().trim()), role: z.string().default('guest') })
-  const view = kv.typed(schema, EXACT)
+  const view = kv.typed(schema)
   for (const [form, message] of [
     [{ tags: ['a', ' b'] }, /"k" is invalid at tags\[1\]: .*normalize the value first/],
     [{ tags: [], role: undefined }, /at role: it is undefined.*normalize the value first/],
@@ -219,7 +220,7 @@ test('codecs convert given fields and defaults', async () => {
   const { world, kv } = setUp()
   const ms = z.codec(z.number(), z.number(), { decode: (seconds) => seconds * 1_000, encode: (each) => each / 1_000 })
   const big = z.codec(z.string(), z.bigint(), { decode: BigInt, encode: String })
-  const view = kv.typed(z.object({ ttl: ms, size: big, wait: ms.default(5_000) }), EXACT)
+  const view = kv.typed(z.object({ ttl: ms, size: big, wait: ms.default(5_000) }))
   await world.run(view.put('k', { ttl: 2_000, size: 3n }))
   expect(await world.run(kv.json().get('k'))).toEqual({ ttl: 2, size: '3', wait: 5 })
   expect(await world.run(view.get('k'))).toEqual({ ttl: 2_000, size: 3n, wait: 5_000 })
@@ -227,8 +228,7 @@ test('codecs convert given fields and defaults', async () => {
 
 test('a repeated transaction with an idempotency key may omit its generated fields', async () => {
   const { world, kv } = setUp()
-  world.driven.machine.use('vkv/11')
-  const view = kv.typed(z.object({ id: z.number().default(Math.random), tries: z.number().default(0) }), EXACT)
+  const view = kv.typed(z.object({ id: z.number().default(Math.random), tries: z.number().default(0) }))
   const write = (key: string, value: { id?: number }) =>
     world.run(view.putMany([{ key, value }], { idempotencyKey: key }))
   expect(await write('given', { id: 1 })).toEqual(await write('given', { id: 1 }))
@@ -240,7 +240,7 @@ const order = z.object({ id: z.string().default(() => crypto.randomUUID()), item
 
 test('put, condPut and update take a value without its defaults, and return the stored record', async () => {
   const { world, kv } = setUp()
-  const orders = kv.typed(order, { exact: true }).prefix('order/')
+  const orders = kv.typed(order).prefix('order/')
   const created = await world.run(orders.put('k', { item: 'tea' }))
   expectTypeOf(created.value).toEqualTypeOf<z.output<typeof order>>()
   expect(created.value).toEqual(await world.run(orders.get('k')))
@@ -251,25 +251,24 @@ test('put, condPut and update take a value without its defaults, and return the 
   expect(updated!.value).toEqual(await world.run(orders.get('k')))
   const swapped = await world.run(orders.condPut('k', updated!.value, { item: 'rye' }))
   expect(swapped.ok && swapped.value).toEqual(await world.run(orders.get('k')))
-  // Without `exact`, the result has the given value.
-  expectTypeOf((await world.run(kv.typed(order).put('k', { item: 'tea' }))).value).toBeUnknown()
 })
 
-test('a repeated put returns the record of its first attempt, or warns and returns no id if it cannot read it', async () => {
+test('a repeated put returns the record of its first attempt, or fails as applied if it cannot read it', async () => {
   const { world, warn, kv } = setUp()
-  world.driven.machine.use('vkv/11')
-  const orders = kv.typed(order, { exact: true })
+  const orders = kv.typed(order)
   const create = async () => (await world.run(orders.put('k', { item: 'tea' }, { idempotencyKey: 'once' }))).value
   const first = await create()
   expect([await world.run(orders.get('k')), await create()]).toEqual([first, first])
   await world.run(orders.delete('k'))
   expect(await create()).toEqual(first)
   expect(warn).not.toHaveBeenCalled()
-  vi.spyOn(kv.part.clerk, 'read').mockRejectedValue(new Error('the token may not read'))
-  expect(await create()).toEqual({ item: 'tea' })
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining('the token may not read'))
+  const denied = new CoppiceError('the token may not read', { code: 'UNAUTHORIZED', outcome: 'not-applied' })
+  vi.spyOn(kv.part.clerk, 'read').mockRejectedValue(denied)
+  await expect(create()).rejects.toMatchObject({ code: 'UNAUTHORIZED', outcome: 'applied', cause: denied })
 })
 
-test('a value of exact that is no boolean is rejected', () => {
-  expect(() => setUp().kv.typed(z.string(), { exact: 'yes' as never })).toThrow(/exact must be true or false/)
+test('the option exact can only be true', () => {
+  const { kv } = setUp()
+  expect(() => kv.typed(z.string(), { exact: true })).not.toThrow()
+  expect(() => kv.typed(z.string(), { exact: false as never })).toThrow('exact cannot be false; remove the option')
 })

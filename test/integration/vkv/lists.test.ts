@@ -1,9 +1,8 @@
-// `children`, `sizes` and the sums of `kv du` agree with a plain model, also in the past and with replicas that cannot send sizes.
+// `children`, `sizes` and the sums of `kv du` agree with a plain model, also in the past.
 import { expect, test, vi } from 'vitest'
-import { CoppiceError } from '@coppice/protocol'
+import { definedOptions } from '@coppice/protocol'
 import { Db, type Kv } from '@coppice/vkv/core'
 import { usageUnder } from '@coppice/vkv/internal'
-import { QUERY_RANGE, RANGE_SIZES } from '../../../packages/vkv/src/core/wire/queries/queries.js'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../../unit/seeded-fast-check.js'
 import { World } from '../../unit/vkv/memory-clerk.js'
@@ -27,7 +26,6 @@ const cases = fc.record({
   limit: sometimes(fc.nat(6)),
   pageSize: fc.constantFrom(1, 2, 5, 1_000),
   reverse: fc.boolean(),
-  isOlder: fc.boolean(),
 })
 
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
@@ -58,13 +56,9 @@ async function expectUsage(
 }
 
 test('children and sizes list what a model does, and children needs no more pages than a flat list', async () => {
-  const check = fc.asyncProperty(cases, async ({ keys, later, separator, isOlder, ...drawn }) => {
+  const check = fc.asyncProperty(cases, async ({ keys, later, separator, ...drawn }) => {
     const world = new World(1, [])
     const clerk = world.client()
-    const read = clerk.read.bind(clerk)
-    const refusal = new CoppiceError('unknown flags 17', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-    const wantsSizes = (query: Uint8Array) => (query[query[0] === QUERY_RANGE ? 2 : 9]! & RANGE_SIZES) !== 0
-    clerk.read = (query, options) => (isOlder && wantsSizes(query) ? Promise.reject(refusal) : read(query, options))
     const kv = new Db(clerk, world.ports).kv.bytes
     const { version } = await world.run(write(kv, keys.set('0', 1)))
     await expectUsage(world.run(usageUnder(clerk, bytesOf(drawn.prefix))), keys, drawn.prefix)
@@ -77,7 +71,7 @@ test('children and sizes list what a model does, and children needs no more page
       after: bytesOf(after),
       end: drawn.end && bytesOf(end),
     }
-    const options = { ...drawn, ...bounds, at: later && version }
+    const options = definedOptions({ ...drawn, ...bounds, at: later && version })
     const selected = [...keys.keys()]
       .filter((key) => key.startsWith(prefix) && key >= start && key > after && key < end)
       .sort()

@@ -7,13 +7,7 @@ import * as z3 from 'zod/v3'
 import { InvalidValueError, type Kv, type Schema, type StandardSchema } from '@coppice/vkv/core'
 import { startEmbedded } from '@coppice/embedded'
 import fc from '../../unit/seeded-fast-check.js'
-import { cents, order, setUp, type AnySchema } from './typed-support.js'
-
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const list = []
-  for await (const item of items) list.push(item)
-  return list
-}
+import { setUp, type AnySchema } from './typed-support.js'
 
 const SECONDS = { decode: (seconds: number) => seconds * 1_000, encode: (ms: number) => ms / 1_000 }
 const date = fc.date({ noInvalidDate: true })
@@ -81,9 +75,8 @@ function samples(leaves: readonly Kind[]) {
 
 test.each([
   ['dates and codecs read back as they were written, also after an update', REVERSIBLE, false],
-  ['without normalization, a value reads back as it was written, or is not written', [...REVERSIBLE, ...LOSSY], true],
   [
-    'a value of any schema is not changed by an update, or is not written',
+    'a value of any schema reads back as it was written, or is not written',
     [...REVERSIBLE, ...LOSSY, ...NORMALIZING],
     true,
   ],
@@ -106,7 +99,7 @@ test.each([
     }
     expect(error).toBeUndefined()
     const read = await world.run(typed.get(key))
-    if (!leaves.some((leaf) => NORMALIZING.includes(leaf))) expect(read).toStrictEqual(value)
+    expect(read).toStrictEqual(value)
     await world.run(typed.update(key, (old) => old))
     expect(await world.run(typed.get(key))).toStrictEqual(read)
   })
@@ -146,147 +139,8 @@ test('a Standard Schema gives its type, its dates and the paths of its errors', 
   await expect(kv.typed(v.objectAsync({})).put('k', {})).rejects.toThrow('the schema is asynchronous')
 })
 
-test.each<[string, Schema<unknown> | StandardSchema<unknown>, unknown, unknown]>([
-  ['trim', z.object({ a: z.string().trim().toLowerCase() }), { a: ' Ada ' }, { a: 'ada' }],
-  ['a transform', z.array(z.string().transform((each) => each.replace(/ +/g, ' '))), ['a  b'], ['a b']],
-  ['zod 3', z3.string().toUpperCase(), 'straße', 'STRASSE'],
-  ['valibot', v.pipe(v.string(), v.normalize()), 'e\u0301', '\u00e9'],
-  ['a coerced number', z.coerce.number(), '5', 5],
-  ['a coerced date', z.coerce.date(), '1970-01-01', new Date(0)],
-  ['a default', z.object({ a: z.number().default(1) }), {}, { a: 1 }],
-])('a value that %s only normalizes is written', async (_name, schema, given, read) => {
-  const { world, kv } = setUp()
-  const typed = kv.typed(schema)
-  await world.run(typed.put('k', given))
-  expect(await world.run(typed.get('k'))).toEqual(read)
-  expect(await world.run(typed.condPut('k', given, read))).toMatchObject({ ok: true, value: read })
-})
-
 type Fields = Record<string, number>
-const withTotal = (each: z.infer<typeof order>) => ({ ...each, total: each.n * 5 - (each.discount ?? 0) })
 const task = z.object({ timeout: z.codec(z.number(), z.number(), SECONDS), tries: z.number().default(3) })
-
-test.each<[string, AnySchema, unknown, unknown]>([
-  ['a date among unknowns', z.record(z.string(), z.unknown()), { at: new Date(0) }, { at: new Date(0).toJSON() }],
-  ['a stale computed field', order.transform(withTotal), { n: 2, total: 5 }, { n: 2, total: 10 }],
-  [
-    'a declared computed field',
-    order.extend({ total: z.number().default(0) }).transform(withTotal),
-    { n: 2, total: 5 },
-    { n: 2, total: 10 },
-  ],
-  ['a field that a parse function computes', { parse: withTotal }, { n: 2, total: 5 }, { n: 2, total: 10 }],
-  ['repeated tags', z.array(z.string()).transform((tags) => [...new Set(tags)].sort()), ['b', 'a', 'b'], ['a', 'b']],
-  ['a list that a parse function sorts', { parse: (all: string[]) => [...all].sort() }, ['2', '1'], ['1', '2']],
-  ['a coerced boolean', z.object({ a: z.coerce.boolean().optional() }), { a: 1 }, { a: true }],
-  [
-    'computed fields that JSON cannot hold',
-    order.transform(({ n }) => ({ n, seen: new Set([n]), share: 1 / n })),
-    { n: 2, seen: new Set([0, 1]), share: Infinity },
-    { n: 2, seen: new Set([2]), share: 0.5 },
-  ],
-  [
-    'a computed field behind a union',
-    z.union([z.object({ r: z.number() }), order]).transform((each) => ({ ...each, size: 'r' in each ? 1 : 2 })),
-    { r: 2, size: 0 },
-    { r: 2, size: 1 },
-  ],
-  [
-    'a computed field of zod 3',
-    z3.object({ n: z3.number(), discount: z3.number().optional() }).transform(withTotal),
-    { n: 2, total: 5 },
-    { n: 2, total: 10 },
-  ],
-  [
-    'a computed field of valibot',
-    v.pipe(v.object({ n: v.number(), discount: v.optional(v.number()) }), v.transform(withTotal)),
-    { n: 2, total: 5 },
-    { n: 2, total: 10 },
-  ],
-  [
-    'an extra field in a union of zod 3',
-    z3.union([z3.object({ a: z3.number() }), z3.object({ b: z3.number() })]),
-    { b: 1, id: 7 },
-    { b: 1 },
-  ],
-  [
-    'a computed field beside a fallback',
-    order.extend({ on: z.boolean().catch(false) }).transform(withTotal),
-    { n: 2, on: true, total: 5 },
-    { n: 2, on: true, total: 10 },
-  ],
-  ['cents that round to their fallback', z.object({ a: cents.catch(0) }), { a: 0.001 }, { a: 0 }],
-  [
-    'a computed field behind a union of zod 3',
-    z3
-      .union([z3.object({ r: z3.number() }), z3.object({ n: z3.number() })])
-      .transform((each) => ({ ...each, size: 1 })),
-    { n: 2, size: 0 },
-    { n: 2, size: 1 },
-  ],
-  [
-    'cents that round to their default beside a renamed field',
-    z.object({ a: cents.default(0), old: z.string().optional() }).transform(({ a, old }) => ({ a, name: old })),
-    { a: 0.001 },
-    { a: 0, name: undefined },
-  ],
-  [
-    'an extra field in a union beside a preprocessor',
-    z.union([order, z.object({ a: z.preprocess(Number, z.number().default(0)) })]),
-    { a: '5', id: 7 },
-    { a: 5 },
-  ],
-  [
-    'a field that normalizes to the fallback of another',
-    z.object({ a: z.string().transform((a) => a.slice(0, 2)), b: z.enum(['en', 'de']).catch('en') }),
-    { a: 'en-US', b: 'de' },
-    { a: 'en', b: 'de' },
-  ],
-  [
-    'a computed field that equals the fallback of another',
-    order.extend({ limit: z.number().max(3).catch(10) }).transform(withTotal),
-    { n: 2, limit: 1, total: 5 },
-    { n: 2, limit: 1, total: 10 },
-  ],
-  [
-    'an alias that a preprocessor turns into the default',
-    z.object({ a: z.preprocess((a) => (a === 'off' ? false : a), z.boolean().default(false)) }),
-    { a: 'off' },
-    { a: false },
-  ],
-  [
-    'a number that a parse function rounds to its default',
-    { parse: (all: Fields) => ({ a: Math.round(all['a'] ?? 0) }) },
-    { a: 0.2 },
-    { a: 0 },
-  ],
-  ['unrounded cents', cents, 0.1 + 0.2, 0.3],
-  ['cents that round to their default', z.object({ a: cents.default(0) }), { a: 0.001 }, { a: 0 }],
-  ['a text that is trimmed to its fallback', z.object({ a: z.string().trim().catch('') }), { a: ' ' }, { a: '' }],
-  ['null in place of a default', z.object({ a: z.number().catch(1) }), { a: null }, { a: 1 }],
-  ['an extra field beside a transform', order.extend({ n: cents }), { n: 1, id: 7 }, { n: 1 }],
-  ['an extra field for a parse function', { parse: ({ n }: Fields) => ({ n }) }, { n: 1, id: 7 }, { n: 1 }],
-  [
-    'a codec and an omitted default',
-    task.extend({ on: z.stringbool() }),
-    { timeout: 5_000, on: true },
-    { timeout: 5_000, on: true, tries: 3 },
-  ],
-  [
-    'a codec and an omitted default in a union',
-    z.union([z.null(), task]),
-    { timeout: 5_000 },
-    { timeout: 5_000, tries: 3 },
-  ],
-])('a value with %s is written, and an update keeps it', async (_name, schema, given, read) => {
-  const { world, kv } = setUp()
-  const typed = kv.typed(schema)
-  await world.run(typed.put('k', given))
-  expect(await world.run(typed.get('k'))).toEqual(read)
-  await world.run(typed.update('k', () => given))
-  await world.run(typed.update('k', (old) => old))
-  expect(await world.run(typed.get('k'))).toEqual(read)
-})
 
 test.each<[string, AnySchema, unknown]>([
   ['catch', z.object({ a: z.number().max(9).catch(1) }), 10],
@@ -336,7 +190,7 @@ test.each<[string, AnySchema, unknown]>([
   await expect(world.run(kv.typed(schema).put('k', { a }))).rejects.toMatchObject({
     code: 'INVALID_VALUE',
     path: ['a'],
-    message: expect.stringContaining("the schema's default"),
+    message: expect.stringContaining('would not read back as it was given'),
   })
 })
 
@@ -351,14 +205,6 @@ test.each<[string, object, unknown[]]>([
   const fields = { a, list: z.array(a), all: z.record(z.string(), a), either: z.union([z.null(), a]) }
   const typed = kv.typed<unknown>(z.object(fields).partial().catchall(a))
   await expect(world.run(typed.put('k', value))).rejects.toMatchObject({ code: 'INVALID_VALUE', path })
-})
-
-test('a plain put does not convert again what it passes on from the last read', async () => {
-  const { world, kv } = setUp()
-  const typed = kv.typed(z.object({ timeout: z.number().transform((ms) => Math.floor(ms / 1_000)), n: z.number() }))
-  await world.run(kv.json().put('k', { timeout: 30_000, n: 0 }))
-  const old = await world.run(typed.get('k'))
-  await expect(world.run(typed.put('k', { ...old!, n: 1 }))).rejects.toMatchObject({ path: ['timeout'] })
 })
 
 test('an update is refused if it would convert a stored field a second time, even to a stable value', async () => {
@@ -403,47 +249,14 @@ test('a comparison with the value that was read is refused if it could never hol
   const typed = kv.typed<unknown>(z.object({ status: status.transform((each) => (each === 'all' ? undefined : each)) }))
   await world.run(kv.json().put('k', { status: 'all' }))
   const [value, next] = [await world.run(typed.get('k')), { status: 'closed' }]
-  const swaps = [() => typed.condPut('k', value, next), () => typed.txn().if('k', { value }).put('k', next).commit()]
+  const swaps = [
+    () => typed.condPut('k', value, next),
+    async () => typed.txn().if('k', { value }).put('k', next).commit(),
+  ]
   for (const swap of swaps)
     await expect(world.run<unknown>(swap())).rejects.toMatchObject({ code: 'INVALID_VALUE', path: ['status'] })
   expect(await world.run(typed.condPut('k', { status: 'open' }, next))).toMatchObject({ ok: false })
   expect(await world.run(kv.json().get('k'))).toEqual({ status: 'all' })
-})
-
-test('null that a schema reads as undefined does not turn into the default', async () => {
-  const { world, kv } = setUp()
-  const days = z
-    .number()
-    .nullable()
-    .default(30)
-    .transform((each) => each ?? undefined)
-  const typed = kv.typed<unknown>(z.object({ days, tries: z.number().nullable().default(3) }))
-  await world.run(typed.put('k', { days: null, tries: undefined }))
-  await world.run(typed.update('k', (old) => old))
-  await world.run(typed.put('copy', await world.run(typed.get('k'))))
-  await world.run(typed.put('new', {}))
-  expect(await world.run(typed.getMany(['k', 'copy', 'new']))).toEqual([
-    { tries: 3 },
-    { tries: 3 },
-    { days: 30, tries: 3 },
-  ])
-})
-
-test('a record with many normalized fields takes a few parses', async () => {
-  const { world, kv } = setUp()
-  const users = z.record(z.string(), z.object({ name: z.string().trim().optional() }))
-  let parses = 0
-  const typed = kv.typed({ parse: (each) => (parses++, users.parse(each)) })
-  await world.run(typed.put('k', Object.fromEntries(Array.from({ length: 500 }, (_, i) => [`u${i}`, { name: ' a ' }]))))
-  expect(parses).toBeLessThan(10)
-})
-
-test('a schema gets no content that the caller has not written', async () => {
-  const { world, kv } = setUp()
-  const seen = new Set<unknown>()
-  const parse = (all: Fields) => ({ ...all, a: (seen.add(all['a']).add(all['b']), Math.round(all['a']!)) })
-  await world.run(kv.typed({ parse }).put('k', { a: 1.25 }))
-  expect([...seen].filter((each) => each !== undefined).sort()).toEqual([1, 1.25])
 })
 
 test('an invalid string that looks like a date is reported as a string', async () => {
@@ -454,10 +267,11 @@ test('an invalid string that looks like a date is reported as a string', async (
 test.each<[string, Schema<{ a: number }>]>([
   ['zod 4', z.object({ a: z.number() })],
   ['zod 3', z3.object({ a: z3.number().refine(Number.isInteger) })],
-])('a field that a schema of %s does not declare is stored and not shown', async (_name, schema) => {
+])('a field that a schema of %s does not declare is not shown, and cannot be given', async (_name, schema) => {
   const { world, kv } = setUp()
   const [typed, wider] = [kv.typed(schema), { a: 1, b: 2 }]
-  await world.run(typed.put('k', wider))
+  await expect(typed.put('k', wider)).rejects.toMatchObject({ code: 'INVALID_VALUE', path: ['b'] })
+  await world.run(kv.json().put('k', wider))
   expect(await world.run(Promise.all([kv.json().get('k'), typed.get('k')]))).toEqual([wider, { a: 1 }])
 })
 
@@ -470,17 +284,19 @@ test('every reader of many values can learn of an invalid one and continue', asy
   const invalid: string[] = []
   const onInvalid = ({ key }: InvalidValueError) => void invalid.push(key)
   const valid = [{ key: 'a' }, { key: 'c' }]
-  expect(await all(numbers.range({ onInvalid, limit: 2 }))).toMatchObject(valid)
-  expect(await all(numbers.range({ onInvalid, at, pageSize: 1 }))).toMatchObject(valid)
-  expect(await all(numbers.changed({ onInvalid, since }))).toMatchObject(valid)
-  expect(await all(numbers.history('b', { onInvalid }))).toMatchObject([{ value: 0 }])
+  expect(await numbers.range({ onInvalid, limit: 2 }).toArray()).toMatchObject(valid)
+  expect(await numbers.range({ onInvalid, at, pageSize: 1 }).toArray()).toMatchObject(valid)
+  expect(await numbers.changed({ onInvalid, since }).toArray()).toMatchObject(valid)
+  const versions = []
+  for await (const version of numbers.history('b', { onInvalid })) versions.push(version)
+  expect(versions).toMatchObject([{ value: 0 }])
   expect(await numbers.getMany(['b', 'c'], { onInvalid })).toEqual([undefined, 3])
   expect(await numbers.getEntries(['b'], { onInvalid })).toEqual([undefined])
   const tolerant = numbers.watch('', { from, onInvalid })
   expect([(await tolerant.next()).value, (await tolerant.next()).value]).toMatchObject(valid)
   expect(invalid.join('')).toBe('bbbbbbb')
 
-  await expect(all(numbers.range())).rejects.toThrow(InvalidValueError)
+  await expect(numbers.range().toArray()).rejects.toThrow(InvalidValueError)
   const strict = numbers.watch('', { from })
   expect([(await strict.next()).value, (await strict.next()).value]).toMatchObject(valid)
   await expect(strict.next()).rejects.toMatchObject({ code: 'INVALID_VALUE', key: 'b', next: at + 1 })

@@ -2,9 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test, vi } from 'vitest'
 import * as z from 'zod'
-import { CoppiceError } from '@coppice/protocol'
 import { Db, type Kv } from '@coppice/vkv/core'
-import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations/operations.js'
 import fc from '../../unit/seeded-fast-check.js'
 import { World } from '../../unit/vkv/memory-clerk.js'
 
@@ -19,7 +17,6 @@ const schemaOf = () =>
 
 const VIEWS = {
   json: (kv: Kv) => kv.json<Job>(),
-  exact: (kv: Kv) => kv.typed<Job>(schemaOf(), { exact: true }),
   typed: (kv: Kv) => kv.typed<Job>(schemaOf()),
 }
 
@@ -80,33 +77,20 @@ const cases = fc.record({
   reads: fc.oneof({ arbitrary: nameIn(READS), weight: 1 }, { arbitrary: fc.constant('theKey' as const), weight: 4 }),
 })
 
-function sinceOf(operation: Uint8Array): number {
-  const parsed = new ParsedOperation()
-  parsed.parse(operation, 0, operation.length)
-  return parsed.since
-}
-
-test.each([12, 11, 10])(
+test.each([13, 12])(
   'at vkv/%i, a verdict is the same with and without an idempotency key, after any reads, and in a client that has read nothing',
   async (version) => {
     // This copy of the client's modules shares no state with the other one, and is used only for conditions.
     vi.resetModules()
     const fresh = await import('@coppice/vkv/core')
-    const { CoppiceError: FreshError } = await import('@coppice/protocol')
 
     const check = fc.asyncProperty(cases, async (drawn) => {
       const world = new World(1)
       world.driven.machine.use(`vkv/${version}`)
-      const connect = (Client: typeof Db, Refusal: typeof CoppiceError): Kv => {
-        const clerk = Object.assign(world.client(), { writeGate: () => undefined })
-        const refusal = new Refusal('unknown flags', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-        clerk.onSubmit = (operation) => (sinceOf(operation) > version ? refusal : undefined)
-        return new Client(clerk, world.ports).kv
-      }
-      const [kv, freshKv] = [connect(Db, CoppiceError), connect(fresh.Db, FreshError)]
+      const [kv, freshKv] = [Db, fresh.Db].map((Client) => new Client(world.client(), world.ports).kv) as [Kv, Kv]
 
       const { writer, reader } = drawn
-      const omitsId = drawn.writerOmitsId && (writer === 'exact' || writer === 'typed')
+      const omitsId = drawn.writerOmitsId && writer === 'typed'
       const job = inOrder(
         { id: omitsId ? undefined : '7', name: drawn.name, place: { x: 1, y: 2 } },
         drawn.writtenOrder,
@@ -117,9 +101,7 @@ test.each([12, 11, 10])(
       const stored: Job = JSON.parse(text)
       const changed: Job = JSON.parse(JSON.stringify({ ...stored, ...drawn.change }))
       const compared = drawn.comparedOrder === null ? changed : inOrder(changed, drawn.comparedOrder)
-      // Without `exact`, a compared value may omit a generated default that the writer has omitted too.
-      const mayOmitId = omitsId && writer === 'typed' && reader === 'typed'
-      const isEqual = isDeepStrictEqual(mayOmitId ? { id: stored['id'], ...compared } : compared, stored)
+      const isEqual = isDeepStrictEqual(compared, stored)
       await world.run<unknown>(READS[drawn.reads](kv))
 
       for (const [name, condition] of Object.entries(CONDITIONS)) {
@@ -130,9 +112,7 @@ test.each([12, 11, 10])(
             const result = await run(client, options)
             expect(result.ok, `${name} ${i} ${JSON.stringify(options)}`).toBe(isEqual !== name.startsWith('valueNot'))
             const hasWritten = result.ok || name.endsWith('Else')
-            // Before vkv/11, a repetition with `exact` must give its generated fields.
-            const isRepeatable = version >= 11 || reader !== 'exact' || 'id' in compared
-            if (!('idempotencyKey' in options && hasWritten && isRepeatable)) continue
+            if (!('idempotencyKey' in options && hasWritten)) continue
             await world.run(kv.delete('job'))
             expect(await run(freshKv, options), `the repeated ${name}`).toEqual(result)
           }

@@ -1,7 +1,7 @@
 // What adapters for other libraries are made of: views below a prefix, whether a key is there and
 // until when, several keys at once, and steps that are added in a loop.
 import { expect, expectTypeOf, test } from 'vitest'
-import { CoppiceError, MAX_KEY_BYTES } from '@coppice/protocol'
+import { MAX_KEY_BYTES } from '@coppice/protocol'
 import { textKv, type Conditional, type TxnStep, type WrittenEntry } from '@coppice/vkv/core'
 import { World } from './memory-clerk.js'
 import { bytes } from './machine-help.js'
@@ -60,32 +60,6 @@ test('entries report the expiry of keys that have one', async () => {
   const [first, second] = await world.run(all(kv.range()))
   expect(first?.ttlMs).toBeGreaterThan(5_000)
   expect(second).toEqual(b)
-})
-
-test('entries from an older replica have no TTL', async () => {
-  const { world, kv, clerk } = setUp()
-  await world.run(kv.put('a', '1', { ttl: '10s' }))
-  const asked: number[] = []
-  const { readAnswer } = clerk
-  clerk.readAnswer = async (query, options) => {
-    asked.push(query[0]!)
-    const isNew = query[0]! > 10 || (query[0] === 3 && (query[2]! & 8) !== 0)
-    const what = query[0] === 3 ? 'range has unknown flags 8' : `unknown query ${query[0]}`
-    if (isNew)
-      throw new CoppiceError(`invalid: ${what}`, {
-        code: 'INVALID_ARGUMENT',
-        outcome: 'not-applied',
-        unsupported: true,
-      })
-    return readAnswer.call(clerk, query, options)
-  }
-  const a = { key: 'a', value: '1', version: 1 }
-  expect(await world.run(kv.getEntry('a'))).toEqual(a)
-  expect(await world.run(kv.getEntries(['a']))).toEqual([a])
-  expect(await world.run(all(kv.range()))).toEqual([a])
-  expect(await world.run(kv.has('b'))).toBe(false)
-  // Nobody is asked again for what the first answer has refused.
-  expect(asked).toEqual([11, 1, 2, 3, 1])
 })
 
 test('putMany and deleteMany change each key once, at one index', async () => {
@@ -151,14 +125,14 @@ test('`through` includes its key in the range, even the longest key', async () =
 
 test('the result type of a put reflects an optional condition', async () => {
   const { world, kv } = setUp()
-  const plain = await world.run(kv.put('a', '1', { ifVersion: undefined, ttl: null }))
+  const plain = await world.run(kv.put('a', '1', { ttl: null }))
   expectTypeOf(plain).toEqualTypeOf<WrittenEntry<string, string>>()
   expect(plain).toEqual({ key: 'a', value: '1', version: 1, next: 2 })
   const absent = await world.run(kv.put('a', '2', { ifAbsent: true }))
   expectTypeOf(absent).toEqualTypeOf<Conditional<string, string>>()
   expect(absent).toEqual({ ok: false, current: { key: 'a', value: '1', version: 1 } })
-  const perhaps: number | undefined = plain.version
-  const either = await world.run(kv.put('a', '3', { ifVersion: perhaps as number | undefined }))
+  const perhaps: { ifVersion?: number } = { ifVersion: plain.version }
+  const either = await world.run(kv.put('a', '3', perhaps))
   expectTypeOf(either).toEqualTypeOf<WrittenEntry<string, string> | Conditional<string, string>>()
   expect(either).toMatchObject({ ok: true, version: 3 })
   expect(await world.run(kv.put('a', '4', { ifAbsent: false }))).toMatchObject({ version: 4 })

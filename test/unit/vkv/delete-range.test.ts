@@ -53,9 +53,7 @@ test('a key that is written during a range deletion is kept', async () => {
 test('deleteRange needs a bound, and an empty prefix means all keys', async () => {
   const { world, kv } = setUp()
   await world.run(kv.put('a', '1'))
-  await expect(world.run(kv.deleteRange({ prefix: undefined }))).rejects.toThrow(
-    'give prefix, start, after, end or through',
-  )
+  await expect(world.run(kv.deleteRange({}))).rejects.toThrow('give prefix, start, after, end or through')
   await expect(world.run(kv.deleteRange({ prefx: 'a' } as never))).rejects.toThrow('unknown option "prefx"')
   expect(await world.run(kv.deleteRange({ prefix: '' }))).toMatchObject({ deleted: 1 })
   expect(await world.run(kv.deleteRange({ prefix: '' }))).toMatchObject({ deleted: 0 })

@@ -2,7 +2,7 @@
 // transactions, and conditions on ranges.
 import { expect, test } from 'vitest'
 import { CoppiceError, Writer } from '@coppice/protocol'
-import { Db, encodePut, KvMachine, textKv } from '@coppice/vkv/core'
+import { DELETE, Db, encodePut, KvMachine, textKv } from '@coppice/vkv/core'
 import {
   encodeIncrement,
   encodeTxn,
@@ -100,7 +100,7 @@ test('a write that keeps the ttl does not move the expiry', async () => {
   await world.run(session.close())
   expect(await world.run(kv.getMany(['bound', 'new']))).toEqual([undefined, '2'])
   // What deletes has no ttl to keep.
-  expect(await world.run(kv.update('new', () => undefined, keep))).toBeUndefined()
+  expect(await world.run(kv.update('new', () => DELETE, keep))).toBeUndefined()
   expect(await world.run(kv.has('new'))).toBe(false)
 })
 

@@ -6,7 +6,7 @@ import { World } from './memory-clerk.js'
 import { bytes } from './machine-help.js'
 
 function setUp(): { world: World; clerk: ReturnType<World['client']>; kv: ReturnType<typeof textKv> } {
-  const world = new World(1)
+  const world = new World(1, [])
   const clerk = world.client()
   return { world, clerk, kv: textKv(clerk, world.ports) }
 }

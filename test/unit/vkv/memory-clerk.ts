@@ -205,7 +205,14 @@ export class MemoryClerk implements ClosableClerk {
   }
 
   async readAnswer(query: Uint8Array, options?: ReadOptions): Promise<ReadAnswer> {
-    return { bytes: await this.read(query, options), ageMs: 0, epoch: 1, minIndex: 0 }
+    const { driven } = this.#world
+    let minIndex = 0
+    const bytes = await this.#call(options, () => {
+      driven.passTo(this.#world.now)
+      minIndex = driven.index + 1
+      return driven.read(query).reply
+    })
+    return { bytes, ageMs: 0, epoch: 1, minIndex }
   }
 
   resolve(): Promise<Resolution> {

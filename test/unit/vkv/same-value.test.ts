@@ -7,7 +7,7 @@ import { differenceOf } from '../../../packages/vkv/src/client/values/same-value
 import { World } from './memory-clerk.js'
 
 const setUp = (): { world: World; kv: ReturnType<typeof textKv> } => {
-  const world = new World(1)
+  const world = new World(1, [])
   return { world, kv: textKv(world.client(), world.ports) }
 }
 
@@ -98,7 +98,7 @@ test('a transaction branches on the meaning of values, also with valueNot and el
 
 test('a transaction is evaluated again if its key changes meanwhile', async () => {
   for (let seed = 0; seed < 20; seed++) {
-    const world = new World(seed)
+    const world = new World(seed, [])
     const [one, two] = [textKv(world.client(), world.ports), textKv(world.client(), world.ports)]
     await world.run(one.put('n', '{"n": 0}'))
     // Each adds by comparing; the text is written anew with other spaces, which changes no value.

@@ -1,7 +1,7 @@
 // Sessions, ttl and idempotency keys as clients see them, over a machine in memory.
 import { expect, test } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
-import { Db, type Session, textKv } from '@coppice/vkv/core'
+import { DELETE, Db, type Session, textKv } from '@coppice/vkv/core'
 import { END_EXPIRED, safeSessionMs, STREAM_SESSIONS } from '@coppice/vkv/internal'
 import { type MemoryClerk, World } from './memory-clerk.js'
 
@@ -19,7 +19,7 @@ async function all<T>(list: AsyncIterable<T>): Promise<T[]> {
 }
 
 test('a session that is kept alive outlives its ttl, and ends with its process', async () => {
-  const world = new World(1)
+  const world = new World(1, [])
   const clerk = world.client()
   const session = await world.run(connect(world, clerk).session({ ttl: '1s', name: 'mine' }))
   const other = connect(world)
@@ -37,7 +37,7 @@ test('a session that is kept alive outlives its ttl, and ends with its process',
 
 test('the signal of a partitioned session aborts before the store ends the session', async () => {
   for (let seed = 0; seed < 30; seed++) {
-    const world = new World(seed)
+    const world = new World(seed, [])
     const sessions = new Map<number, Session>()
     const ends = new Map<number, number>()
     for (let i = 0; i < 6; i++) {
@@ -62,7 +62,7 @@ test('the signal of a partitioned session aborts before the store ends the sessi
 })
 
 test('the signal of a revoked session soon aborts with a reason', async () => {
-  const world = new World(2)
+  const world = new World(2, [])
   const db = connect(world)
   const session = await world.run(db.session({ ttl: '3s' }))
   await world.run(db.kv.put('k', 'v', { session: session.id }))
@@ -78,7 +78,7 @@ test('the signal of a revoked session soon aborts with a reason', async () => {
 })
 
 test('closing a session or its store removes the keys and aborts the signal', async () => {
-  const world = new World(3)
+  const world = new World(3, [])
   const db = connect(world)
   const [first, second] = await world.run(Promise.all([db.session(), db.session()]))
   await world.run(Promise.all([db.kv.put('a', '1', { session: first }), db.kv.put('b', '2', { session: second })]))
@@ -92,7 +92,7 @@ test('closing a session or its store removes the keys and aborts the signal', as
 })
 
 test('a thousand sessions of one process are renewed together', async () => {
-  const world = new World(4)
+  const world = new World(4, [])
   const clerk = world.client()
   const db = connect(world, clerk)
   const sessions = await world.run(Promise.all(Array.from({ length: 1_000 }, () => db.session({ ttl: '3s' }))))
@@ -105,7 +105,7 @@ test('a thousand sessions of one process are renewed together', async () => {
 })
 
 test('sessions with different TTLs are each renewed in time', async () => {
-  const world = new World(5)
+  const world = new World(5, [])
   const clerk = world.client()
   const db = connect(world, clerk)
   const sessions = await world.run(Promise.all([200, 500, 3_000, 60_000].map((ttl) => db.session({ ttl }))))
@@ -115,7 +115,7 @@ test('sessions with different TTLs are each renewed in time', async () => {
 })
 
 test('a failed keep-alive is retried until the session ends', async () => {
-  const world = new World(6)
+  const world = new World(6, [])
   const clerk = world.client()
   const db = connect(world, clerk)
   const session = await world.run(db.session({ ttl: '2s' }))
@@ -140,7 +140,7 @@ test('safeSessionMs ends earlier than on any skewed clock of the primary', () =>
 })
 
 test('invalid session options are refused', async () => {
-  const world = new World(7)
+  const world = new World(7, [])
   const db = connect(world)
   for (const options of [{ ttl: 100 }, { ttl: '25h' }, { name: 'x'.repeat(129) }]) {
     expect(await failed(db.session(options))).toMatchObject({ code: 'INVALID_ARGUMENT' })
@@ -160,12 +160,12 @@ test('invalid session options are refused', async () => {
 })
 
 test('a key expires after its TTL, unless it is rewritten without one', async () => {
-  const world = new World(8)
+  const world = new World(8, [])
   const { kv } = connect(world)
   const begun = world.now
   await world.run(kv.put('k', 'v', { ttl: '1s' }))
   await world.run(kv.put('l', 'v', { ttl: '1s' }))
-  await world.run(kv.update('l', (value) => `${value}!`))
+  await world.run(kv.update('l', (value) => `${value}!`, { ttl: null }))
   await world.run(kv.condPut('m', undefined, 'v', { ttl: 500 }))
   const answered = world.now
   while (world.now < begun + 990) {
@@ -179,7 +179,7 @@ test('a key expires after its TTL, unless it is rewritten without one', async ()
 })
 
 test('a write that another process repeats under its idempotency key returns the first result', async () => {
-  const world = new World(9)
+  const world = new World(9, [])
   const options = { idempotencyKey: 'order 7' }
   const first = world.client()
   const put = textKv(first, world.ports).put('order', 'paid', options)
@@ -201,7 +201,7 @@ test('a write that another process repeats under its idempotency key returns the
 })
 
 test('every kind of write is applied once under an idempotency key', async () => {
-  const world = new World(10)
+  const world = new World(10, [])
   const { kv } = connect(world)
   const count = (value: string | undefined) => String(Number(value ?? '0') + 1)
   const updated = await world.run(kv.update('n', count, { idempotencyKey: 'u' }))
@@ -214,7 +214,7 @@ test('every kind of write is applied once under an idempotency key', async () =>
   expect(deleted).toMatchObject({ existed: true })
   await world.run(kv.put('n', 'again'))
   expect(await world.run(kv.delete('n', { idempotencyKey: 'd' }))).toEqual(deleted)
-  expect(await world.run(kv.update('n', () => undefined, { idempotencyKey: 'e' }))).toBeUndefined()
+  expect(await world.run(kv.update('n', () => DELETE, { idempotencyKey: 'e' }))).toBeUndefined()
   await world.run(kv.put('n', 'kept'))
   expect(await world.run(kv.update('n', () => 'no', { idempotencyKey: 'e' }))).toBeUndefined()
   expect(await world.run(kv.get('n'))).toBe('kept')
@@ -232,7 +232,7 @@ test('close waits a second for a silent store, or less with a timeout or a signa
     [{ signal: aborted }, 0],
   ] as const
   for (const [options, wantedMs] of cases) {
-    const world = new World(20)
+    const world = new World(20, [])
     const clerk = world.client()
     const db = new Db(clerk, world.ports)
     const session = await world.run(db.session())

@@ -8,7 +8,7 @@ import { World, type MemoryClerk } from './memory-clerk.js'
 import { bytes } from './machine-help.js'
 
 function setUp(): { world: World; clerk: MemoryClerk; kv: Kv } {
-  const world = new World(1)
+  const world = new World(1, [])
   const clerk = world.client()
   return { world, clerk, kv: textKv(clerk, world.ports) }
 }
@@ -208,7 +208,7 @@ test('an invalid lifetime or idempotency key is refused before it is sent', asyn
 })
 
 test('a transaction that another process repeats under its idempotency key returns the first result', async () => {
-  const world = new World(9)
+  const world = new World(9, [])
   const options = { idempotencyKey: 'payment 7', idempotencyTtl: '1h' }
   const pay = (kv: Kv) =>
     kv.txn().check('order', 1).get('order').put('order', 'paid').put('code', '4711', { ttl: '5m' })
@@ -403,7 +403,7 @@ test('the prefixes of nested typed views are concatenated', async () => {
 })
 
 test('a builder stays in its view after in(), and both builders add to one transaction', async () => {
-  const world = new World(1)
+  const world = new World(1, [])
   const kv = textKv(world.client(), world.ports)
   const txn = kv.prefix('order/').txn()
   const audit = txn.in(kv.prefix('audit/'))

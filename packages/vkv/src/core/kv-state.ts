@@ -28,6 +28,7 @@ import {
   SINCE_GRACE,
   SINCE_LEASE_GRACE,
   SINCE_ENDED_TOKENS,
+  SINCE_ORDER_MARKS,
   SINCE_OWN_LIFETIMES,
   SINCE_SHORT_GRACE,
   SINCE_TOKEN_LIMITS,
@@ -270,6 +271,7 @@ export abstract class KvState extends KvRules {
   }
 
   #useRules(): void {
+    this.store.readsOrderMarks = this.registry.has(SINCE_ORDER_MARKS)
     this.store.ttlUnbinds = this.registry.has(SINCE_OWN_LIFETIMES)
     this.store.locks.knowsPlain = this.registry.has(SINCE_SHORT_GRACE)
     this.store.sessions.owners.hasOwnLimits = this.registry.has(SINCE_TOKEN_LIMITS)

@@ -19,7 +19,7 @@ export const KNOWN = {
   delete: new Set([...CALL, ...ONCE, 'ifVersion']),
   update: new Set([...CALL, ...LIFETIME, ...ONCE]),
   increment: new Set([...CALL, ...ONCE, 'ttl']),
-  expire: new Set([...CALL, 'ordered']),
+  write: new Set([...CALL, 'ordered']),
   count: new Set([...READ, ...SPAN]),
   deleteRange: new Set([...CALL, ...SPAN, 'ordered']),
   range: new Set([...READ, ...SPAN, 'limit', 'reverse', 'pageSize', 'at', 'onInvalid']),

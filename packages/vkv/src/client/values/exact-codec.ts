@@ -1,9 +1,14 @@
-// The values of a typed view with `exact`: every given field reads back equal, or the write fails. The defaults of omitted
+// The values of a typed view: every given field reads back equal, or the write fails. The defaults of omitted
 // fields are computed once, and stored. The codec verifies both by decoding what it would store, and infers nothing.
+import { readJson } from '@coppice/mergeable/internal/helpers'
 import type { TextPort } from '@coppice/protocol'
-import { jsonText, withBigints, type Codec, type Comparing } from './codecs.js'
+import { sameBytes } from '../../core/table/compare-bytes.js'
+import { jsonTextOf } from '../../core/native/json/json-text.js'
+import type { Codec, Comparing } from './codecs.js'
 import { noteDefaults } from './filled-defaults.js'
 import { ValueProblem } from './invalid-value.js'
+import { jsonText } from './json-codec.js'
+import { editedJson } from './json-edit.js'
 import { differenceOf, differencesOf } from './same-value.js'
 import { inputOf, parseData, parserOf, type Schema, type StandardSchema } from './schema.js'
 import { hasPart, withAddedFields } from './value-paths.js'
@@ -13,11 +18,13 @@ const CHANGED =
 const UNDEFINED = 'it is undefined, but would read back with a value; normalize the value first, or omit the field'
 const UNSTORABLE =
   'the value that the schema supplies would not read back once it is stored; declare the field, and convert it with z.codec instead of a transform'
+const OVERRIDDEN =
+  'it would not read back beside the stored content that the update keeps; replace the value with put and ifVersion'
 
 export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextPort): Codec<T> & Comparing {
   const parse = parserOf(schema)
-  const read = (json: string): T => parseData(parse, JSON.parse(json))
-  const decode = (bytes: Uint8Array): T => read(text.decode(bytes))
+  const read = (json: string): T => parseData(parse, readJson(json))
+  const decode = (bytes: Uint8Array): T => read(jsonTextOf(bytes, text))
 
   const encode = (value: T): Uint8Array => {
     const { input, encoding } = inputOf(schema, value)
@@ -47,9 +54,20 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
     })
   }
 
+  const edit: NonNullable<Comparing['edit']> = (stored, present) => {
+    const before = jsonOf(inputOf(schema, present).input)
+    return (encoded, value) => {
+      const edited = editedJson(stored, before, encoded, text)
+      const affected = sameBytes(edited, encoded) ? undefined : differenceOf(value, decode(edited))
+      if (affected !== undefined) throw new ValueProblem(OVERRIDDEN, affected, undefined)
+      return edited
+    }
+  }
+
   return {
     encode,
     decode,
+    edit,
     means: (stored, given) => !differenceOf(decode(stored), decode(given)),
     encodesBytes: (value) => inputOf(schema, value).input !== value,
   }
@@ -69,6 +87,6 @@ function jsonOf(input: unknown): string {
     return jsonText(input)
   } catch (error) {
     if (!(error instanceof TypeError)) throw error
-    return JSON.stringify(input, withBigints)
+    return JSON.stringify(input, (_name, part: unknown) => (typeof part === 'bigint' ? String(part) : part))
   }
 }

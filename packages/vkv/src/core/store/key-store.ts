@@ -56,6 +56,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   ttlUnbinds = false
   /** Whether etcd leases count against the limit of sessions (before vkv/11). */
   limitsLeases = true
+  /** Whether a JSON condition reads a stored value that has a byte order mark (vkv/13). */
+  readsOrderMarks = false
   #searches: Searches | undefined
 
   /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */

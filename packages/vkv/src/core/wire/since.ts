@@ -49,6 +49,8 @@ export const SINCE_JSON = 12
 export const SINCE_EXPIRE = 13
 /** A revoked or expired token keeps its prefixes when idempotency keys are compared. */
 export const SINCE_ENDED_TOKENS = 13
+/** A condition on JSON reads a stored value that has a byte order mark. */
+export const SINCE_ORDER_MARKS = 13
 /** A transaction can have increments. */
 export const SINCE_INCREMENT_STEPS = 13
 

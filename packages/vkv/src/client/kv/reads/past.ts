@@ -12,7 +12,7 @@ import {
   type PastRangeQuery,
 } from '../../../core/wire/queries/past-queries.js'
 import { readKey, readPage, readState, type PastPage, type PastState } from '../../../core/wire/replies/past-replies.js'
-import { ttlLeft } from '../../../core/wire/replies/replies.js'
+import { ttlLeft, type Found } from '../../../core/wire/replies/replies.js'
 import type { Budget } from '../../calls/budget.js'
 import { invalid } from '../../values/codecs.js'
 import type { View } from '../../values/view.js'
@@ -58,9 +58,20 @@ export async function getAt<K, V>(
   options: ReadOptions,
 ): Promise<KvEntry<K, V> | undefined> {
   checkIndex(at, 'at')
+  const found = await foundAt(clerk, key, at, budget, options)
+  return found && view.entry(key, found)
+}
+
+export async function foundAt(
+  clerk: ClerkLike,
+  key: Uint8Array,
+  at: Index,
+  budget: Budget,
+  options: ReadOptions,
+): Promise<Found | undefined> {
   const { r } = await askPast(clerk, encodePastOfKey(QUERY_GET_AT, key, at), budget, options, atIndex(at))
   const state = readState(r)
-  return state === undefined ? undefined : view.entry(key, { ...state, ttlMs: leftMs(state, r.u53()) })
+  return state && { ...state, ttlMs: leftMs(state, r.u53()) }
 }
 
 /** An entry of a page, before decoding. */

@@ -1,8 +1,9 @@
 // Queues one client's updates of one key, so that the updates do not conflict with each other. Each update computes its
 // new value from the value that the previous update has produced. The new values are sent together, each as a
 // compare-and-swap on the value from which it was computed. The queue then waits for the replies, which gives other
-// clients a chance to write the key. Rejected updates are computed again, ahead of updates that arrived later.
-import type { Index } from '@coppice/protocol'
+// clients a chance to write the key. Rejected updates are computed again, ahead of updates that arrived later, and after
+// a pause if other clients keep winning.
+import type { Index, Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { byteName } from '../../values/byte-name.js'
 
@@ -32,6 +33,12 @@ export interface Place {
   readonly enteredAt: number
   begin: () => void
   onExit?: () => void
+}
+
+/** The rounds in a row that other clients have won, and the duration of the last. */
+interface Conflict {
+  readonly rounds: number
+  readonly roundMs: Millis
 }
 
 const byClerk = new WeakMap<ClerkLike, Map<string, UpdateLine>>()
@@ -65,6 +72,9 @@ export class UpdateLine {
   #roundBytes = 0
   /** Whether more writes can join those in flight. */
   #open = false
+  /** The number of rounds in a row that other clients have won. */
+  #lostRounds = 0
+  #conflict: Conflict | undefined
 
   constructor(onEmpty: () => void) {
     this.#onEmpty = onEmpty
@@ -142,12 +152,24 @@ export class UpdateLine {
 
   /**
    * Records the reply to a write. `base` is the key's state according to the reply, or undefined if the reply does not
-   * reveal that state.
+   * reveal that state. If the write's condition has failed, `lostAfterMs` is the time that it took.
    */
-  answered(base: Base | undefined): void {
+  answered(base: Base | undefined, lostAfterMs?: Millis): void {
     if (--this.#underWay > 0) return
-    this.#base = base
+    this.#lostRounds = lostAfterMs === undefined ? 0 : this.#lostRounds + 1
+    // The reply has the key's newest value, so every other retry goes out at once. It races on equal terms with a client
+    // that writes without a break, whose next write would always come between a read and a retry.
+    const pauses = lostAfterMs !== undefined && this.#lostRounds % 2 === 0
+    this.#conflict = pauses ? { rounds: this.#lostRounds / 2, roundMs: lostAfterMs } : undefined
+    this.#base = pauses ? undefined : base
     this.#next()
+  }
+
+  /** Returns the conflict after which the current update must pause, if there is one. */
+  takeConflict(): Conflict | undefined {
+    const conflict = this.#conflict
+    this.#conflict = undefined
+    return conflict
   }
 
   /** Ends an update's wait or its turn. */

@@ -60,6 +60,11 @@ export function lifetimeOf(options: LifetimeOptions): Lifetime | undefined {
   return { ttlMs: ttl === undefined ? undefined : ttlMsOf(ttl, 'ttl'), session: bound }
 }
 
+/** An update keeps the key's ttl and session unless its options say otherwise. */
+export function keepingByDefault({ ttl = 'keep', session }: LifetimeOptions): LifetimeOptions {
+  return { ttl, session }
+}
+
 function isSessionId(id: unknown): id is Index {
   return isIntegerFrom(1, id)
 }

@@ -1,6 +1,7 @@
 // Evaluates the JSON conditions of one operation (PROTOCOL 9), within a limit on the bytes that it parses.
 import type { KeyStore } from '../../store/key-store.js'
 import { countWork } from '../../table/work.js'
+import { jsonTextOf } from './json-text.js'
 import { sameJson } from './same-json.js'
 
 /** The stored and compared bytes that one operation may parse. It decides replies, so a change needs a new version. */
@@ -25,6 +26,9 @@ export class JsonComparer {
     this.#parsedBytes += length + end - start
     if (this.#parsedBytes > MAX_PARSED_BYTES) return undefined
     countWork((length + end - start) >> PARSED_BYTES_SHIFT)
-    return sameJson(bytes.utf8(keys.valueOf(handle), 0, length), bytes.utf8(b, start, end))
+    const decode = (value: Uint8Array): string => bytes.utf8(value, 0, value.length)
+    const stored = keys.valueOf(handle)
+    const json = this.#store.readsOrderMarks ? jsonTextOf(stored, { decode }) : decode(stored)
+    return sameJson(json, bytes.utf8(b, start, end))
   }
 }

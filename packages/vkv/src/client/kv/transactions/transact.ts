@@ -1,0 +1,208 @@
+// Runs a function as an optimistic transaction. It reads one snapshot of the store, and its writes are committed on the
+// condition that every key that it has read still has the same version. Otherwise the function runs again.
+import { CompactedError } from '@coppice/protocol'
+import { drainOf, type ClerkLike } from '@coppice/clerk/core'
+import type { Guard } from '../../../core/wire/operation-parts.js'
+import type { Found } from '../../../core/wire/replies/replies.js'
+import type { Budget } from '../../calls/budget.js'
+import { pauseAfterConflict } from '../../calls/contention.js'
+import { checkOptions, KNOWN } from '../../calls/known-options.js'
+import type { KvPorts } from '../../ports.js'
+import { byteName } from '../../values/byte-name.js'
+import { changed, type Change } from '../../values/change.js'
+import { bytesCodec, checkFunction, invalid, kindOf, shown } from '../../values/codecs.js'
+import { ownEncoding } from '../../values/filled-defaults.js'
+import { View } from '../../values/view.js'
+import type { IncrementOptions, KeyLike, LifetimeOptions } from '../kv-types.js'
+import { Snapshot } from '../reads/read-many.js'
+import { keepingByDefault } from '../writes/write-options.js'
+import { Txn, type TxnPart } from './txn.js'
+
+const WHAT = 'transact'
+
+/** Returns the result of the run of `f` that was committed. Errors: those of `f`, of any read, and of a transaction. */
+export function transact<K, V, W, T>(
+  ports: KvPorts,
+  part: TxnPart<K, V, W>,
+  f: (t: Transaction<K, V, W>) => T | Promise<T>,
+  budget: Budget,
+): Promise<T> {
+  const { clerk } = part
+  return drainOf(clerk).run(async () => {
+    for (let lost = 1; ; lost++) {
+      const startedAt = clerk.clock.now()
+      const done = await new Attempt(ports, clerk, budget).run(async (attempt) => f(new Transaction(attempt, part)))
+      if (done !== undefined) return done.result
+      await pauseAfterConflict(clerk, budget, lost, clerk.clock.now() - startedAt, WHAT)
+    }
+  })
+}
+
+/**
+ * What the function of `transact` reads and writes through. Its reads show the store at one index, with its own writes.
+ * The writes are sent when the function has returned.
+ */
+export class Transaction<K = string, V = string, W = never> {
+  readonly #attempt: Attempt
+  readonly #view: View<K, V>
+
+  /** @internal */
+  constructor(attempt: Attempt, { clerk, view, guards }: TxnPart<K, V, W>) {
+    attempt.join(clerk, guards)
+    this.#attempt = attempt
+    this.#view = view
+  }
+
+  /** The same transaction for another view of the store. The locks that guard that view must still be held at the commit. */
+  in<K2, V2, W2 = never>(kv: { readonly part: TxnPart<K2, V2, W2> }): Transaction<K2, V2, W2> {
+    return new Transaction(this.#attempt, kv.part)
+  }
+
+  /** The value of the key, or undefined if it is missing. */
+  async get(key: K | KeyLike): Promise<V | undefined> {
+    return (await this.getMany([key]))[0]
+  }
+
+  /** The values in the order of `keys`, with undefined for each missing key. */
+  async getMany(keys: readonly (K | KeyLike)[]): Promise<(V | undefined)[]> {
+    if (!Array.isArray(keys)) throw invalid(`getMany: expected a list of keys, not ${kindOf(keys)}`)
+    const names = keys.map((key) => this.#view.key(key))
+    const values = await this.#attempt.read(names)
+    return values.map((value, i) => value && this.#view.decode(names[i]!, value))
+  }
+
+  /** Writes the key like `kv.put`. */
+  put(key: K | KeyLike, value: V | W | Uint8Array, options?: LifetimeOptions): void {
+    const name = this.#view.key(key)
+    this.#attempt.write(name, ownEncoding(this.#view.value(name, value as V, 'value')), options)
+  }
+
+  /** Changes the key like `kv.update`, and returns its new value. */
+  async update(key: K | KeyLike, f: Change<V, V | W>, options: LifetimeOptions = {}): Promise<V | undefined> {
+    checkFunction(f, 'update')
+    checkOptions(options, KNOWN.step, 'update')
+    const name = this.#view.key(key)
+    await this.#attempt.read([name])
+    // Another update of the key may have finished meanwhile.
+    const next = changed(this.#view, name, this.#attempt.valueOf(name), f as Change<V>)
+    this.#attempt.write(name, next && ownEncoding(next.bytes), this.#attempt.lifetimeAfter(name, options))
+    return next?.value
+  }
+
+  delete(key: K | KeyLike): void {
+    this.#attempt.write(this.#view.key(key), undefined)
+  }
+
+  /** Adds to the key's number like `kv.increment`. This reads nothing, so other writes of the key cause no new run. */
+  increment(key: K | KeyLike, by?: number, options?: Pick<IncrementOptions, 'ttl'>): void {
+    this.#attempt.increment(this.#view.key(key), by, options)
+  }
+}
+
+/** A write that has yet to be committed. An undefined `value` deletes the key. */
+type Pending = { readonly value: Uint8Array | undefined; readonly lifetime: LifetimeOptions } | 'incremented'
+
+/** @internal One run of the function, in stored keys and values. */
+export class Attempt {
+  readonly #budget: Budget
+  readonly #snapshot: Snapshot
+  readonly #part: TxnPart<Uint8Array, Uint8Array>
+  readonly #txn: Txn<Uint8Array, Uint8Array>
+  /** The keys that were read from the snapshot, by their `byteName`. */
+  readonly #seen = new Map<string, { readonly key: Uint8Array; readonly found: Found | undefined }>()
+  readonly #pending = new Map<string, Pending>()
+  #hasSteps = false
+  #hasEnded = false
+  /** Set if a read has failed because the key history does not reach back to the snapshot. */
+  #isOutdated = false
+
+  constructor(ports: KvPorts, clerk: ClerkLike, budget: Budget) {
+    this.#budget = budget
+    this.#snapshot = new Snapshot(clerk, budget)
+    this.#part = { clerk, view: new View(ports.text, bytesCodec, bytesCodec, ''), guards: [] }
+    this.#txn = new Txn(ports, this.#part)
+  }
+
+  /** Returns undefined if the function must run again. */
+  async run<T>(f: (attempt: this) => Promise<T>): Promise<{ readonly result: T } | undefined> {
+    let result: T
+    try {
+      // An aborted call must not start the function.
+      await this.#budget.within(Promise.resolve(), WHAT)
+      result = await this.#budget.within(f(this), WHAT)
+    } catch (error) {
+      if (this.#isOutdated) return undefined
+      throw error
+    } finally {
+      this.#hasEnded = true
+    }
+    // The function may have caught the error of a read.
+    if (this.#isOutdated) return undefined
+    if (!this.#hasSteps) return { result }
+    for (const { key, found } of this.#seen.values()) this.#txn.check(key, found?.version ?? 0)
+    const { ok } = await this.#txn.commit({ ...this.#budget.rest(WHAT), ordered: this.#budget.ordered })
+    return ok ? { result } : undefined
+  }
+
+  /** The builder to which the caller adds a step. */
+  get steps(): Txn<Uint8Array, Uint8Array> {
+    this.#checkRunning()
+    this.#hasSteps = true
+    return this.#txn
+  }
+
+  join(clerk: ClerkLike, guards: readonly Guard[]): void {
+    this.#checkRunning()
+    this.#txn.in({ part: { ...this.#part, clerk, guards } })
+  }
+
+  /** Returns the values that the keys have for the function at the time of this call. */
+  async read(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    this.#checkRunning()
+    const own = keys.map((key) => this.#pendingOf(key))
+    const unseen = keys.filter((key, i) => own[i] === undefined && !this.#seen.has(byteName(key)))
+    try {
+      const { entries } = unseen.length === 0 ? { entries: [] } : await this.#snapshot.read(unseen)
+      unseen.forEach((key, i) => this.#seen.set(byteName(key), { key, found: entries[i] }))
+    } catch (error) {
+      this.#isOutdated ||= error instanceof CompactedError
+      throw error
+    }
+    return keys.map((key, i) => (own[i] ?? this.#seen.get(byteName(key))!.found)?.value)
+  }
+
+  /** Returns the present value of a key that has been read. */
+  valueOf(key: Uint8Array): Uint8Array | undefined {
+    return (this.#pendingOf(key) ?? this.#seen.get(byteName(key))!.found)?.value
+  }
+
+  /** Returns the lifetime for an update, which keeps that of an earlier write in this transaction. */
+  lifetimeAfter(key: Uint8Array, options: LifetimeOptions): LifetimeOptions {
+    const [own, earlier] = [keepingByDefault(options), this.#pendingOf(key)?.lifetime]
+    return own.ttl !== 'keep' || earlier === undefined
+      ? own
+      : { ttl: earlier.ttl, session: own.session ?? earlier.session }
+  }
+
+  write(key: Uint8Array, value: Uint8Array | undefined, lifetime: LifetimeOptions = {}): void {
+    if (value === undefined) this.steps.delete(key)
+    else this.steps.put(key, value, lifetime)
+    this.#pending.set(byteName(key), { value, lifetime: value === undefined ? {} : { ...lifetime } })
+  }
+
+  increment(key: Uint8Array, by: number | undefined, options: Pick<IncrementOptions, 'ttl'> | undefined): void {
+    this.steps.increment(key, by, options)
+    this.#pending.set(byteName(key), 'incremented')
+  }
+
+  #pendingOf(key: Uint8Array): Exclude<Pending, 'incremented'> | undefined {
+    const pending = this.#pending.get(byteName(key))
+    if (pending !== 'incremented') return pending
+    throw invalid(`transact: key ${shown(key, this.#part.view.text)} cannot be read after its increment; read it first`)
+  }
+
+  #checkRunning(): void {
+    if (this.#hasEnded)
+      throw invalid('transact: the function has ended; await all that it does through the transaction')
+  }
+}

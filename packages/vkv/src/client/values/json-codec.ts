@@ -1,0 +1,71 @@
+// The values of `kv.json()`. A value that JSON would silently change is refused.
+import { readJson } from '@coppice/mergeable/internal/helpers'
+import type { TextPort } from '@coppice/protocol'
+import { jsonTextOf } from '../../core/native/json/json-text.js'
+import { invalid, kindOf, type PlaceCodec } from './codecs.js'
+import { ValueProblem } from './invalid-value.js'
+import { editedJson } from './json-edit.js'
+import { differenceOf } from './same-value.js'
+
+export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
+  const decode = (bytes: Uint8Array): T => readJson(jsonTextOf(bytes, text)) as T
+  return {
+    encode: (value) => text.encode(losslessText(value)),
+    decode,
+    decodeAt: (buffer, start, end) => decode(buffer.subarray(start, end)),
+    toText: losslessText,
+    means: (stored, given) => !differenceOf(decode(stored), decode(given)),
+    isJson: true,
+    edit(stored, read) {
+      const before = JSON.stringify(read)
+      return (encoded) => editedJson(stored, before, encoded, text)
+    },
+  }
+}
+
+/** Throws INVALID_ARGUMENT for a value that has no JSON form. */
+export function jsonText(value: unknown): string {
+  // Reject a promise, which `JSON.stringify` would silently turn into {}.
+  if (value instanceof Promise) throw invalid('value is a promise: await it; the function of an update cannot be async')
+  const json: string | undefined = JSON.stringify(value)
+  if (json === undefined) throw invalid('value cannot be serialized as JSON')
+  return json
+}
+
+function losslessText(value: unknown): string {
+  // This rejects a cycle, in which the search would not end.
+  const json = jsonText(value)
+  const loss = lossIn(value)
+  if (loss === undefined) return json
+  const advice = 'convert it first, or use a typed view whose schema converts it with z.codec'
+  throw new ValueProblem(`JSON cannot hold ${loss.what}; ${advice}`, loss.path, undefined)
+}
+
+interface Loss {
+  readonly what: string
+  readonly path: (string | number)[]
+}
+
+/** Returns the first part that would not read back. An undefined field, and a value with `toJSON`, count as intended. */
+function lossIn(value: unknown): Loss | undefined {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : { what: String(value), path: [] }
+  if (typeof (value as { toJSON?: unknown } | undefined)?.toJSON === 'function')
+    return value instanceof Date && Number.isNaN(value.getTime()) ? { what: 'an invalid Date', path: [] } : undefined
+  if (typeof value !== 'object') return { what: value === undefined ? 'undefined' : `a ${typeof value}`, path: [] }
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) {
+      const loss = lossIn(value[i])
+      if (loss !== undefined) return { ...loss, path: [i, ...loss.path] }
+    }
+    return undefined
+  }
+  // Sets, maps, byte arrays, errors and the like keep their content outside their fields.
+  if (value.constructor !== Object && kindOf(value) !== 'Object') return { what: `the type ${kindOf(value)}`, path: [] }
+  for (const name in value) {
+    const field = (value as Record<string, unknown>)[name]
+    const loss = field === undefined ? undefined : lossIn(field)
+    if (loss !== undefined && Object.hasOwn(value, name)) return { ...loss, path: [name, ...loss.path] }
+  }
+  return undefined
+}

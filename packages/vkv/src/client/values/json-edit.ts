@@ -1,0 +1,170 @@
+// Applies an update to a stored JSON text, so that only what the caller has changed is written anew. Everything else keeps
+// its characters: fields that a schema does not declare, numbers that a double cannot hold, white space and line ends.
+import { readJson } from '@coppice/mergeable/internal/helpers'
+import type { TextPort } from '@coppice/protocol'
+import { jsonTextOf } from '../../core/native/json/json-text.js'
+import { editedText } from './codecs.js'
+import { ValueProblem, type ValuePath } from './invalid-value.js'
+import { differenceOf } from './same-value.js'
+import { fieldOf, isObject } from './value-paths.js'
+
+const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/.source
+const PUNCTUATION = new RegExp(`${STRING}|[[\\]{},]`, 'g')
+const NUMBERS = new RegExp(`${STRING}|-?\\d[\\d.eE+-]*`, 'g')
+const FIELD_NAME = new RegExp(`^\\s*(${STRING})\\s*:`)
+/** A double holds every number with fewer characters. */
+const LONG_NUMBER = 16
+
+const AMBIGUOUS =
+  'the stored elements have content that this view does not read, and the update does not show which of them it keeps; edit, add and remove elements in separate updates, or replace the value with put'
+const ROUNDED = 'the update would store a number that was rounded when it was read; edit the value as text'
+
+/**
+ * `before` is the view's own JSON of the value that it has read from `stored`, and `encoded` that of the new value. Throws a
+ * ValueProblem if untouched content cannot be kept.
+ */
+export function editedJson(stored: Uint8Array, before: string, encoded: Uint8Array, text: TextPort): Uint8Array {
+  const [json, after] = [jsonTextOf(stored, text), text.decode(encoded)]
+  const edited = json === before ? after : new Edit(json).apply(json, readJson(before), readJson(after), [])
+  const mark = stored[0] === 0xef ? '\ufeff' : ''
+  return editedText(stored, mark + json, mark + edited, text)
+}
+
+class Edit {
+  readonly #rounded: ReadonlySet<unknown>
+
+  constructor(json: string) {
+    this.#rounded = roundedIn(json)
+  }
+
+  /** Returns the text of `after`, given that `json` was read as `before`. The white space around `json` stays. */
+  apply(json: string, before: unknown, after: unknown, path: ValuePath): string {
+    const start = json.length - json.trimStart().length
+    const core = json.trim()
+    return json.slice(0, start) + this.#value(core, before, after, path) + json.slice(start + core.length)
+  }
+
+  #value(json: string, before: unknown, after: unknown, path: ValuePath): string {
+    if (json[0] === '{' && isRecord(before) && isRecord(after)) return this.#object(json, before, after, path)
+    const parts = json[0] === '[' ? partsOf(json) : undefined
+    if (parts !== undefined && Array.isArray(before) && Array.isArray(after) && parts.length === before.length)
+      return joined(json, parts, this.#elements(parts, before, after, path))
+    if (differenceOf(before, after) === undefined) return json
+    // The schema has hidden some of the elements.
+    if (Array.isArray(before) && Array.isArray(after) && (parts?.length ?? 0) > before.length)
+      throw new ValueProblem(AMBIGUOUS, path, undefined)
+    return this.#fresh(after, path)
+  }
+
+  #object(json: string, before: object, after: object, path: ValuePath): string {
+    const parts = partsOf(json)
+    const fields = new Map<string, string>()
+    for (const part of parts) {
+      const [head, quoted] = FIELD_NAME.exec(part)!
+      const name = readJson(quoted!) as string
+      if (Object.hasOwn(after, name)) {
+        const value = this.apply(part.slice(head.length), fieldOf(before, name), fieldOf(after, name), [...path, name])
+        fields.set(name, head.trimStart() + value)
+      } else if (!Object.hasOwn(before, name)) fields.set(name, part.trimStart())
+    }
+    const [old, names] = [Object.keys(before), Object.keys(after)]
+    const common = names.filter((name) => Object.hasOwn(before, name))
+    const isReordered = old.filter((name) => Object.hasOwn(after, name)).some((name, i) => name !== common[i])
+    for (const name of names) {
+      const field = fields.get(name) ?? `${JSON.stringify(name)}:${this.#fresh(fieldOf(after, name), [...path, name])}`
+      if (isReordered) fields.delete(name)
+      fields.set(name, field)
+    }
+    return joined(json, parts, [...fields.values()])
+  }
+
+  #elements(parts: readonly string[], before: unknown[], after: unknown[], path: ValuePath): string[] {
+    const origins = originsOf(parts, before, after)
+    if (origins === undefined) throw new ValueProblem(AMBIGUOUS, path, undefined)
+    return after.map((element, i) => {
+      const from = origins[i]
+      if (from === undefined) return this.#fresh(element, [...path, i])
+      return this.apply(parts[from]!.trimStart(), before[from], element, [...path, i])
+    })
+  }
+
+  #fresh(value: unknown, path: ValuePath): string {
+    return JSON.stringify(value, (_name, part: unknown) => {
+      if (this.#rounded.has(part)) throw new ValueProblem(ROUNDED, path, undefined)
+      return part
+    })
+  }
+}
+
+/**
+ * Returns for each element of `after` its position in `before`, or undefined if it is new. The whole result is undefined
+ * if a wrong guess could lose content that the view does not read, or give it to another element.
+ */
+function originsOf(parts: readonly string[], before: unknown[], after: unknown[]): (number | undefined)[] | undefined {
+  const hides = (i: number): boolean => differenceOf(readJson(parts[i]!), before[i], { added: true }) !== undefined
+  const origins = new Array<number | undefined>(after.length)
+  const places = placesOf(after)
+  for (const [json, old] of placesOf(before)) {
+    const now = places.get(json) ?? []
+    const isInPlace = before.length === after.length && now.every((i) => JSON.stringify(before[i]) === json)
+    const isGuess = !isInPlace && now.length > 0 && now.length < old.length
+    if (isGuess && old.some((i) => hides(i) || roundedIn(parts[i]!).size > 0)) return undefined
+    now.forEach((i, nth) => (origins[i] = isInPlace ? i : old[nth]))
+  }
+  const kept = new Set(origins)
+  const gone = [...before.keys()].filter((i) => !kept.has(i))
+  const added = [...after.keys()].filter((i) => origins[i] === undefined)
+  if (gone.length === 0 || added.length === 0) return origins
+  // Elements count as edited if they are still in their places, and if there is only one, or a field identifies them all.
+  const isId = (name: string): boolean =>
+    new Set(before.map((element) => JSON.stringify(fieldOf(element, name)))).size === before.length &&
+    gone.every((i) => differenceOf(fieldOf(before[i], name), fieldOf(after[i], name)) === undefined)
+  const isEdited =
+    gone.every((i) => i < after.length && origins[i] === undefined) &&
+    ((gone.length === 1 && added.length === 1) || Object.keys(before[gone[0]!] ?? {}).some(isId))
+  if (!isEdited) return gone.some((i) => isObject(before[i]) && hides(i)) ? undefined : origins
+  for (const i of gone) origins[i] = i
+  return origins
+}
+
+/** Returns the positions of the elements by their JSON. */
+function placesOf(elements: readonly unknown[]): Map<string, number[]> {
+  const places = new Map<string, number[]>()
+  elements.forEach((element, i) => {
+    const json = JSON.stringify(element)
+    if (places.get(json)?.push(i) === undefined) places.set(json, [i])
+  })
+  return places
+}
+
+/** Returns the values of the numbers in a JSON text that would be written with other digits than they have. */
+function roundedIn(json: string): Set<number> {
+  const rounded = new Set<number>()
+  for (const [token] of json.matchAll(NUMBERS))
+    if (token[0] !== '"' && token.length >= LONG_NUMBER && String(Number(token)) !== token) rounded.add(Number(token))
+  return rounded
+}
+
+/** Splits the text of an object or an array at its own commas. The white space before the closing bracket is left out. */
+function partsOf(json: string): string[] {
+  const parts: string[] = []
+  let [depth, start] = [0, 1]
+  for (const { 0: token, index } of json.matchAll(PUNCTUATION)) {
+    if (token === '{' || token === '[') depth++
+    else if (token === '}' || token === ']') depth--
+    else if (token === ',' && depth === 1) {
+      parts.push(json.slice(start, index))
+      start = index + 1
+    }
+  }
+  const last = json.slice(start, -1).trimEnd()
+  return last === '' ? parts : [...parts, last]
+}
+
+/** Puts `items` between the brackets of `json`, with the indentation that its `parts` had. */
+function joined(json: string, parts: readonly string[], items: readonly string[]): string {
+  const indented = items.map((item, i) => /^\s*/.exec(parts[i] ?? parts.at(-1) ?? '')![0] + item)
+  return json[0] + indented.join(',') + json.slice(json.slice(0, -1).trimEnd().length)
+}
+
+const isRecord = (value: unknown): value is object => isObject(value) && !Array.isArray(value)
