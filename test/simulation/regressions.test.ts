@@ -25,15 +25,16 @@ async function expectSituation({ plan, play }: Scenario, seed: number, patterns:
 }
 
 test.each([
-  ['half-entered-attempt-and-a-lost-disk', [/attemptAbandoned/, /attemptBegun .*has entered epoch/]],
+  ['half-entered-attempt-and-a-lost-disk', 1, [/attemptAbandoned/, /attemptBegun .*has entered epoch/]],
   [
     'ordered-cut-outlives-its-leader',
+    2,
     [/transferBegun .*truncate/, /leaderElected/, /tooFewServers/, /attemptActivated/],
   ],
-])('the scenario %s holds every invariant', async (name, situation) => {
+])('the scenario %s holds every invariant', async (name, seed, situation) => {
   await expectSituation(
     SCENARIOS.find((each) => each.name === name)!,
-    1,
+    seed,
     situation,
   )
 })

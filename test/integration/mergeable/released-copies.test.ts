@@ -78,7 +78,7 @@ async function withUnsentEdits(bens: Release, adas: Release) {
 
 const MERGED = { merged: [{ name: 'milk', amount: 13, note: 'oat' }] }
 
-test.each([
+test.each<readonly [Release, Release]>([
   ...WRITERS.map((release) => [release, 'present'] as const),
   ['0.2.0', '0.3.0'],
   ...WRITERS.slice(1).map((release) => ['present', release] as const),

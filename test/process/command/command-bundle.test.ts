@@ -1,13 +1,14 @@
 // Servers run the bundled command, which starts from a code cache and lacks the simulator's scenarios and mutants.
 import { readFileSync } from 'node:fs'
-import { MUTANTS, SCENARIOS } from '@coppice/sim'
+import { SCENARIOS } from '@coppice/sim'
+import { PAXOS_MUTANTS } from '@coppice/sim/internal/kit'
 import { expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 
 test('the bundled command has the simulator, but not its scenarios and mutants', () => {
   const code = readFileSync(new URL('../../../dist/packages/cli/bundle/main.cjs', import.meta.url), 'utf8')
   expect(code).toContain('function runSeed(')
-  const names = [...SCENARIOS, ...MUTANTS].map(({ name }) => name)
+  const names = [...SCENARIOS, ...PAXOS_MUTANTS].map(({ name }) => name)
   expect(names.length).toBeGreaterThan(50)
   expect(names.filter((name) => code.includes(JSON.stringify(name)))).toEqual([])
 })

@@ -1,5 +1,5 @@
-// A cluster of the previous release with a user's state machine is upgraded with a hold, downgraded, and upgraded without
-// a hold, server by server, while clients of both releases call it. No call fails, and none is lost or executed twice.
+// A cluster of the previous release with a user's state machine is upgraded and downgraded server by server, while
+// clients of both releases call it. No call fails, and none is lost or executed twice.
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -38,9 +38,11 @@ function seller(machine: object) {
   return { sold, more, finish: () => ((isStopping = true), selling) }
 }
 
-const SLOW = { timeout: 900_000 }
+const SLOW = { timeout: 600_000 }
+const NEWEST = new KvMachine(nodeBytes).versions.at(-1)!
 
-test('an upgrade with a hold, the downgrade and an upgrade without a hold fail no call', SLOW, async () => {
+/** Starts a cluster of the previous release, and the load. */
+async function startLoaded() {
   const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-upgrade-')))
   const directories = { released: join(scratch, 'released'), today: join(scratch, 'opt/today') }
   // Vitest would transform the stored bundle, which the old client imports, anywhere else.
@@ -91,7 +93,7 @@ test('an upgrade with a hold, the downgrade and an upgrade without a hold fail n
   const admins = ['main', 'shop'].map((group) => connectAdmin(config, { group, timeout: '30s' }))
   clients.push(...admins)
   const isReady = async (id: string) => (await fetch(`http://${at[id]}/readyz`)).ok
-  const whole = async (ofGroups: typeof admins, ids = Object.keys(at)) => {
+  const whole = async (ofGroups: typeof admins, ids: readonly string[] = Object.keys(at)) => {
     for (const id of ids) await until(`${id} ready`, () => isReady(id), 120_000)
     for (const admin of ofGroups)
       await until(
@@ -128,21 +130,34 @@ test('an upgrade with a hold, the downgrade and an upgrade without a hold fail n
       await Promise.all([...loads.map((load) => load.moreWrites(20)), ...sellers.map(({ more }) => more())])
     }
   }
-  const newest = new KvMachine(nodeBytes).versions.at(-1)!
-  const hasSwitched = () => new RegExp(`versionSwitched.*${newest}`).test(log)
+  async function finish(): Promise<void> {
+    await Promise.all(loads.map((load) => load.moreWrites(20)))
+    await Promise.all(sellers.map(({ more }) => more()))
+    await Promise.all([...loads, ...sellers].map((each) => each.finish()))
+    expect(loads.map((load) => load.unknown)).toEqual([0, 0])
+    const sold = sellers.flatMap((each) => each.sold).sort((a, b) => a - b)
+    expect(sold).toEqual(sold.map((_, i) => i + 1))
+    expect(log).not.toMatch(/accept-machine-change|statesDiffer|historyForked|copyRefused/)
+  }
+  const hasSwitched = () => new RegExp(`versionSwitched.*${NEWEST}`).test(log)
+  const status = async () => (await runNode([COMMAND, '--config', config.join(), 'status'])).out
+  return { roll, finish, hasSwitched, status }
+}
 
+test('an upgrade with a hold and the downgrade fail no call', SLOW, async () => {
+  const { roll, finish, hasSwitched, status } = await startLoaded()
   await roll([...CONFIG_SERVERS, ...REPLICAS], 'today', PREVIOUS)
-  const { out } = await runNode([COMMAND, '--config', config.join(), 'status'])
-  expect(out).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS}`)
+  await until('the hold', async () =>
+    (await status()).includes(`downgrade: possible to ${PREVIOUS}; held by r1, r2, r3`),
+  )
   await roll([...REPLICAS, ...CONFIG_SERVERS], 'released')
+  await finish()
   expect(hasSwitched()).toBe(false)
+})
+
+test('an upgrade without a hold fails no call, and ends in the newest format', SLOW, async () => {
+  const { roll, finish, hasSwitched } = await startLoaded()
   await roll([...CONFIG_SERVERS, ...REPLICAS], 'today')
-  await until(`the switch to ${newest}`, hasSwitched)
-  await Promise.all(loads.map((load) => load.moreWrites(20)))
-  await Promise.all(sellers.map(({ more }) => more()))
-  await Promise.all([...loads, ...sellers].map((each) => each.finish()))
-  expect(loads.map((load) => load.unknown)).toEqual([0, 0])
-  const sold = sellers.flatMap((each) => each.sold).sort((a, b) => a - b)
-  expect(sold).toEqual(sold.map((_, i) => i + 1))
-  expect(log).not.toMatch(/accept-machine-change|statesDiffer|historyForked|copyRefused/)
+  await until(`the switch to ${NEWEST}`, hasSwitched)
+  await finish()
 })

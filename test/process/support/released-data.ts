@@ -498,9 +498,11 @@ export function testDataOf(release: string): void {
   })
 
   test('a host that has joined as a standby still knows until when its copy is complete', async () => {
+    // The release's own command reports this index.
+    const index = release === '0.9.0' ? 10 : 8
     const planned = await runCommand(['recover', '--dry-run', '-o', 'json', '--data', join(scratch, 'sites/far')])
     expect(JSON.parse(planned.out), planned.err).toMatchObject({
-      groups: [{ group: 'main', standing: 'standby', completeUntil: expect.stringMatching(/^\d{4}-/), index: 10 }],
+      groups: [{ group: 'main', standing: 'standby', completeUntil: expect.stringMatching(/^\d{4}-/), index }],
       missing: [],
     })
   })

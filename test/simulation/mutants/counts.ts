@@ -23,8 +23,8 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/dist/core/native/apply-increment.js',
-        find: 'handle === 0 ? op.ttlMs : KEPT_TTL',
-        replace: 'op.ttlMs',
+        find: 'handle === 0 ? newTtlMs : KEPT_TTL',
+        replace: 'newTtlMs',
       },
     ],
     scenario: SCENARIO,

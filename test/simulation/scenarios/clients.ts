@@ -78,7 +78,10 @@ export const CLIENT_SCENARIOS: readonly Scenario[] = [
     for (const how of ['free', 'detached']) {
       const token = how === 'free' ? undefined : await (await next.lock(LOCK, { ttl: TTL_MS })).detach()
       const leaving = open(s, `leaving-${how}`)
-      const [asked] = await Promise.allSettled([leaving.lock(LOCK, { ttl: TTL_MS, token }), leaving.close()])
+      const [asked] = await Promise.allSettled([
+        leaving.lock(LOCK, { ttl: TTL_MS, ...(token !== undefined && { token }) }),
+        leaving.close(),
+      ])
       check(asked.status === 'rejected', 'close', () => `a ${how} lock is handed out after close()`)
       await checkFree(next)
     }
