@@ -85,6 +85,18 @@ export type { ListLocksOptions } from './client/locks/list-locks.js'
 export type { LockInfo, SemaphoreInfo } from './client/locks/lock-info.js'
 export type { ReleaseOptions } from './client/locks/take-over.js'
 export type { Session } from './client/sessions/session.js'
+export type { Job, JobHandler } from './client/queues/attempt.js'
+export type { JobChange, JobOptions, QueuePart } from './client/queues/job-steps.js'
+export type {
+  JobCounts,
+  JobInfo,
+  JobInput,
+  ListQueuesOptions,
+  Queue,
+  QueueInfo,
+  QueueOptions,
+} from './client/queues/queue.js'
+export type { Worker, WorkOptions } from './client/queues/worker.js'
 export type { Quota, Quotas } from './client/quotas.js'
 export type { SessionInfo, SessionOptions } from './client/sessions/sessions.js'
 export type { CampaignOptions, ElectOptions, Leadership } from './client/locks/election.js'

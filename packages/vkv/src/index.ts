@@ -11,6 +11,8 @@ import type { HeldLocks, LocksOptions } from './client/locks/several-locks.js'
 import type { KvPorts } from './client/ports.js'
 import type { Session as PortableSession } from './client/sessions/session.js'
 import type { SessionOptions } from './client/sessions/sessions.js'
+import type { Job as PortableJob } from './client/queues/attempt.js'
+import type { JobInput, Queue as PortableQueue, QueueOptions } from './client/queues/queue.js'
 import type { Semaphore, SemaphoreOptions } from './client/recipes/semaphore.js'
 import { deadlineAbortController } from './shell/deadline-signal.js'
 
@@ -59,6 +61,10 @@ export type {
   WriteOptions,
   WrittenEntry,
 } from './client/kv/kv.js'
+export type { JobHandler } from './client/queues/attempt.js'
+export type { JobChange, JobOptions, QueuePart } from './client/queues/job-steps.js'
+export type { JobCounts, JobInfo, JobInput, ListQueuesOptions, QueueInfo, QueueOptions } from './client/queues/queue.js'
+export type { Worker, WorkOptions } from './client/queues/worker.js'
 export type { Quota, Quotas } from './client/quotas.js'
 export type { SessionInfo, SessionOptions } from './client/sessions/sessions.js'
 export { InvalidValueError, type InvalidValueOptions, type ValuePath } from './client/values/invalid-value.js'
@@ -133,6 +139,12 @@ export interface Session extends Omit<PortableSession, 'signal'> {
   [Symbol.asyncDispose](): Promise<void>
 }
 
+/** A job that a worker runs, with the platform's signal. */
+export interface Job<T = unknown> extends PortableJob<T, AbortSignal> {}
+
+/** A queue of jobs, whose handlers get the platform's signal. */
+export interface Queue<T = unknown, W = never> extends PortableQueue<T, W, AbortSignal> {}
+
 /**
  * A connected client of the store. The client keeps the process alive until `close()`, even while it is disconnected.
  */
@@ -155,6 +167,13 @@ export class Db extends PortableDb {
 
   override semaphore(name: string, options: SemaphoreOptions): Semaphore<HeldLock & Lock> {
     return super.semaphore(name, options) as Semaphore<HeldLock & Lock>
+  }
+
+  override queue<T = unknown, Input = unknown>(
+    name: string,
+    options?: QueueOptions<T, Input>,
+  ): Queue<T, JobInput<T, Input>> {
+    return super.queue(name, options) as never
   }
 
   override withLock<T>(name: string | Uint8Array, work: (lock: Lock & HeldLock) => Promise<T> | T): Promise<T>

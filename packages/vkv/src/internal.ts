@@ -20,6 +20,7 @@ export {
   OP_KEEP_ALIVE,
   OP_OPEN_SESSION,
   OP_OPEN_STICKY_SESSION,
+  OP_OPEN_WORKER_SESSION,
   encodeEndSession,
   encodeKeepAlive,
   encodeOpenSession,
@@ -131,3 +132,20 @@ export { encodeRevokeLeases } from './core/wire/operations/revoke-leases.js'
 export { workDone } from './core/table/work.js'
 export { leaseOfSession } from './core/etcd/lease-text.js'
 export { countedBytes } from './core/wire/quotas.js'
+export {
+  STEP_CANCEL,
+  STEP_COMPLETE,
+  STEP_ENQUEUE,
+  STEP_INCREMENT,
+  STEP_RETRY,
+} from './core/wire/operations/step-cursor.js'
+export { jobName, topicOfWorker } from './core/wire/queues/job-names.js'
+export {
+  encodeQueueQuery,
+  QUERY_DEAD_JOBS,
+  QUERY_JOB,
+  QUERY_PAYLOAD,
+  QUERY_QUEUES,
+} from './core/wire/queues/queue-queries.js'
+export { decodeWorkReply, encodeWork, JOB_DONE, JOB_FAILED } from './core/wire/queues/work.js'
+export { STREAM_QUEUES } from './core/wire/changes.js'

@@ -60,6 +60,7 @@ export function* heaviestRequests(): Batches {
   yield* etcdReads(revision)
   yield* values()
   yield* locksAndSessions()
+  yield* queues()
   yield* caches()
   yield* deletes(revision)
 }
@@ -188,7 +189,9 @@ function* locksAndSessions(): Batches {
   )
   yield queries('waiters', repeated(encodeWaiters(queueOf(permitOf(0))!), 16))
   yield operations('release a permit for all waiters', [wire.encodeRelease(permitOf(0), owner, 0)])
-  yield operations('open a sticky session', [wire.encodeOpenSession(HOUR_MS, bytes('session'), true)])
+  yield operations('open a sticky session', [
+    wire.encodeOpenSession(HOUR_MS, bytes('session'), wire.OP_OPEN_STICKY_SESSION),
+  ])
   const bound = { kind: wire.STEP_PUT_LASTING, value: EMPTY_BYTES, ttlMs: 0, session } as const
   yield largest(
     operations('bind the most keys to a session', [
@@ -196,6 +199,32 @@ function* locksAndSessions(): Batches {
     ]),
   )
   yield operations('endSession', [wire.encodeEndSession(session, wire.END_CLOSED)])
+}
+
+function* queues(): Batches {
+  const queue = bytes('q'.repeat(256))
+  const nameOf = (i: number): Uint8Array => wire.jobName(queue, bytes(String(i).padStart(256, 'j')))
+  const enqueue = (key: Uint8Array): wire.Step => ({ kind: wire.STEP_ENQUEUE, key, delayMs: 0, value: bytes('1') })
+  yield largest(operations('enqueue', [txnOf(times(16_384, (i) => enqueue(nameOf(i))))]))
+  yield operations('enqueue in many queues', [
+    txnOf(times(200, (i) => enqueue(wire.jobName(bytes(`q/${i}`), EMPTY_BYTES)))),
+  ])
+  const open = wire.encodeOpenSession(HOUR_MS, bytes('worker'), wire.OP_OPEN_WORKER_SESSION)
+  const [opened] = yield operations('open the session of a worker', [open])
+  const request = { session: wire.decodeOpenReply(opened!)!, queue, wanted: 1_000, reports: [] }
+  const first = wire.encodeWork({ ...request, policy: { attempts: 1, backoffsMs: [0] } })
+  const replies = yield operations('work: claim', [first, ...repeated(wire.encodeWork(request), 9)])
+  const failure = { backoffMs: 0, error: bytes('e'.repeat(1_024)) }
+  const reports = replies.flatMap((reply) => {
+    const { index: token, claims } = wire.decodeWorkReply(reply, 0)!
+    return claims.map(({ id }) => ({ outcome: wire.JOB_FAILED, token, id, failure }))
+  })
+  yield operations('work: report and claim', [wire.encodeWork({ ...request, reports: reports.slice(0, 1_000) })])
+  yield operations('end the session of a worker', [wire.encodeEndSession(request.session, wire.END_CLOSED)])
+  yield queries('payload', repeated(wire.encodeQueueQuery(wire.QUERY_PAYLOAD, nameOf(0))))
+  yield queries('job', repeated(wire.encodeQueueQuery(wire.QUERY_JOB, nameOf(0))))
+  yield queries('queues', repeated(wire.encodeQueueQuery(wire.QUERY_QUEUES, EMPTY_BYTES, false, EMPTY_BYTES), 16))
+  yield queries('dead jobs', repeated(wire.encodeQueueQuery(wire.QUERY_DEAD_JOBS, queue, true, EMPTY_BYTES), 16))
 }
 
 function* caches(): Batches {

@@ -33,12 +33,29 @@ function usageOf(m: DrivenMachine, prefix: string): number {
   return used
 }
 
+function existingKey(m: DrivenMachine, name: string): string | undefined {
+  const start = name.replace('*', '')
+  const query = encodeRange({
+    table: TABLE_KEYS,
+    start: bytes(start),
+    end: bytes(start === name ? `${name}\0` : `${start}~`),
+    limit: 1,
+  })
+  return text(decodeRangeReply(m.read(query).reply).entries[0]?.key)
+}
+
 /** An operation, and the keys that it may put. `session` is the newest session. */
 interface Request {
   readonly puts: readonly string[]
+  /** The keys that it may delete besides. `NAME*` stands for the first key from NAME up to NAME~. */
+  readonly deletes: readonly string[]
   encode(session: number): Uint8Array
 }
-const request = (puts: readonly string[], encode: Request['encode']): Request => ({ puts, encode })
+const request = (puts: readonly string[], encode: Request['encode'], deletes: readonly string[] = []): Request => ({
+  puts,
+  deletes,
+  encode,
+})
 
 const key = fc.constantFrom('a', 'a/', 'a/1', 'a/2', 'a/b/1', 'a/b/2', 'a/c', 'ab', 'b/1', 'b/é', 'c')
 const prefix = fc.constantFrom('', 'a', 'a/', 'a/1', 'a/b/', 'a/bb', 'b/', 'b/é', 'd')
@@ -46,6 +63,7 @@ const value = fc.constantFrom(0, 1, 40, 300, 5_000).map((length) => bytes('7'.re
 const writes = fc.array(fc.tuple(key, fc.option(value, { nil: undefined })), { maxLength: 3 })
 type Writes = readonly (readonly [key: string, value: Uint8Array | undefined])[]
 const putsOf = (all: Writes): string[] => all.flatMap(([name, next]) => (next === undefined ? [] : name))
+const deletesOf = (all: Writes): string[] => all.flatMap(([name, next]) => (next === undefined ? name : []))
 
 const stepsOf = (all: Writes): wire.Step[] =>
   all.map(([name, next]) =>
@@ -76,21 +94,29 @@ const anyRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.tuple(key, value).map(([k, v]) => request([], () => encodeCondPut(bytes(k), v, undefined))),
   key.map((k) => request([], () => wire.encodeDeleteRange({ prefix: bytes(k) }, 0))),
   fc.tuple(key, writes, writes).map(([k, success, failure]) =>
-    request(putsOf([...success, ...failure]), () => {
-      const comparisons = [{ relation: wire.EXISTS, key: bytes(k) }] as const
-      return wire.encodeTxn({ guards: [], comparisons, success: stepsOf(success), failure: stepsOf(failure) })
-    }),
+    request(
+      putsOf([...success, ...failure]),
+      () => {
+        const comparisons = [{ relation: wire.EXISTS, key: bytes(k) }] as const
+        return wire.encodeTxn({ guards: [], comparisons, success: stepsOf(success), failure: stepsOf(failure) })
+      },
+      deletesOf([...success, ...failure]),
+    ),
   ),
   fc.tuple(key, fc.nat(99)).map(([k, n]) => {
     const edit = { key: bytes(k), type: bytes('set'), typeVersion: 1, rule: bytes(''), lca: { version: 0 } }
     return request([k], () => wire.encodeMerge([{ ...edit, incoming: { value: bytes(`["${n}"]`) } }], []))
   }),
   fc.tuple(writes, writes, fc.constantFrom(0n, 1n)).map(([outer, inner, lease]) =>
-    request(putsOf([...outer, ...inner]), () => {
-      const requestTxn = { compare: [], success: etcdStepsOf(inner, lease), failure: [] }
-      const success = [...etcdStepsOf(outer, lease), ...(inner.length > 0 ? [{ requestTxn }] : [])]
-      return etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: { compare: [], success, failure: [] } })
-    }),
+    request(
+      putsOf([...outer, ...inner]),
+      () => {
+        const requestTxn = { compare: [], success: etcdStepsOf(inner, lease), failure: [] }
+        const success = [...etcdStepsOf(outer, lease), ...(inner.length > 0 ? [{ requestTxn }] : [])]
+        return etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: { compare: [], success, failure: [] } })
+      },
+      deletesOf([...outer, ...inner]).map((name) => `${name}*`),
+    ),
   ),
   fc.constantFrom(
     request([], () => etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds: 2 })),
@@ -127,10 +153,18 @@ test('usage and refusals agree with the model after any history', () => {
         expect(problem ?? 'valid').toMatch(/^valid$|twice|duplicate/)
         if (problem !== undefined) continue
         const full = [...limits].filter(([name, limit]) => usageOf(m, name) >= limit)
-        const isRefused = full.some(([name]) => step.puts.some((each) => each.startsWith(name)))
-        expect(refusalOf(m, operation) !== undefined).toBe(isRefused)
+        const existing = [...step.puts, ...step.deletes].flatMap((name) => existingKey(m, name) ?? [])
+        const entered = full.filter(([name]) => step.puts.some((each) => each.startsWith(name)))
+        const replaces = (name: string): boolean => existing.some((each) => each.startsWith(name))
+        const closed = entered.filter(([name, limit]) => !replaces(name) || usageOf(m, name) >= 1.1 * limit)
+        const before = closed.map(([name]) => usageOf(m, name))
+        const isRefused = refusalOf(m, operation) !== undefined
+        if (closed.length === 0) expect(isRefused).toBe(false)
+        if (closed.some(([name]) => !replaces(name))) expect(isRefused).toBe(true)
         if (isRefused) seen.refused++
         else m.apply(operation)
+        // Beyond the tenth, nothing that passes may raise the use.
+        closed.forEach(([name], i) => expect(usageOf(m, name)).toBeLessThanOrEqual(before[i]!))
         if (!isRefused && full.length > 0 && step.puts.length > 0) seen.admittedBesideFull++
       }
       const expected = [...limits.keys()].toSorted().map((name) => {
@@ -166,12 +200,31 @@ test('a new quota counts existing keys in bounded steps, and misses no write bet
   expect(ticks).toBeGreaterThan(4)
   expect(listed(m).map(({ used }) => used)).toEqual([usageOf(m, ''), usageOf(m, 'k/')])
   expect([listed(loaded), loaded.machine.hash()]).toEqual([listed(m), m.machine.hash()])
-  expect(refusalOf(m, encodePut(keyOf(0), bytes('v')))).toBeDefined()
+  expect(refusalOf(m, encodePut(bytes('k/new'), bytes('v')))).toBeDefined()
 
   // A backup whose primary logs no more ticks ends its count through queries.
   asked.apply(setQuota('k', 1))
   while (listed(asked).some(({ isCounting }) => isCounting));
   expect(listed(asked)[1]).toMatchObject({ prefix: 'k', used: usageOf(asked, 'k') })
+})
+
+test('a full quota lets keys be replaced until a tenth above it, and always lets them shrink', () => {
+  const m = new DrivenMachine([])
+  const put = (name: string, length: number) => encodePut(bytes(name), bytes('v'.repeat(length)))
+  const txn = (success: Writes, failure: Writes = []) =>
+    wire.encodeTxn({ guards: [], comparisons: [], success: stepsOf(success), failure: stepsOf(failure) })
+  const passes = (...operations: Uint8Array[]) => operations.map((each) => refusalOf(m, each) === undefined)
+  const small = bytes('v')
+  const move = (from: string): Writes => [
+    [from, undefined],
+    ['b', small],
+  ]
+  m.apply(setQuota('', 1_000))
+  m.apply(put('a', 998))
+  expect(passes(put('b', 1), put('a', 999), txn(move('a')), txn(move('missing')))).toEqual([false, true, true, false])
+  m.apply(put('a', 999))
+  expect(passes(put('a', 1_000), put('a', 999), put('a', 998), txn(move('a')))).toEqual([false, false, true, true])
+  expect(passes(txn([['a', undefined]], [['b', small]]), txn([], [['a', small]]))).toEqual([false, false])
 })
 
 test('a refusal names the innermost full prefix and its figures', () => {

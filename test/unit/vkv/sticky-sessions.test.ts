@@ -5,10 +5,11 @@ import { encodePut } from '../../../packages/vkv/src/core/wire/operations/operat
 import {
   encodeEndSession,
   encodeOpenSession,
+  OP_OPEN_STICKY_SESSION,
 } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { bytes, DrivenMachine } from './machine-help.js'
 
-const OPEN = encodeOpenSession(10_000, bytes(''), true)
+const OPEN = encodeOpenSession(10_000, bytes(''), OP_OPEN_STICKY_SESSION)
 
 /** The session has the id 1. */
 function registered(version: string): DrivenMachine {

@@ -14,6 +14,8 @@ export type UndoStep = {
       /** `restore` if the key is missing now, and `change` if it exists and must be overwritten. */
       readonly kind: 'restore' | 'change'
       readonly value: Uint8Array
+      /** Whether the old value is shorter than the current one. */
+      readonly shrinks: boolean
       /** The time from the creation of the plan until the key expires, or undefined if it has no ttl. */
       readonly endsInMs?: number | undefined
       readonly session?: number | undefined
@@ -37,7 +39,8 @@ export function stepFor({ key, before, now }: Change): UndoStep | LeftAlone {
     return { key, why: `the key has ${typeOf(now)} now, but had ${typeOf(before)} before; delete the key first` }
   const { value, endsInMs, mergeable } = before
   const kind = now === undefined ? 'restore' : 'change'
-  return { key, kind, ifVersion, value, endsInMs, session: before.session?.id, mergeable }
+  const shrinks = value.length < (now?.value.length ?? 0)
+  return { key, kind, ifVersion, value, shrinks, endsInMs, session: before.session?.id, mergeable }
 }
 
 export function isLeftAlone(step: UndoStep | LeftAlone): step is LeftAlone {

@@ -12,18 +12,27 @@ const KEYS_PER_TXN = 500
 const BYTES_PER_TXN = 1024 * 1024
 const TXNS_AT_ONCE = 16
 
+/** What frees space comes first, because a full quota or a full group may refuse the rest. */
+const PHASES = ['delete', 'shrink', 'restore', 'change'] as const
+
 const CHANGED = 'it has changed since the plan was made'
 
 /** Returns the skipped keys. `plannedAt` is the `performance.now()` at which the plan was made. */
 export async function undo(db: Db, steps: readonly UndoStep[], plannedAt: number): Promise<LeftAlone[]> {
   const left: LeftAlone[] = []
-  const pool = new Pool(TXNS_AT_ONCE, TXNS_AT_ONCE * BYTES_PER_TXN)
-  for (const batch of batchesOf(steps)) {
-    const bytes = batch.reduce((sum, step) => sum + bytesOf(step), 0)
-    await pool.run(bytes, () => carryOut(db, batch, plannedAt, left))
+  for (const phase of PHASES) {
+    const pool = new Pool(TXNS_AT_ONCE, TXNS_AT_ONCE * BYTES_PER_TXN)
+    for (const batch of batchesOf(steps.filter((step) => phaseOf(step) === phase))) {
+      const bytes = batch.reduce((sum, step) => sum + bytesOf(step), 0)
+      await pool.run(bytes, () => carryOut(db, batch, plannedAt, left))
+    }
+    await pool.end()
   }
-  await pool.end()
   return left
+}
+
+function phaseOf(step: UndoStep): (typeof PHASES)[number] {
+  return step.kind === 'change' && step.shrinks ? 'shrink' : step.kind
 }
 
 async function carryOut(db: Db, batch: UndoStep[], plannedAt: number, left: LeftAlone[]): Promise<void> {

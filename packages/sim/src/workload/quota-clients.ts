@@ -56,11 +56,14 @@ export class QuotaClients {
         const value = 'v'.repeat(random.pick([0, 20, 200, 700]))
         // Both puts travel in one message, but only the first is under the quota.
         const [own, other] = await Promise.all([isRefused(kv.put(key, value)), isRefused(kv.put('q/free', ''))])
-        check(own === used >= limit && !other, 'quota', () => {
+        const size = key.length + value.length + 100
+        const before = sizes.get(key)
+        const passes = used < limit || (before !== undefined && (used < limit + limit / 10 || size < before))
+        check(own !== passes && !other, 'quota', () => {
           return `${prefix} uses ${used} of ${limit} bytes; its put is refused: ${own}; another key's put is refused: ${other}`
         })
         if (own) this.refused++
-        else sizes.set(key, key.length + value.length + 100)
+        else sizes.set(key, size)
       }
     }
   }

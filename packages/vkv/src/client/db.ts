@@ -29,6 +29,14 @@ import { listLocks, type ListLocksOptions } from './locks/list-locks.js'
 import type { LockInfo } from './locks/lock-info.js'
 import { releaseLock, type ReleaseOptions } from './locks/take-over.js'
 import type { KvPorts } from './ports.js'
+import {
+  listQueues,
+  Queue,
+  type JobInput,
+  type ListQueuesOptions,
+  type QueueInfo,
+  type QueueOptions,
+} from './queues/queue.js'
 import { Quotas } from './quotas.js'
 import type { Session } from './sessions/session.js'
 import { sessionsOf, type SessionInfo, type SessionOptions, type Sessions } from './sessions/sessions.js'
@@ -124,6 +132,16 @@ export class Db {
   /** Returns the semaphore with this name, which admits holders up to a total weight of `limit`. */
   semaphore(name: string, options: SemaphoreOptions): Semaphore {
     return new Semaphore(this.clerk, this.ports, name, options)
+  }
+
+  /** Returns the queue of jobs with this name, of up to 256 bytes. Tokens and quotas cover it by that name. */
+  queue<T = unknown, Input = unknown>(name: string, options?: QueueOptions<T, Input>): Queue<T, JobInput<T, Input>> {
+    return new Queue(this.kv, this.ports, name, options)
+  }
+
+  /** Lists the queues that have jobs, in the order of their names. */
+  queues(options?: ListQueuesOptions): AsyncGenerator<QueueInfo, void, undefined> {
+    return listQueues(this.clerk, this.ports, options)
   }
 
   /** Joins the leader election with this name, and resolves when this process is the leader. */

@@ -17,6 +17,7 @@ import {
   ETCD_FORMAT,
   FIRST_FORMAT,
   MERGING_FORMAT,
+  QUEUES_FORMAT,
   TableCapture,
   TableLoader,
   type MachineMarks,
@@ -30,6 +31,7 @@ import {
   SINCE_ENDED_TOKENS,
   SINCE_ORDER_MARKS,
   SINCE_OWN_LIFETIMES,
+  SINCE_QUEUES,
   SINCE_SHORT_GRACE,
   SINCE_TOKEN_LIMITS,
   SINCE_UNLIMITED_LEASES,
@@ -64,10 +66,11 @@ export abstract class KvState extends KvRules {
   /** @internal */
   readonly journalUser: JournalUser = {
     attach: (journal) => {
-      const { history, keys } = this.store
+      const { history, valueTables } = this.store
       history.attach((this.#journal = journal))
-      // A state that has keys is about to be replaced.
-      if (journal.values !== undefined && keys.count === 0) keys.storeValuesIn(journal.values)
+      // A state that has keys or jobs is about to be replaced.
+      if (journal.values !== undefined && valueTables.every((table) => table.count === 0))
+        for (const table of valueTables) table.storeValuesIn(journal.values)
     },
     viewOf: eventViews(
       () => this.store.etcd.offset,
@@ -177,11 +180,13 @@ export abstract class KvState extends KvRules {
    * runs, not on this server's release, because members may run different releases.
    */
   get #tables(): readonly Table[] {
-    if (this.registry.has(SINCE_ETCD)) return this.store.tables
+    if (this.registry.has(SINCE_QUEUES)) return this.store.tables
+    if (this.registry.has(SINCE_ETCD)) return this.store.etcdTables
     return this.registry.merges ? this.store.mergingTables : this.store.firstTables
   }
 
   get #format(): number {
+    if (this.registry.has(SINCE_QUEUES)) return QUEUES_FORMAT
     if (this.registry.has(SINCE_ETCD)) return ETCD_FORMAT
     return this.registry.merges ? MERGING_FORMAT : FIRST_FORMAT
   }

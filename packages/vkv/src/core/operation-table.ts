@@ -12,6 +12,7 @@ import { applyExpire } from './native/apply-expire.js'
 import { applyIncrement } from './native/apply-increment.js'
 import { applyTxn } from './native/apply-txn.js'
 import { applyWrite } from './native/apply-write.js'
+import { isSmallCompletion, mayGrow } from './native/job-steps.js'
 import type { Merges } from './native/merges/apply-merge.js'
 import { applySetQuota } from './quota-requests.js'
 import { endSession } from './store/expiry.js'
@@ -35,6 +36,7 @@ import {
 } from './wire/operations/operations.js'
 import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations/operations.js'
 import { OP_PURGE_HISTORY } from './wire/operations/purge-history.js'
+import { decodeWork, OP_WORK, workReadsTime } from './wire/queues/work.js'
 import { OP_SET_QUOTA } from './wire/quotas.js'
 import { QUERY_NAMES } from './wire/queries/query-names.js'
 import { WRITE_OK } from './wire/replies/replies.js'
@@ -44,9 +46,9 @@ import {
   OP_KEEP_ALIVE,
   OP_OPEN_SESSION,
   OP_OPEN_STICKY_SESSION,
+  OP_OPEN_WORKER_SESSION,
 } from './wire/operations/session-operations.js'
-import { STEP_PUT } from './wire/operations/step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED, type ParsedTxn } from './wire/operations/txn-operations.js'
+import { OP_TXN, OP_TXN_TIMED } from './wire/operations/txn-operations.js'
 
 /** In all methods, `op` is the valid operation that was parsed from `b`. */
 export interface Operation {
@@ -82,7 +84,8 @@ const txn: Operation = {
   name: 'txn',
   apply: (op, index, b, store, out, changes) => applyTxn(op.txn, index, b, store, out, changes) ?? false,
   denial: denials.txnDenial,
-  allowedWhenFull: (op, b) => !hasPut(op.txn, 'success', b) && !hasPut(op.txn, 'failure', b),
+  allowedWhenFull: ({ txn: parsed }, b) =>
+    isSmallCompletion(parsed, b) || !(mayGrow(parsed.stepsOf('success'), b) || mayGrow(parsed.stepsOf('failure'), b)),
 }
 const openSession: Operation = {
   name: 'openSession',
@@ -169,6 +172,18 @@ const ROWS: Readonly<Record<number, Operation>> = {
   },
   [OP_OPEN_SESSION]: openSession,
   [OP_OPEN_STICKY_SESSION]: openSession,
+  [OP_OPEN_WORKER_SESSION]: { ...openSession, allowedWhenFull: always },
+  [OP_WORK]: {
+    name: 'work',
+    apply(op, index, b, { jobs, workers, sessions, elapsedMs }, out, changes) {
+      const request = decodeWork(b, op.keyStart)
+      jobs.at(index, elapsedMs, changes)
+      workers.work(request, sessions.serves(request.session), out)
+    },
+    denial: denials.workDenial,
+    allowedWhenFull: always,
+    readsTime: workReadsTime,
+  },
   [OP_KEEP_ALIVE]: {
     name: 'keepAlive',
     apply: (op, index, b, store, out) => store.sessions.keepAlive(index, store.elapsedMs, op, b, out),
@@ -228,12 +243,6 @@ const operations: OperationNames = {
 
 /** The names in metrics, indexed by the first byte of the operation or query. */
 export const NAMES = { operations, queries: QUERY_NAMES } as const
-
-function hasPut(parsed: ParsedTxn, branch: 'success' | 'failure', b: Uint8Array): boolean {
-  const steps = parsed.stepsOf(branch)
-  while (steps.next(b)) if (steps.kind === STEP_PUT) return true
-  return false
-}
 
 function* replyWhenEnded(ending: Job<number>, out: Writer): Job {
   const keys = yield* ending

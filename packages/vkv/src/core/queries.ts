@@ -14,6 +14,7 @@ import { writeKeySession } from './native/key-session.js'
 import { readMany } from './native/read-many.js'
 import { listQuotas } from './quota-requests.js'
 import type { KeyStore } from './store/key-store.js'
+import { readQueues } from './store/queues/read-queues.js'
 import type { Table } from './table/table.js'
 import { isEtcdQuery, parseEtcdRequest } from './wire/etcd/requests.js'
 import { isPastQuery, pastProblem } from './wire/queries/past-queries.js'
@@ -32,6 +33,7 @@ import {
   TABLE_LOCKS,
 } from './wire/queries/queries.js'
 import { MAX_NAMED_WAITERS, QUERY_WAITERS, writeWaiter } from './wire/queries/waiters.js'
+import { isQueueQuery, queueQueryProblem } from './wire/queues/queue-queries.js'
 import { QUERY_QUOTAS } from './wire/quotas.js'
 
 export function problemOfQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
@@ -39,6 +41,7 @@ export function problemOfQuery(buffer: Uint8Array, start: number, end: number): 
     const request = parseEtcdRequest(buffer, start, end)
     return typeof request === 'string' ? request : undefined
   }
+  if (start < end && isQueueQuery(buffer[start]!)) return queueQueryProblem(buffer, start, end)
   return start < end && isPastQuery(buffer[start]!) ? pastProblem(buffer, start, end) : queryProblem(buffer, start, end)
 }
 
@@ -114,6 +117,10 @@ export function answerQuery(
       return lastIndex
     default: {
       const here = position ?? { nextIndex: lastIndex + 1, elapsedMs: store.elapsedMs }
+      if (isQueueQuery(buffer[start]!))
+        return (
+          readQueues(store.jobs, buffer, start, Math.max(store.elapsedMs, Math.floor(here.elapsedMs)), out) ?? lastIndex
+        )
       if (isPastQuery(buffer[start]!)) return readPast(store, buffer, start, here, out)
       // The request refers to its bytes, which must outlive a pause.
       const request = parseEtcdRequest(copyOfRange(buffer, start, end), 0, end - start)

@@ -5,6 +5,7 @@ import { CoppiceError, copyOf, isPermanent, type Duration, type Index } from '@c
 import { observed, drainOf } from '@coppice/clerk/core'
 import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { encodePut } from '../../core/wire/operations/operations.js'
+import { OP_OPEN_STICKY_SESSION } from '../../core/wire/operations/session-operations.js'
 import { plainAbort } from '../calls/abort.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { closedError, heldResourcesOf } from '../calls/held-resources.js'
@@ -158,7 +159,7 @@ export class Registration<V, W = never> {
     const { timeout, failFast } = budget.rest('register')
     const session = await sessionsOf(this.#part.clerk, this.#ports).open(
       { ...this.#sessionOptions, timeout, failFast },
-      true,
+      OP_OPEN_STICKY_SESSION,
     )
     this.#session = session
     if (this.#closing.signal.aborted) await session.close()

@@ -9,8 +9,9 @@ import { readU16 } from '../wire/operation-parts.js'
 import { OP_COND_PUT, OP_DELETE, type ParsedOperation } from '../wire/operations/operations.js'
 import { PERMIT_SUFFIX_CHARS } from '../wire/operations/permit-names.js'
 import { eachRevokedKey } from '../wire/operations/revoke-leases.js'
-import { STEP_GET } from '../wire/operations/step-cursor.js'
+import { STEP_ENQUEUE, STEP_GET } from '../wire/operations/step-cursor.js'
 import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/operations/txn-operations.js'
+import { queueOfWork } from '../wire/queues/work.js'
 import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.js'
 
 /** An increment needs the read scope too, because the reply reveals the number. */
@@ -39,6 +40,18 @@ export function lockDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed)
 export function permitDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   const end = op.keyEnd - PERMIT_SUFFIX_CHARS + 1
   return scopeDenial(allowed, 'a semaphore', 'lock') ?? nameDenial(allowed, 'semaphore', b, op.keyStart, end)
+}
+
+/** A worker reads jobs and deletes them, and holds them like locks. */
+export function workDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  const what = 'a worker'
+  const queue = queueOfWork(b, op.keyStart)
+  return (
+    scopeDenial(allowed, what, 'read') ??
+    scopeDenial(allowed, what, 'write') ??
+    scopeDenial(allowed, what, 'lock') ??
+    nameDenial(allowed, 'working on queue', queue, 0, queue.length)
+  )
 }
 
 export function sessionDenial(_op: ParsedOperation, _b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
@@ -162,12 +175,19 @@ function stepsDenial(
   allowed: Allowed,
 ): NotAllowed | undefined {
   const steps = txn.stepsOf(branch)
-  for (let i = 1; steps.next(b); i++) {
+  for (let i = 1; steps.nextOfAny(b); i++) {
+    const isOfJob = steps.kind >= STEP_ENQUEUE
     const what = `step ${i} of a transaction${branch === 'failure' ? "'s else" : ''}`
     const denial =
       scopeDenial(allowed, what, steps.kind === STEP_GET ? 'read' : 'write') ??
       (steps.by === undefined ? undefined : scopeDenial(allowed, what, 'read')) ??
-      nameDenial(allowed, `${what}, on`, b, steps.keyStart, steps.keyEnd)
+      nameDenial(
+        allowed,
+        `${what}, on${isOfJob ? ' queue' : ''}`,
+        b,
+        steps.keyStart,
+        isOfJob ? b.indexOf(0, steps.keyStart) : steps.keyEnd,
+      )
     if (denial !== undefined) return denial
   }
   return undefined

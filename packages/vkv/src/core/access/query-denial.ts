@@ -3,7 +3,7 @@
 // the right to become the leader.
 import type { Allowed, NotAllowed, UserRanges } from '@coppice/replica'
 import { ID_BYTES } from '../table/expiry-index.js'
-import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_SESSIONS } from '../wire/changes.js'
+import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_QUEUES, STREAM_SESSIONS } from '../wire/changes.js'
 import { decodeEventFilter } from '../wire/etcd/events.js'
 import { spanOf } from '../wire/etcd/model.js'
 import { readU16 } from '../wire/operation-parts.js'
@@ -29,6 +29,7 @@ import {
   TABLE_SESSIONS,
 } from '../wire/queries/queries.js'
 import { QUERY_WAITERS } from '../wire/queries/waiters.js'
+import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../wire/queues/queue-queries.js'
 import { QUERY_QUOTAS } from '../wire/quotas.js'
 import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.js'
 import { guardsDenial } from './operation-denial.js'
@@ -63,6 +64,12 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
       return (
         scopeDenial(allowed, 'the list of waiters', 'read', 'lock') ?? nameDenial(allowed, 'lock', b, start + 3, end)
       )
+    case QUERY_PAYLOAD:
+    case QUERY_JOB:
+      return queueDenial(allowed, b, start + 3, b.indexOf(0, start + 3))
+    case QUERY_QUEUES:
+    case QUERY_DEAD_JOBS:
+      return queueDenial(allowed, b, start + 3, start + 3 + readU16(b, start + 1))
     case QUERY_QUOTAS:
       return scopeDenial(allowed, 'the list of quotas', 'read', 'admin')
     default:
@@ -84,6 +91,10 @@ function userDenial(b: Uint8Array, start: number, end: number, ranges: UserRange
   const from = fromEnd === start + 9 ? Uint8Array.of(0) : b.subarray(start + 9, fromEnd)
   const to = b.subarray(fromEnd + 2, fromEnd + 2 + readU16(b, fromEnd))
   return roleDenial(ranges, 'a range', { start: from, end: to, single: false }, 'read')
+}
+
+function queueDenial(allowed: Allowed, b: Uint8Array, start: number, end: number): NotAllowed | undefined {
+  return scopeDenial(allowed, 'reading a queue', 'read') ?? nameDenial(allowed, 'reading queue', b, start, end)
 }
 
 function manyDenial(b: Uint8Array, start: number, allowed: Allowed): NotAllowed | undefined {
@@ -134,6 +145,9 @@ export function watchDenial(
       if (topic.length < 2) return unbound(allowed, 'observing all locks')
       return nameDenial(allowed, 'observing lock', topic, 2, Math.min(topic.length, 2 + readU16(topic, 0)))
     }
+    case STREAM_QUEUES:
+      // A topic without a whole length covers all queues, as the empty name does.
+      return queueDenial(allowed, topic, 2, topic.length < 2 ? 2 : Math.min(topic.length, 2 + readU16(topic, 0)))
     case STREAM_SESSIONS:
     case STREAM_CACHES: {
       const ofOne = exact && topic.length === ID_BYTES

@@ -11,7 +11,7 @@ import { WRITE_FENCED, WRITE_MERGEABLE } from '../wire/replies/replies.js'
 import { KEPT_TTL } from '../wire/operations/step-cursor.js'
 
 /** Maximum length of a safe integer as text, including the sign. */
-const MAX_DIGITS = 17
+export const MAX_DIGITS = 17
 const MINUS = 45
 const ZERO = 48
 

@@ -11,6 +11,7 @@ import {
   EXPIRY_MIGRATION,
   EXPIRY_ONCE,
   EXPIRY_PLACES,
+  EXPIRY_QUEUE,
   EXPIRY_SESSION,
   ID_BYTES,
   readOrdered,
@@ -23,6 +24,8 @@ import type { EtcdState } from './etcd-state.js'
 import type { IdempotencyTable } from './lifetimes/idempotency-table.js'
 import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.js'
 import type { LockTable } from './locks/lock-table.js'
+import type { Jobs } from './queues/jobs.js'
+import type { Workers } from './queues/workers.js'
 
 /**
  * Maximum number of expirations per tick. The last session that a tick expires can take the tick over this limit,
@@ -46,6 +49,9 @@ export interface Endable {
   /** The caller must have passed the current entry to `locks.at` first. */
   readonly locks: LockTable
   readonly etcd: EtcdState
+  readonly jobs: Jobs
+  readonly workers: Workers
+  readonly elapsedMs: Millis
   /** Moves one batch of side keys (etcd metadata that earlier releases kept in ordinary keys) into `etcd`. */
   migrate(index: Index, changes: ChangeSink): void
   valueBytes(key: Uint8Array, start: number, end: number): number
@@ -96,6 +102,10 @@ export function* endDue(state: Endable, index: Index, now: Millis, changes: Chan
       case EXPIRY_PLACES:
         ends += state.locks.sweep(readOrdered(due.name, 0))
         break
+      case EXPIRY_QUEUE:
+        state.jobs.at(index, now, changes)
+        ends += state.workers.dispatch(due.name.slice(0, due.nameEnd))
+        break
       case EXPIRY_MIGRATION:
         state.migrate(index, changes)
         break
@@ -119,7 +129,7 @@ function* sessionBytes(state: Endable, id: Index, maxBytes: number): Job<number>
 }
 
 /**
- * Ends a session and deletes its keys. Returns the number of keys, or -1 if the session does not exist. Later ticks
+ * Ends a session, deletes its keys and takes its jobs. Returns the number of both, or -1 if the session does not exist. Later ticks
  * remove the session's entries from lock queues. The size of the keys' events is added to `events`.
  */
 export function* endSession(
@@ -140,6 +150,8 @@ export function* endSession(
   }
   state.sessions.remove(index, id)
   state.locks.endSession(index, id)
+  state.jobs.at(index, state.elapsedMs, changes)
+  bound += yield* state.workers.endSession(id)
   state.etcd.afterSessionEnd(index, id)
   const topic = new Uint8Array(ID_BYTES)
   writeOrdered(topic, 0, id)

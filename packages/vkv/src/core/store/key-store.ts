@@ -21,6 +21,8 @@ import { Lifetimes } from './lifetimes/lifetimes.js'
 import { SessionTable } from './lifetimes/session-table.js'
 import { LockTable } from './locks/lock-table.js'
 import { MergeTable } from './merge-table.js'
+import { Jobs } from './queues/jobs.js'
+import { Workers } from './queues/workers.js'
 import { Quotas } from './quotas.js'
 
 /** The searches of the history are freed after this long without a query, in ms. */
@@ -36,6 +38,10 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly once: IdempotencyTable
   readonly caches: CacheLeases
   readonly merges: MergeTable
+  readonly jobs = new Jobs()
+  readonly workers: Workers
+  /** The tables whose large values can be in the value files, and that count towards quotas. */
+  readonly valueTables: readonly Table[]
   /** The previous values of keys. */
   readonly history: KeyHistory
   /** The table that `etcd`, `quotas`, `grace` and `vkv9Grace` share. */
@@ -48,7 +54,9 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly firstTables: readonly Table[]
   /** `firstTables` plus the tables that vkv/4 added. */
   readonly mergingTables: readonly Table[]
-  /** All tables, including those that vkv/7 added. */
+  /** `mergingTables` plus the tables that vkv/7 added. */
+  readonly etcdTables: readonly Table[]
+  /** All tables, including those that vkv/13 added. */
   readonly tables: readonly Table[]
   /** The log time of the entry being applied. */
   elapsedMs: Millis
@@ -66,10 +74,12 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.bytes = bytes
     this.elapsedMs = elapsedMs
     this.keys = table()
-    if (journal?.values !== undefined) this.keys.storeValuesIn(journal.values)
+    this.valueTables = [this.keys, this.jobs.payloads]
+    if (journal?.values !== undefined) for (const each of this.valueTables) each.storeValuesIn(journal.values)
     this.expiries = new ExpiryIndex(table())
+    this.workers = new Workers(this.jobs, this.expiries)
     this.settings = table()
-    this.quotas = new Quotas(this.settings, this.keys)
+    this.quotas = new Quotas(this.settings, this.valueTables)
     this.grace = new Grace(this.settings, this.expiries)
     this.sessions = new SessionTable(table(), table(), this.grace, (id) => this.etcd.leaseOf(id) !== 0n)
     const { owners } = this.sessions
@@ -85,7 +95,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     const ending = [expiries.table, sessions.table, sessions.bound, lifetimes.table, once.table]
     this.firstTables = [keys, locks.table, locks.waiting, ...ending, ...caches.tables]
     this.mergingTables = [...this.firstTables, this.merges.types, this.merges.past]
-    this.tables = [...this.mergingTables, ...this.etcd.tables]
+    this.etcdTables = [...this.mergingTables, ...this.etcd.tables]
+    this.tables = [...this.etcdTables, this.jobs.rows.table, this.jobs.payloads]
   }
 
   /** The searches of the history that queries have begun. */

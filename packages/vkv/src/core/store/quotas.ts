@@ -1,5 +1,6 @@
-// The quotas of prefixes (vkv/12; PROTOCOL 5 R4). Only the limits are replicated. Each replica counts the usage for
-// itself, and only the primary's admission acts on it, so a wrong count cannot make replicas diverge.
+// The quotas of prefixes (vkv/12; PROTOCOL 5 R4). Keys and jobs count towards them. Only the limits are replicated.
+// Each replica counts the usage for itself, and only the primary's admission acts on it, so a wrong count cannot make
+// replicas diverge.
 //
 //   u8 QUOTA · prefix → u53 limit        stored in the `settings` table
 import { firstWhere, readU53, writeU53, type Index } from '@coppice/protocol'
@@ -17,8 +18,9 @@ export const COUNTED_KEYS_PER_STEP = 8_192
 class Quota implements ListedQuota {
   readonly prefix: Uint8Array
   limit: number
-  /** Invariant: the counted bytes of all keys with the prefix that sort before `uncountedFrom`. */
+  /** Invariant: the counted bytes of all keys with the prefix that sort before `uncountedTable` and `uncountedFrom`. */
   used = 0
+  uncountedTable = 0
   /** Undefined once all keys are counted. */
   uncountedFrom: Uint8Array | undefined
 
@@ -35,7 +37,7 @@ class Quota implements ListedQuota {
 
 export class Quotas {
   readonly #settings: Table
-  readonly #keys: Table
+  readonly #tables: readonly Table[]
   /** Sorted by prefix. */
   readonly #all: Quota[] = []
   /** The same quotas, for lookups by key. */
@@ -45,9 +47,9 @@ export class Quotas {
   /** The quotas whose usage has reached their limit. */
   readonly #full = new Set<Quota>()
 
-  constructor(settings: Table, keys: Table) {
+  constructor(settings: Table, tables: readonly Table[]) {
     this.#settings = settings
-    this.#keys = keys
+    this.#tables = tables
   }
 
   get all(): readonly ListedQuota[] {
@@ -104,28 +106,35 @@ export class Quotas {
 
   /** Counts a bounded number of the keys that existed before their quotas. Writes may happen between two calls. */
   countSome(): void {
-    const keys = this.#keys
     let left = COUNTED_KEYS_PER_STEP
     for (const quota of this.#counting) {
       const { prefix } = quota
-      const from = quota.uncountedFrom!
-      quota.uncountedFrom = undefined
-      keys.scan(from, 0, from.length, false, (handle) => {
-        if (!keys.hasPrefix(handle, prefix, 0, prefix.length)) return false
-        if (left-- === 0) quota.uncountedFrom = keys.keyOf(handle)
-        else quota.used += countedBytes(keys.keyLengthOf(handle), keys.valueLengthOf(handle))
-        return left >= 0
-      })
+      while (quota.uncountedFrom !== undefined && left >= 0) {
+        const keys = this.#tables[quota.uncountedTable]!
+        const from = quota.uncountedFrom
+        keys.scan(from, 0, from.length, false, (handle) => {
+          if (!keys.hasPrefix(handle, prefix, 0, prefix.length)) return false
+          if (left-- === 0) quota.uncountedFrom = keys.keyOf(handle)
+          else quota.used += countedBytes(keys.keyLengthOf(handle), keys.valueLengthOf(handle))
+          return left >= 0
+        })
+        if (left >= 0) quota.uncountedFrom = ++quota.uncountedTable < this.#tables.length ? prefix : undefined
+      }
       this.#checkFull(quota)
       if (quota.isCounting) return
       this.#counting.delete(quota)
     }
   }
 
-  /** Returns the innermost full quota whose prefix the key b[start, end) has. */
-  fullOneOf(b: Uint8Array, start: number, end: number): ListedQuota | undefined {
+  /** Returns the innermost full quota that has the key b[start, end) under its prefix, and that `refuses`. */
+  fullOneOf(
+    b: Uint8Array,
+    start: number,
+    end: number,
+    refuses: (quota: ListedQuota) => boolean,
+  ): ListedQuota | undefined {
     for (let node = this.#tree.innermost(b, start, end); node !== undefined; node = node.parent)
-      if (node.item !== undefined && node.item.used >= node.item.limit) return node.item
+      if (node.item !== undefined && node.item.used >= node.item.limit && refuses(node.item)) return node.item
     return undefined
   }
 
@@ -138,17 +147,22 @@ export class Quotas {
 
   /** Without quotas, writes pay nothing for them. */
   #link(): void {
-    this.#keys.onResize = this.#all.length === 0 ? undefined : this.#onResize
+    for (const [number, table] of this.#tables.entries())
+      table.onResize = this.#all.length === 0 ? undefined : this.#onResize.bind(this, number)
   }
 
-  readonly #onResize = (b: Uint8Array, start: number, end: number, keys: number, valueBytes: number): void => {
+  #onResize(table: number, b: Uint8Array, start: number, end: number, keys: number, valueBytes: number): void {
     const bytes = keys * countedBytes(end - start, 0) + valueBytes
     if (bytes === 0) return
     for (let node = this.#tree.innermost(b, start, end); node !== undefined; node = node.parent) {
       const quota = node.item
       if (quota === undefined) continue
       const from = quota.uncountedFrom
-      if (from !== undefined && compareBytes(b, start, end, from, 0, from.length) >= 0) continue
+      if (
+        from !== undefined &&
+        (table - quota.uncountedTable || compareBytes(b, start, end, from, 0, from.length)) >= 0
+      )
+        continue
       const wasFull = quota.used >= quota.limit
       quota.used += bytes
       if (wasFull !== quota.used >= quota.limit) this.#checkFull(quota)

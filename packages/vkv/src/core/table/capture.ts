@@ -41,6 +41,8 @@ export const FIRST_FORMAT = 2
 export const MERGING_FORMAT = 3
 /** The format of the tables of vkv/7. */
 export const ETCD_FORMAT = 4
+/** The format of the tables of vkv/13. */
+export const QUEUES_FORMAT = 5
 
 export interface MachineMarks {
   /** The index of the last applied operation. */
@@ -196,10 +198,11 @@ function writeHead(out: Writer, number: number, table: Table, handle: number): v
   out.u32(table.valueLengthOf(handle))
 }
 
-/** Returns the places of the first table's values of at least `minBytes` in a piece that has no gaps. */
+/** Returns the places of the values of at least `minBytes` in a piece that has no gaps, for the tables of these numbers. */
 export function locateValues(
   piece: Uint8Array,
   minBytes: number,
+  numbers: readonly number[],
   tablesIn: (format: number) => number,
 ): ReturnType<ValueTable['locate']> {
   const places = []
@@ -212,7 +215,7 @@ export function locateValues(
       const keyEnd = r.at
       const length = r.u32()
       const at = r.skip(length)
-      if (number === 0 && length >= minBytes)
+      if (length >= minBytes && numbers.includes(number))
         places.push({ at, length, version, key: piece.subarray(keyStart, keyEnd) })
     }
   }

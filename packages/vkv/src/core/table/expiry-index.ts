@@ -24,6 +24,8 @@ export const EXPIRY_PLACES = 6
  * The next batch of the migration that moves older etcd metadata out of ordinary keys (vkv/7). The item has no name.
  */
 export const EXPIRY_MIGRATION = 7
+/** A job becomes ready in a queue that has a waiting worker. The item's name is the queue's name. */
+export const EXPIRY_QUEUE = 8
 
 export const ID_BYTES = 8
 const HEAD_BYTES = 9

@@ -1,6 +1,6 @@
 // A versioned map from bytes to bytes, with records in a slab, a hash index for lookups and a B+tree for ranges. The
 // table also tracks the versions of deletes, because a read of a missing key depends on them. Before a record changes,
-// the table notifies any snapshot or hash computation in progress. The table of keys may keep its large values in the
+// the table notifies any snapshot or hash computation in progress. The tables of keys and of jobs may keep their large values in the
 // value files (PROTOCOL 7 V1), which changes no result of any method.
 import { assert, copyOfRange, copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { NamedValue, ValueRef, ValueStore } from '@coppice/replica'
@@ -56,7 +56,7 @@ export class Table {
 
   /** Lets an empty table keep its large values in the value files. */
   storeValuesIn(values: ValueStore): void {
-    assert(this.count === 0 && values.storedBytes + values.residentBytes === 0, 'the value files serve one table')
+    assert(this.count === 0 && values.storedBytes + values.residentBytes === 0, 'the value files serve one state')
     this.#values = values
     this.#minStoredBytes = values.minBytes
   }

@@ -17,6 +17,8 @@ export const STREAM_LOCKS = 1
 export const STREAM_SESSIONS = 2
 /** The stream of cache changes. The topic is the holder's ID in eight bytes, big-endian. */
 export const STREAM_CACHES = 3
+/** The stream of the changes for the workers of queues (queues/work.ts). */
+export const STREAM_QUEUES = 4
 
 /** @internal Key change: the key was written, and the payload is its value. */
 export const CHANGE_PUT = 0

@@ -53,6 +53,8 @@ export const SINCE_ENDED_TOKENS = 13
 export const SINCE_ORDER_MARKS = 13
 /** A transaction can have increments. */
 export const SINCE_INCREMENT_STEPS = 13
+/** Queues of jobs, and the tables that they use. */
+export const SINCE_QUEUES = 13
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 13

@@ -20,9 +20,15 @@ import { OP_MERGE, ParsedMerge } from './merge-operations.js'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
 import { latin1Of, parsePermit } from './permit-names.js'
 import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.js'
+import { OP_WORK, workProblem } from '../queues/work.js'
 import { OP_SET_QUOTA, setQuotaProblem } from '../quotas.js'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
-import { isSessionOperation, OP_OPEN_STICKY_SESSION, parseSessionOperation } from './session-operations.js'
+import {
+  isSessionOperation,
+  OP_OPEN_STICKY_SESSION,
+  OP_OPEN_WORKER_SESSION,
+  parseSessionOperation,
+} from './session-operations.js'
 import {
   SINCE_DELETED_RANGES,
   SINCE_ETCD,
@@ -34,6 +40,7 @@ import {
   SINCE_PATTERNS,
   SINCE_PERMITS,
   SINCE_PURGE,
+  SINCE_QUEUES,
   SINCE_QUOTAS,
   SINCE_STICKY_SESSIONS,
 } from '../since.js'
@@ -163,7 +170,7 @@ function encodeWrite(
  */
 export class ParsedWrite {
   kind = 0
-  /** The key, or the lock's name. For OP_REVOKE_LEASES and OP_PURGE_HISTORY, `keyStart` is the start of the operation. */
+  /** The key, or the lock's name. For OP_WORK, OP_REVOKE_LEASES and OP_PURGE_HISTORY, `keyStart` is the start of the operation. */
   keyStart = 0
   keyEnd = 0
   guards = 0
@@ -395,6 +402,10 @@ export class ParsedOperation extends ParsedWrite {
         this.keyStart = start
         this.keyEnd = end
         return setQuotaProblem(b, start, end)
+      case OP_WORK:
+        this.since = SINCE_QUEUES
+        this.keyStart = start
+        return workProblem(b, start, end)
       case OP_DELETE_RANGE:
         this.since = SINCE_DELETED_RANGES
         return this.deleteRange.parse(b, start, end)
@@ -406,6 +417,7 @@ export class ParsedOperation extends ParsedWrite {
           return cacheOperationProblem(b, start, end)
         }
         if (this.kind === OP_OPEN_STICKY_SESSION) this.since = SINCE_STICKY_SESSIONS
+        if (this.kind === OP_OPEN_WORKER_SESSION) this.since = SINCE_QUEUES
         if (isSessionOperation(this.kind)) return parseSessionOperation(this, b, start, end)
         return isEtcdOperation(this.kind) ? this.#parseEtcd(b, start, end) : `unknown operation ${this.kind}`
     }

@@ -20,6 +20,8 @@ export const OP_KEEP_ALIVE = 17
 export const OP_END_SESSION = 18
 /** Like OP_OPEN_SESSION. A key stays bound to such a session unless a write names another one, or a TTL (vkv/10). */
 export const OP_OPEN_STICKY_SESSION = 19
+/** Like OP_OPEN_SESSION, for the worker of a queue. A full group accepts it, because the worker frees space (vkv/13). */
+export const OP_OPEN_WORKER_SESSION = 21
 
 /** The fields of `ParsedOperation` that `parseSessionOperation` sets. */
 export interface SessionFields {
@@ -33,13 +35,13 @@ export interface SessionFields {
 }
 
 export function isSessionOperation(kind: number): boolean {
-  return kind >= OP_OPEN_SESSION && kind <= OP_OPEN_STICKY_SESSION
+  return (kind >= OP_OPEN_SESSION && kind <= OP_OPEN_STICKY_SESSION) || kind === OP_OPEN_WORKER_SESSION
 }
 
 /** Encodes the operation that opens a session. The name, up to 128 bytes, identifies its owner in listings. */
-export function encodeOpenSession(ttlMs: Millis, name: Uint8Array, isSticky = false): Uint8Array {
+export function encodeOpenSession(ttlMs: Millis, name: Uint8Array, kind = OP_OPEN_SESSION): Uint8Array {
   const w = new Writer(10 + name.length)
-  w.u8(isSticky ? OP_OPEN_STICKY_SESSION : OP_OPEN_SESSION)
+  w.u8(kind)
   w.u53(ttlMs)
   w.u8(name.length)
   w.raw(name)
@@ -73,6 +75,7 @@ export function parseSessionOperation(
 ): string | undefined {
   switch (b[start]) {
     case OP_OPEN_STICKY_SESSION:
+    case OP_OPEN_WORKER_SESSION:
     case OP_OPEN_SESSION: {
       const ttlMs = wholeNumber(b, start + 1, end)
       if (ttlMs < 1 || ttlMs > MAX_TTL_MS) return `open session: ttl of ${ttlMs} ms is not between 1 ms and ten years`

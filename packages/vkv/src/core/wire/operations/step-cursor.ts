@@ -13,6 +13,14 @@ export const STEP_PUT_LASTING = 4
 export const STEP_PUT_KEEPING = 5
 /** A put of the key's number plus an amount. Its TTL applies only to a new key. */
 export const STEP_INCREMENT = 6
+/** The steps from here on concern a job, whose name takes the place of the key. */
+export const STEP_ENQUEUE = 7
+export const STEP_CANCEL = 8
+export const STEP_RETRY = 9
+/** Deletes a job. The whole transaction is rejected unless the step's claim on the job is valid. */
+export const STEP_COMPLETE = 10
+/** The encoded size of the session and the token of a claim. */
+export const CLAIM_BYTES = 16
 
 /** A TTL value meaning that the key keeps its expiry time. */
 export const KEPT_TTL: Millis = -1
@@ -24,7 +32,7 @@ export const INCREMENT_BYTES = 17
 
 /** The current step, as positions in its buffer. Instances are reused, so that iterating allocates nothing. */
 export class StepCursor {
-  /** STEP_PUT, STEP_DELETE or STEP_GET. All variants of a put are reported as STEP_PUT. */
+  /** STEP_PUT, STEP_DELETE, STEP_GET or a step on a job. All variants of a put are reported as STEP_PUT. */
   kind = 0
   keyStart = 0
   keyEnd = 0
@@ -36,6 +44,8 @@ export class StepCursor {
   session: Index = 0
   /** The amount, if the put is an increment. It then has no value. */
   by: number | undefined = undefined
+  /** The delay of an enqueued job. Other steps leave it unchanged. */
+  delayMs: Millis = 0
   #at = 0
   #left = 0
 
@@ -46,8 +56,14 @@ export class StepCursor {
     return this
   }
 
-  /** Advances to the next step. Returns false if there is none. */
+  /** Advances to the next step on a key. Returns false if there is none. */
   next(b: Uint8Array): boolean {
+    while (this.nextOfAny(b)) if (this.kind < STEP_ENQUEUE) return true
+    return false
+  }
+
+  /** Advances to the next step on a key or a job. */
+  nextOfAny(b: Uint8Array): boolean {
     if (this.#left === 0) return false
     this.#left--
     const start = this.#at
@@ -58,9 +74,9 @@ export class StepCursor {
     this.ttlMs = 0
     this.session = 0
     this.by = undefined
-    if (kind === STEP_DELETE || kind === STEP_GET) {
+    if (kind === STEP_DELETE || kind === STEP_GET || kind > STEP_ENQUEUE) {
       this.kind = kind
-      this.#at = at
+      this.#at = kind === STEP_COMPLETE ? at + CLAIM_BYTES : at
       return true
     }
     this.kind = STEP_PUT
@@ -77,6 +93,10 @@ export class StepCursor {
     } else if (kind === STEP_PUT_KEEPING) {
       this.ttlMs = KEPT_TTL
       this.session = readU53(b, at)
+      at += 8
+    } else if (kind === STEP_ENQUEUE) {
+      this.kind = kind
+      this.delayMs = readU53(b, at)
       at += 8
     }
     this.valueStart = at + 4

@@ -7,8 +7,11 @@
 //   step:            u8 kind · u16 n · key · [u53 ttlMs · u53 session] · [u32 n · value]      0: none; not both may be 0
 //                    u8 5 · u16 n · key · u53 session · u32 n · value                         keeps the TTL; session 0 keeps the session
 //                    u8 6 · u16 n · key · u53 ttlMs · u8 negative · u53 amount                an increment
+//                    u8 7 · u16 n · job name · u53 delayMs · u32 n · payload                  enqueue; the store may choose the id
+//                    u8 8, 9 · u16 n · job name                                               cancel, retry
+//                    u8 10 · u16 n · job name · u53 session · u53 token                       complete; once, if all comparisons hold
 //
-// A transaction with a TTL has its own kind, so that the first byte shows whether it depends on the log time.
+// A transaction with a TTL or a delay has its own kind, so that the first byte shows whether it depends on the log time.
 //
 // Comparisons and gets see the state before the transaction, and the writes come after them. A branch writes each key
 // at most once, so every (key, version) pair has one value for all readers, including those inside the transaction.
@@ -26,16 +29,29 @@ import {
   type Guard,
 } from '../operation-parts.js'
 import { boundEnd } from '../queries/queries.js'
-import { SINCE_FIRST, SINCE_INCREMENT_STEPS, SINCE_INCREMENTS, SINCE_JSON, SINCE_PATTERNS } from '../since.js'
+import { jobNameProblem } from '../queues/job-names.js'
 import {
+  SINCE_FIRST,
+  SINCE_INCREMENT_STEPS,
+  SINCE_INCREMENTS,
+  SINCE_JSON,
+  SINCE_PATTERNS,
+  SINCE_QUEUES,
+} from '../since.js'
+import {
+  CLAIM_BYTES,
   INCREMENT_BYTES,
   LIFETIME_BYTES,
+  type STEP_CANCEL,
+  STEP_COMPLETE,
   STEP_DELETE,
+  STEP_ENQUEUE,
   STEP_GET,
   STEP_INCREMENT,
   STEP_PUT,
   STEP_PUT_KEEPING,
   STEP_PUT_LASTING,
+  type STEP_RETRY,
   StepCursor,
 } from './step-cursor.js'
 import { wholeNumber } from '../whole-number.js'
@@ -97,7 +113,7 @@ export type Comparison =
       readonly keys: number
     }
 /**
- * One step of a transaction, which reads or writes one key.
+ * One step of a transaction, which reads or writes one key or one job.
  * @internal
  */
 export type Step =
@@ -119,7 +135,17 @@ export type Step =
       readonly session: Index
     }
   | { readonly kind: typeof STEP_INCREMENT; readonly key: Uint8Array; readonly by: number; readonly ttlMs: Millis }
-  | { readonly kind: typeof STEP_DELETE | typeof STEP_GET; readonly key: Uint8Array }
+  | {
+      readonly kind: typeof STEP_ENQUEUE
+      readonly key: Uint8Array
+      readonly delayMs: Millis
+      readonly value: Uint8Array
+    }
+  | { readonly kind: typeof STEP_COMPLETE; readonly key: Uint8Array; readonly session: Index; readonly token: Index }
+  | {
+      readonly kind: typeof STEP_DELETE | typeof STEP_GET | typeof STEP_CANCEL | typeof STEP_RETRY
+      readonly key: Uint8Array
+    }
 
 export interface TxnOperation {
   readonly guards: readonly Guard[]
@@ -160,6 +186,10 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
         w.u53(step.ttlMs)
         w.u8(step.by < 0 ? 1 : 0)
         w.u53(Math.abs(step.by))
+      } else if (step.kind === STEP_ENQUEUE) w.u53(step.delayMs)
+      else if (step.kind === STEP_COMPLETE) {
+        w.u53(step.session)
+        w.u53(step.token)
       }
       if ('value' in step) w.bytes(step.value)
     }
@@ -168,7 +198,7 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
 }
 
 function hasTtl(step: Step): boolean {
-  return 'ttlMs' in step && step.ttlMs !== 0
+  return step.kind === STEP_ENQUEUE ? step.delayMs !== 0 : 'ttlMs' in step && step.ttlMs !== 0
 }
 
 /** The initial size of the hash set of written keys. It grows to twice the number of steps in a branch. */
@@ -188,6 +218,11 @@ export class ParsedTxn {
   bindsKeys = false
   comparesJson = false
   hasIncrements = false
+  hasJobs = false
+  /** The offset of the length of the job's name in the step that completes a job, or 0. */
+  completionAt = 0
+  /** The encoded size of the transaction. */
+  bytes = 0
   /** The oldest state machine version that can apply the transaction. */
   since = SINCE_FIRST
   readonly #steps = new StepCursor()
@@ -204,6 +239,9 @@ export class ParsedTxn {
     this.bindsKeys = false
     this.comparesJson = false
     this.hasIncrements = false
+    this.hasJobs = false
+    this.completionAt = 0
+    this.bytes = end - start
     this.since = SINCE_FIRST
     this.guards = b[start + 1]!
     this.guardsAt = start + 2
@@ -247,6 +285,8 @@ export class ParsedTxn {
     if (hasPatterns) this.since = SINCE_PATTERNS
     if (this.comparesJson) this.since = SINCE_JSON
     if (this.hasIncrements) this.since = SINCE_INCREMENT_STEPS
+    if (this.hasJobs) this.since = SINCE_QUEUES
+    if (this.completionAt > this.failureAt) return 'txn: only the success branch can complete a job'
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
   }
 
@@ -262,9 +302,15 @@ export class ParsedTxn {
     for (let i = 0; i < count; i++) {
       if (at >= end) return 'txn: step is truncated'
       const kind = b[at]!
-      if (kind < STEP_PUT || kind > STEP_INCREMENT) return `txn: unknown step ${kind}`
+      if (kind < STEP_PUT || kind > STEP_COMPLETE) return `txn: unknown step ${kind}`
       const afterKey = keyEnd(b, at + 1, end, 'txn: key of a step')
       if (typeof afterKey === 'string') return afterKey
+      if (kind >= STEP_ENQUEUE) {
+        const after = this.#jobStepEnd(b, at, afterKey, end, timed)
+        if (typeof after === 'string') return after
+        at = after
+        continue
+      }
       if (kind !== STEP_GET) {
         if (writes++ === 0) this.#forget(count)
         if (this.#isWritten(b, at + 1, afterKey)) return 'txn: a key is written twice'
@@ -293,6 +339,20 @@ export class ParsedTxn {
       at = after
     }
     return at
+  }
+
+  #jobStepEnd(b: Uint8Array, start: number, at: number, end: number, timed: boolean): number | string {
+    const kind = b[start]!
+    this.hasJobs = true
+    const problem = jobNameProblem(b.subarray(start + 3, at), kind === STEP_ENQUEUE)
+    if (problem !== undefined) return `txn: ${problem}`
+    if (kind === STEP_ENQUEUE) return ttlProblem(b, at, end, timed) ?? valueEnd(b, at + 8, end)
+    if (kind !== STEP_COMPLETE) return at
+    if (this.completionAt !== 0) return 'txn: a transaction can complete only one job'
+    this.completionAt = start + 1
+    return wholeNumber(b, at, end) < 1 || wholeNumber(b, at + 8, end) < 1
+      ? 'txn: a claim is not valid'
+      : at + CLAIM_BYTES
   }
 
   #lifetimeProblem(b: Uint8Array, at: number, end: number, timed: boolean): string | undefined {

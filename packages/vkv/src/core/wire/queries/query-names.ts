@@ -2,6 +2,7 @@
 import type { OperationNames } from '@coppice/replica'
 import * as etcd from '../etcd/requests.js'
 import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from './past-queries.js'
+import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../queues/queue-queries.js'
 import { QUERY_QUOTAS } from '../quotas.js'
 import {
   QUERY_COUNT,
@@ -29,6 +30,10 @@ export const QUERY_NAMES: OperationNames = {
   [QUERY_CHANGED]: 'changed',
   [QUERY_VERSIONS]: 'history',
   [QUERY_INDEX_AGO]: 'indexAgo',
+  [QUERY_PAYLOAD]: 'getJob',
+  [QUERY_JOB]: 'getJob',
+  [QUERY_QUEUES]: 'queues',
+  [QUERY_DEAD_JOBS]: 'deadJobs',
   [QUERY_QUOTAS]: 'quotas',
   [etcd.QUERY_ETCD_TXN]: 'etcdRange',
   [etcd.QUERY_ETCD_PAGE]: 'etcdRange',

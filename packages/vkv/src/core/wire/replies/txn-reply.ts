@@ -9,7 +9,14 @@ import {
   WRITE_UNDECIDED,
   type Found,
 } from './replies.js'
-import { STEP_DELETE, STEP_GET, STEP_INCREMENT, STEP_PUT } from '../operations/step-cursor.js'
+import {
+  STEP_COMPLETE,
+  STEP_DELETE,
+  STEP_ENQUEUE,
+  STEP_GET,
+  STEP_INCREMENT,
+  STEP_PUT,
+} from '../operations/step-cursor.js'
 
 export const TXN_DONE = 0
 export const TXN_FENCED = 1
@@ -22,13 +29,14 @@ export const TXN_FULL = WRITE_FULL
 export const TXN_MERGEABLE = WRITE_MERGEABLE
 export const TXN_UNDECIDED = WRITE_UNDECIDED
 export const TXN_NOT_COUNTED = 9
+export const TXN_JOB_LOST = 10
 
 /**
  * The result of one step.
  * @internal
  */
 export type StepResult =
-  | { readonly kind: 'put' | 'delete'; readonly existed: boolean }
+  | { readonly kind: 'put' | 'delete' | 'job'; readonly existed: boolean }
   | {
       readonly kind: 'increment'
       readonly existed: boolean
@@ -65,6 +73,8 @@ export type TxnReply =
   | { readonly kind: 'undecided' }
   /** The value or the sum of an increment is not a safe integer. Nothing was written. */
   | { readonly kind: 'noNumber' | 'outOfRange'; readonly key: Uint8Array }
+  /** The claim on the job that was to be completed has ended. Nothing was written. */
+  | { readonly kind: 'jobLost' }
   /** The limit `of`, FULL_SESSION_KEYS or FULL_IDEMPOTENCY_KEYS, has been reached. Nothing was written. */
   | { readonly kind: 'full'; readonly of: number }
 
@@ -81,6 +91,7 @@ export function decodeTxnReply(bytes: Uint8Array): TxnReply {
   if (status === TXN_MERGEABLE) return { kind: 'mergeable' }
   if (status === TXN_UNDECIDED) return { kind: 'undecided' }
   if (status === TXN_NOT_COUNTED) return { kind: r.u8() === 0 ? 'noNumber' : 'outOfRange', key: r.rest() }
+  if (status === TXN_JOB_LOST) return { kind: 'jobLost' }
   if (status !== TXN_DONE) throw new DecodeError(`the reply to a transaction has the unknown status ${status}`)
   const version = r.u53()
   const success = r.u8() === 1
@@ -94,6 +105,7 @@ export function decodeTxnReply(bytes: Uint8Array): TxnReply {
 function readResult(r: Reader): StepResult {
   const kind = r.u8()
   const found = r.u8() === 1
+  if (kind >= STEP_ENQUEUE && kind <= STEP_COMPLETE) return { kind: 'job', existed: found }
   switch (kind) {
     case STEP_PUT:
       return { kind: 'put', existed: found }

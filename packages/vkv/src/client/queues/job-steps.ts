@@ -1,0 +1,87 @@
+// Turns calls on a queue into steps of a transaction. Names and payloads are checked here, before anything is sent.
+import { CoppiceError, MAX_TTL_MS, type Duration, type Millis } from '@coppice/protocol'
+import type { ClerkLike } from '@coppice/clerk/core'
+import { STEP_ENQUEUE, type STEP_CANCEL, type STEP_RETRY } from '../../core/wire/operations/step-cursor.js'
+import type { Step } from '../../core/wire/operations/txn-operations.js'
+import { generatedId, jobName, MAX_JOB_ID_BYTES } from '../../core/wire/queues/job-names.js'
+import { durationMs } from '../calls/duration.js'
+import type { StepList } from '../kv/transactions/txn-steps.js'
+import { invalid, textBytes } from '../values/codecs.js'
+import { ownEncoding } from '../values/filled-defaults.js'
+import type { View } from '../values/view.js'
+
+/** Options of a new job. */
+export interface JobOptions {
+  /** Up to 256 bytes. A job with the same id is replaced, whatever its state. Default: an id that the store chooses. */
+  readonly id?: string | undefined
+  /** The job does not start before this much of the store's time has passed. Up to ten years. */
+  readonly delay?: Duration | undefined
+}
+
+/** The result of `enqueue` or `cancel` in a transaction. */
+export interface JobChange {
+  readonly id: string
+  /** Whether the queue had a job with this id before the transaction. */
+  readonly existed: boolean
+}
+
+/** What a transaction needs to know about a queue. */
+export interface QueuePart<T, W = never> {
+  readonly clerk: ClerkLike
+  readonly name: Uint8Array
+  /** @internal Encodes the payloads. */
+  readonly view: View<string, T>
+  /** Never present. It carries the type of the payloads. */
+  accepts?(data: T | W): void
+}
+
+export const JOB_OPTIONS: ReadonlySet<string> = new Set(['id', 'delay'])
+
+/** Returns the queue's part, if it belongs to this connection. */
+export function partOf<T, W>(queue: { readonly part: QueuePart<T, W> }, clerk: ClerkLike): QueuePart<T, W> {
+  const part = (queue as Partial<typeof queue> | undefined)?.part
+  if (!(part?.name instanceof Uint8Array)) throw invalid('txn: expected a queue, as db.queue(name) returns it')
+  if (part.clerk !== clerk) throw invalid('txn: the queue belongs to another connection')
+  return part
+}
+
+export function addEnqueue<T>(list: StepList, part: QueuePart<T>, data: T, { id, delay }: JobOptions): void {
+  const { view } = part
+  const key = id === undefined ? jobName(part.name, new Uint8Array(0)) : nameOfJob(part, id)
+  const value = view.value(part.name, data, 'the job')
+  // A view takes bytes for the stored form, which no worker could decode.
+  if (value === data) throw invalid('enqueue: the data of a job must be JSON; encode bytes as text, such as base64')
+  const delayMs = delay === undefined ? 0 : pauseMs(delay, 'delay')
+  const position = list.steps.length
+  list.add({ kind: STEP_ENQUEUE, key, delayMs, value: ownEncoding(value) }, (existed, version): JobChange => {
+    return { id: id ?? generatedId(version, position), existed }
+  })
+}
+
+export function addChange<T>(
+  list: StepList,
+  part: QueuePart<T>,
+  id: string,
+  kind: typeof STEP_CANCEL | typeof STEP_RETRY,
+): void {
+  const step: Step = { kind, key: nameOfJob(part, id) }
+  list.add(step, (existed): JobChange => ({ id, existed }))
+}
+
+export function nameOfJob<T>({ name, view }: QueuePart<T>, id: string): Uint8Array {
+  return jobName(name, withinLimit(textBytes(id, 'the id of a job', view.text), 'the id of a job', MAX_JOB_ID_BYTES))
+}
+
+export function withinLimit(name: Uint8Array, what: string, maxBytes: number): Uint8Array {
+  if (name.length === 0) throw invalid(`${what} is empty`)
+  if (name.length <= maxBytes) return name
+  const message = `${what} has ${name.length} bytes, above the limit of ${maxBytes}`
+  throw new CoppiceError(message, { code: 'TOO_LARGE', outcome: 'not-applied' })
+}
+
+/** Converts a delay or a backoff to whole milliseconds, rounded up so that no job starts early. */
+export function pauseMs(duration: Duration, what: string): Millis {
+  const ms = Math.ceil(durationMs(duration, what))
+  if (ms > MAX_TTL_MS) throw invalid(`${what} of ${ms} ms is above the limit of ten years`)
+  return ms
+}

@@ -1,0 +1,175 @@
+// A worker of a queue. It keeps a session, opens another whenever that one ends, and closes once its jobs have ended.
+import { CoppiceError, isPermanent, whenAborted, type Duration, type Millis } from '@coppice/protocol'
+import { callName, drainOf } from '@coppice/clerk/core'
+import { OP_OPEN_WORKER_SESSION } from '../../core/wire/operations/session-operations.js'
+import { MAX_BACKOFFS, MAX_CONCURRENCY } from '../../core/wire/queues/job-names.js'
+import { plainAbort } from '../calls/abort.js'
+import type { Options } from '../calls/budget.js'
+import { durationMs } from '../calls/duration.js'
+import { heldResourcesOf } from '../calls/held-resources.js'
+import { checkOptions } from '../calls/known-options.js'
+import type { KvPorts } from '../ports.js'
+import { backOff, warnOfEnd } from '../recipes/waiting.js'
+import type { Session } from '../sessions/session.js'
+import { sessionsOf, sessionTtlMs } from '../sessions/sessions.js'
+import { checkFunction, invalid } from '../values/codecs.js'
+import { isIntegerFrom } from '../values/integers.js'
+import { messageOf, type JobHandler } from './attempt.js'
+import { Claims, type ClaimsOwner } from './claims.js'
+import type { Queue } from './queue.js'
+
+/** Options of a worker. */
+export interface WorkOptions {
+  /** How many jobs run at a time, up to 1,000. Default 1. */
+  readonly concurrency?: number | undefined
+  /** An attempt fails when it has run for this long, by the worker's clock. Default 15 minutes; up to 24 days, or Infinity. */
+  readonly timeout?: Duration | undefined
+  /** The worker loses its jobs this long after its last sign of life. Default 10 s; from 200 ms to 24 h. */
+  readonly ttl?: Duration | undefined
+}
+
+interface Retries {
+  readonly attempts: number
+  backoffMs(attempt: number): Millis
+}
+
+const WORK_OPTIONS = new Set(['concurrency', 'timeout', 'ttl'])
+const DEFAULT_TIMEOUT_MS = 15 * 60_000
+/** No timer lasts much longer. */
+const MAX_TIMEOUT_MS = 24 * 24 * 3_600_000
+
+/** Runs the jobs of a queue, through outages of any length, until it is closed or its connection is drained. */
+export class Worker {
+  readonly #queue: Queue
+  readonly #owner: ClaimsOwner
+  readonly #ttlMs: Millis
+  readonly #closing = plainAbort()
+  readonly #abandoned = plainAbort()
+  readonly #closed: Promise<void>
+  #claims: Claims | undefined
+  #error: Error | undefined
+  #onFinished: (() => void) | undefined
+
+  /** @internal */
+  constructor(queue: Queue, ports: KvPorts, retries: Retries, handler: JobHandler<unknown>, options: WorkOptions = {}) {
+    checkFunction(handler, 'work')
+    checkOptions(options, WORK_OPTIONS, 'work')
+    const { concurrency = 1, timeout = DEFAULT_TIMEOUT_MS } = options
+    if (!isIntegerFrom(1, concurrency) || concurrency > MAX_CONCURRENCY)
+      throw invalid(`work: concurrency must be an integer from 1 to ${MAX_CONCURRENCY}, not ${String(concurrency)}`)
+    const timeoutMs = durationMs(timeout, 'timeout')
+    if (timeoutMs === 0 || (timeoutMs > MAX_TIMEOUT_MS && timeoutMs < Infinity))
+      throw invalid(`work: a timeout of ${timeoutMs} ms is not between 1 ms and 24 days; for none, pass Infinity`)
+    const { attempts } = retries
+    const length = Math.max(1, Math.min(attempts - 1, MAX_BACKOFFS))
+    const backoffsMs = Array.from({ length }, (_, i) => retries.backoffMs(i + 1))
+    const { part } = queue
+    const backoffMs = (attempt: number): Millis => {
+      try {
+        return attempt < attempts ? retries.backoffMs(attempt) : 0
+      } catch (error) {
+        part.clerk.diagnostics?.warn(`${callName('work', queue.name)}: the backoff has failed: ${messageOf(error)}`)
+        return backoffsMs[Math.min(attempt, length) - 1]!
+      }
+    }
+    this.#queue = queue
+    this.#ttlMs = sessionTtlMs(options.ttl)
+    this.#owner = {
+      rules: { part, ports, handler, timeoutMs, backoffMs, abandoned: this.#abandoned.signal },
+      policy: { attempts, backoffsMs },
+      attempts: new Set(),
+      concurrency,
+      isClosing: () => this.#closing.signal.aborted,
+      onProgress: () => this.#onProgress(),
+    }
+    const drain = drainOf(part.clerk)
+    if (drain.hasBegun) this.#closing.abort(undefined)
+    this.#closed = this.#live().finally(() => cancelDrain())
+    const cancelDrain = drain.onBegin(() => void this.close().finally(drain.work.enter()))
+  }
+
+  /** The permanent error that has ended the worker, such as UNAUTHORIZED. It is also logged as a warning. */
+  get error(): Error | undefined {
+    return this.#error
+  }
+
+  /** For tests. See `Queue.idle`. It also fails with the error that ends this worker. */
+  async idle(options?: Options): Promise<void> {
+    const failed = this.#closed.then(() => (this.#error === undefined ? idle : Promise.reject(this.#error)))
+    const idle = this.#queue.idle(options)
+    await Promise.race([idle, failed])
+  }
+
+  /**
+   * Takes no new job, and resolves when the running ones have ended or timed out. It never fails. Awaiting it in one of
+   * this worker's handlers would wait for that job's timeout.
+   */
+  close(): Promise<void> {
+    this.#closing.abort(undefined)
+    this.#onProgress()
+    return this.#closed
+  }
+
+  /** Closes the worker. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #live(): Promise<void> {
+    const { clerk } = this.#queue.part
+    const { signal } = this.#closing
+    for (let failures = 0; !signal.aborted && !heldResourcesOf(clerk).closing;) {
+      try {
+        await this.#serve(await this.#openSession())
+        failures = 0
+      } catch (error) {
+        if (isPermanent(error) || (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT'))
+          this.#fail(error)
+        // The pause fails only if the worker is being closed.
+        else await backOff(clerk, failures++, signal).catch(() => undefined)
+      }
+    }
+    await new Promise<void>((resolve) => {
+      this.#onFinished = resolve
+      this.#closing.abort(undefined)
+      this.#onProgress()
+    })
+    // A session that cannot be closed expires.
+    await this.#claims?.session[Symbol.asyncDispose]()
+  }
+
+  #openSession(): Promise<Session> {
+    const options = { ttl: this.#ttlMs, suspend: true, failFast: false, signal: this.#closing.signal }
+    return sessionsOf(this.#queue.part.clerk, this.#owner.rules.ports).open(options, OP_OPEN_WORKER_SESSION)
+  }
+
+  /** Returns when the session has ended or the worker is being closed. Throws the error that has ended the session. */
+  async #serve(session: Session): Promise<void> {
+    this.#claims = new Claims(this.#owner, session)
+    const stops: (() => void)[] = []
+    await new Promise<void>((resolve) => {
+      for (const signal of [session.ended, this.#closing.signal]) {
+        if (signal.aborted) resolve()
+        stops.push(whenAborted(signal, resolve))
+      }
+    })
+    for (const stop of stops) stop()
+    if (isPermanent(session.ended.reason)) throw session.ended.reason
+  }
+
+  #fail(error: CoppiceError): void {
+    if (error.code !== 'CLOSED') this.#error = error
+    warnOfEnd(this.#queue.part.clerk, 'work', this.#queue.name, error)
+    this.#closing.abort(undefined)
+  }
+
+  #onProgress(): void {
+    const claims = this.#claims
+    claims?.schedule()
+    if (this.#onFinished === undefined) return
+    // A closing worker waits for the store only as long as its claims are certain to last.
+    const isCutOff = claims?.session.valid !== true
+    if (isCutOff) this.#abandoned.abort(undefined)
+    if (this.#owner.attempts.size === 0 && (isCutOff || claims.isReported)) this.#onFinished()
+  }
+}

@@ -1,0 +1,61 @@
+// The names of queues and jobs, and the limits of queues (PROTOCOL 9).
+//
+//   job name:  queue · u8 0 · id
+//
+// A job's name begins with that of its queue, so prefixes of tokens and quotas cover both.
+import { Writer, type Index } from '@coppice/protocol'
+import { keyEnd, writeKey } from '../operation-parts.js'
+
+export const MAX_QUEUE_NAME_BYTES = 256
+export const MAX_JOB_ID_BYTES = 256
+/** The stored message of a failed attempt is cut to this size. */
+export const MAX_JOB_ERROR_BYTES = 1_024
+/** The maximum number of jobs that one worker runs at a time. */
+export const MAX_CONCURRENCY = 1_000
+/** The maximum number of backoffs that a worker gives the store. The last one also serves all later attempts. */
+export const MAX_BACKOFFS = 32
+
+export function jobName(queue: Uint8Array, id: Uint8Array): Uint8Array {
+  const name = new Uint8Array(queue.length + 1 + id.length)
+  name.set(queue)
+  name.set(id, queue.length + 1)
+  return name
+}
+
+export const queueOf = (name: Uint8Array): Uint8Array => name.subarray(0, name.indexOf(0))
+export const idOf = (name: Uint8Array): Uint8Array => name.subarray(name.indexOf(0) + 1)
+
+/** The id of a job that was enqueued without one, by the step at `position` of the entry `index`. */
+export const generatedId = (index: Index, position: number): string => `@${index}.${position}`
+
+/** Returns why a job's name is invalid, or undefined if it is valid. */
+export function jobNameProblem(name: Uint8Array, mayLackId: boolean): string | undefined {
+  const queueBytes = name.indexOf(0)
+  if (queueBytes < 1 || queueBytes > MAX_QUEUE_NAME_BYTES) return 'the name of a queue is missing or too long'
+  const idBytes = name.length - queueBytes - 1
+  return idBytes > MAX_JOB_ID_BYTES || (idBytes === 0 && !mayLackId)
+    ? 'the id of a job is missing or too long'
+    : undefined
+}
+
+/** Returns the end of the length-prefixed name of a queue at `at`, or a message if it is invalid. */
+export function queueNameEnd(
+  b: Uint8Array,
+  at: number,
+  end: number,
+  what: string,
+  mayBeEmpty = false,
+): number | string {
+  const nameEnd = keyEnd(b, at, end, `${what}: name of the queue`, mayBeEmpty)
+  if (typeof nameEnd === 'string') return nameEnd
+  const isValid = nameEnd - at - 2 <= MAX_QUEUE_NAME_BYTES && !b.subarray(at + 2, nameEnd).includes(0)
+  return isValid ? nameEnd : `${what}: the name of the queue is too long or has a zero byte`
+}
+
+/** Returns the topic of the changes for one worker. Like that of a lock, it begins with the name that tokens cover. */
+export function topicOfWorker(queue: Uint8Array, session: Index): Uint8Array {
+  const w = new Writer(10 + queue.length)
+  writeKey(w, queue)
+  w.u53(session)
+  return w.view()
+}
