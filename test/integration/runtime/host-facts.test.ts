@@ -99,7 +99,7 @@ test.each([
   ['is up', 'c2', 200],
   ['is idle', 'c4', 200],
 ])('the readiness of a host follows its config server that %s', async (_, configServer, status) => {
-  const server = { id: 'r1', role: 'replica', group: 'main', supervisor: { by: 'run', configServer } } as never
+  const server = { id: 'r1', role: 'replica', group: 'main', links: () => [], supervisor: { by: 'run', configServer } } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
   await readyRoutes(server, () => [server])
     .get('/readyz')!
@@ -123,7 +123,7 @@ test.each([
 })
 
 test('a host is not ready for the next restart while it copies the history', async () => {
-  const server = { id: 'r2', role: 'replica', group: 'main' } as never
+  const server = { id: 'r2', role: 'replica', group: 'main', links: () => [] } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
   await readyRoutes(server, () => [server])
     .get('/readyz')!

@@ -101,8 +101,8 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/dist/core/parts/writes/operations.js',
-        find: 'late = stale && s.rules.readsTime?.(buffer, at + 4, next) === true;',
-        replace: 'late = false;',
+        find: 'isStale && s.rules.readsTime?.(buffer, start, end) === true',
+        replace: 'false',
       },
     ],
     scenario: 'ttl-in-a-record-begun-earlier',

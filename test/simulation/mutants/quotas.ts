@@ -6,7 +6,7 @@ const ofQuotas = (name: string, file: string, find: string, replace: string): Mu
   mutant(name, 'PROTOCOL 5 R4', 'quotas-are-filled', file, find, replace)
 
 export const QUOTA_MUTANTS: readonly Mutant[] = [
-  ofQuotas('admission ignores quotas', ADMISSION, 'overQuota = s.state.quotaRefusal(buffer, at + 4, next, asker);', ''),
+  ofQuotas('admission ignores quotas', ADMISSION, 'state.quotaRefusal(buffer, start, end, asker)', 'undefined'),
   ofQuotas(
     'a quota refuses the rest of a message',
     ADMISSION,

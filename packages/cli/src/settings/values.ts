@@ -44,7 +44,7 @@ export function listOf(item: string) {
   return itemsSchema.pipe(z.array(z.string().min(1, `${item} is empty`)).min(1))
 }
 
-/** A list of origins, spelled as browsers send them. Other items are no error, because earlier releases started with them. */
+/** A list of origins, spelled as browsers send them. Other items are no error, because stored settings can contain them. */
 export const originsSchema = itemsSchema.transform((items) =>
   items
     .filter((item) => item !== '')

@@ -23,10 +23,10 @@ const LINKED_ANSWERS = 24
 /** The address of a voter that has called without getting a link is remembered for this long, in ms. */
 const CALLER_MS = 5_000
 
-/** @internal The process that answered an inquiry. Releases before 0.5.0 give no testimony. */
+/** @internal The process that answered an inquiry. */
 export interface InquiryAnswer {
   readonly from: ServerProcess
-  readonly testimony: Testimony | undefined
+  readonly testimony: Testimony
 }
 
 /** @internal The ports of a `StoreGuard`. */
@@ -173,7 +173,7 @@ export class StoreGuard {
   get #witnesses(): ServerAddress[] {
     const { id } = this.#self
     const { isRelocated } = this.#host.facts()
-    const named = [...(this.#asked?.values() ?? [])].flatMap(({ answer }) => answer?.testimony?.configServers ?? [])
+    const named = [...(this.#asked?.values() ?? [])].flatMap(({ answer }) => answer?.testimony.configServers ?? [])
     const original = isRelocated ? [] : [{ id, address: (this.#movingFrom ?? this.#self).address }] // M4
     return [...[...this.#configServers, ...named].filter((each) => each.id !== id), ...original]
   }
@@ -246,9 +246,8 @@ export class StoreGuard {
   /** M2: whether the config leader has answered, or enough voters to make a majority together with this one. */
   #isMoveProved(answers: readonly InquiryAnswer[]): boolean {
     const { voters } = this.#host.facts()
-    if (answers.some(({ testimony }) => testimony?.isLeader === true)) return true
-    // A config server of an earlier release does not say whether it leads.
-    if (!this.#isVoter(this.#self)) return answers.some(({ testimony }) => !testimony)
+    if (answers.some(({ testimony }) => testimony.isLeader)) return true
+    if (!this.#isVoter(this.#self)) return false
     const running = [this.#self, ...answers.map(({ from }) => from)]
     const heard = voters.filter((voter) => running.some(({ storeId }) => storeId === voter.storeId))
     return 2 * heard.length > voters.length

@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto'
 import { open, unlink } from 'node:fs/promises'
 import { constants } from 'node:os'
-import { writeError } from '../process/output.js'
 import { noSpaceError } from './no-space.js'
 
 /** A transaction also copies some pages of the trees. */
@@ -32,25 +31,6 @@ export function repeatable(path: string, bytes: () => number, transact: () => Pr
         if (code !== constants.errno.EIO || ++ioErrors === MAX_IO_ERRORS) throw error
       }
     }
-  }
-}
-
-/**
- * lmdb-js prints the error of a failed transaction before it rejects with it. The server's log reports that error with
- * its real cause, so a command that runs a server leaves the print out.
- * @internal
- */
-export function muteLmdbWriteErrors(): void {
-  const { EIO, ENOSPC, EDQUOT } = constants.errno
-  const { console } = globalThis
-  const print = console.error.bind(console)
-  console.error = (...parts: unknown[]) => {
-    const [error] = parts
-    // Only lmdb gives a system error a numeric code.
-    if (!(error instanceof Error && 'code' in error && [EIO, ENOSPC, EDQUOT].includes(error.code as number)))
-      print(...parts)
-    // lmdb's native code has printed this one too, without a line end, which would break the next line of the log.
-    else if (error.message.includes('Attempting to write page')) writeError('\n')
   }
 }
 

@@ -1,7 +1,6 @@
 // Helpers for Coppice's servers and its command. This is not a public API.
 export { heapLimitBytes, watchMemory } from '../process/watch-memory.js'
 export { GIT_IGNORE_FILE, makeDataDir } from '../disk/data-dir.js'
-export { muteLmdbWriteErrors } from '../disk/lmdb-refusals.js'
 export { holdingTimers } from '../time/clock.js'
 export { endpointOf, localHostOf, reachLocally } from '../dns/own-addresses.js'
 export { probePort } from '../websocket/probe-port.js'

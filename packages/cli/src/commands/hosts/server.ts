@@ -192,9 +192,7 @@ async function runServer(
   if (problem !== undefined) throw new ExitError(EXIT.usage, `--${problem}`)
   const { createLogger, fenceOf, onShutdownSignals, queueStandardStreams, tuneCollector } =
     await import('@coppice/runtime/server')
-  const { muteLmdbWriteErrors } = await import('@coppice/runtime/internal/helpers')
   queueStandardStreams()
-  muteLmdbWriteErrors()
   tuneCollector()
   const group = role === 'replica' ? { group: settings.group } : {}
   const logger = createLogger({ id: flags.id, role, level: settings.logLevel ?? 'info', ...group })

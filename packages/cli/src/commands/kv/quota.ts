@@ -20,7 +20,7 @@ export function addQuota(program: Command): void {
       'after',
       `
 A key counts its name, its value and 100 bytes towards each quota whose prefix it has. At the quota, puts under the
-prefix fail with NO_SPACE. After its first quota, a group cannot return to a release before 0.10.0.
+prefix fail with NO_SPACE.
 
 Example:
   coppice quota set logs/ 1GiB`,
