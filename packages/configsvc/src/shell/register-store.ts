@@ -20,8 +20,8 @@ const KEY_FORMAT = 'format'
 const KEY_PROMISED = 'promised'
 const ACCEPTED_PREFIX = 'accepted/'
 /**
- * Earlier releases refuse an accepted value with newer fields, but ignore other keys. The fields that 0.7.0, 0.9.0 and
- * 0.10.0 have added therefore have records of their own, which count only while they have the version of the accepted value.
+ * Stores keep the fields that 0.7.0, 0.9.0 and 0.10.0 added in records of their own. Such a record counts only while it has
+ * the version of the accepted value.
  */
 const SIZE_PREFIX = 'size/'
 const PLACEMENT_PREFIX = 'placement/'

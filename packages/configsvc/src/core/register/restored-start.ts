@@ -1,6 +1,5 @@
 // Records in the register that a group must start from a restored state (PROTOCOL P7). This mark is kept in the field
-// `start`, which is otherwise unused in epoch 0. Config servers of older releases know that field, so they store and
-// replicate the mark unchanged.
+// `start`, which is otherwise unused in epoch 0.
 import { GENESIS_NEXT, type ConfigState, type Index, type Report } from '@coppice/protocol'
 
 /**
