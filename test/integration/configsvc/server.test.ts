@@ -108,7 +108,7 @@ describe('startConfigServer', () => {
     const links: ReturnType<typeof dialer.dial>[] = []
     const transport: typeof wsTransport = {
       ...wsTransport,
-      doorkeeper: { authMode: 'closed', onChange: () => () => undefined },
+      authState: { authMode: 'closed', onChange: () => () => undefined },
       listen: async (...options) => {
         const listener = await wsTransport.listen(...options)
         const early = dialer.dial(peers[0]!.address)

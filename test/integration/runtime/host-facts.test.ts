@@ -99,7 +99,13 @@ test.each([
   ['is up', 'c2', 200],
   ['is idle', 'c4', 200],
 ])('the readiness of a host follows its config server that %s', async (_, configServer, status) => {
-  const server = { id: 'r1', role: 'replica', group: 'main', links: () => [], supervisor: { by: 'run', configServer } } as never
+  const server = {
+    id: 'r1',
+    role: 'replica',
+    group: 'main',
+    links: () => [],
+    supervisor: { by: 'run', configServer },
+  } as never
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
   await readyRoutes(server, () => [server])
     .get('/readyz')!

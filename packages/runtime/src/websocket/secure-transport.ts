@@ -52,7 +52,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
     connect: (address) => secureConnect(address, { credentials }),
     knock: probePort,
     prefetch: prefetchAddress,
-    doorkeeper: credentials,
+    authState: credentials,
     credentials,
     clientTrust: options.clientTrust,
     listen: async (address, onChannel, onRefused, onRequest, relayTargets) => {

@@ -13,7 +13,7 @@ import type {
 } from '@coppice/protocol'
 import { assert } from '@coppice/protocol'
 import type { Placement } from '../group/preference.js'
-import type { Offence } from '../group/probation.js'
+import type { Fault } from '../group/probation.js'
 import type { Detector } from '../liveness/detector.js'
 import type { Leases } from '../liveness/leases.js'
 import type { Pauses } from '../liveness/pauses.js'
@@ -43,7 +43,7 @@ export interface AttemptPlan {
   /** A failover that rests on timeouts alone. The attempt is abandoned if they no longer hold after RESERVE. */
   readonly byTimeout?: boolean
   /** The members that go on probation once the new epoch is active without them. */
-  readonly removes?: ReadonlyMap<NodeId, Offence>
+  readonly removes?: ReadonlyMap<NodeId, Fault>
   /** The wanted number of members after this attempt. */
   readonly wanted: number
   /** P9: where the members belong after this attempt. Default: as before. */

@@ -31,8 +31,8 @@ export function interruptionOf(plan: AttemptPlan, situation: () => Situation): A
   }
   // S4: a member that is merely excused is not cured, because the attempt's own load may be its excuse.
   const cured = (): string | undefined => {
-    for (const [id, offence] of plan.removes ?? []) {
-      if (offence !== 'slow' || slow.servers.some((server) => server.id === id)) continue
+    for (const [id, fault] of plan.removes ?? []) {
+      if (fault !== 'slow' || slow.servers.some((server) => server.id === id)) continue
       if (delayOf(detector, id) < timeoutsOf(judge.chosen).slowMs) return `${id} keeps pace again`
     }
     return undefined

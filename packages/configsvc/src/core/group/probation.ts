@@ -5,10 +5,10 @@ import type { Millis, NodeId } from '@coppice/protocol'
 import { DISPLACING_PROBATION, MARGIN, PROBATION, SLOW_PROBATION } from '../tuning.js'
 
 /** A server that `failed` to join only has to wait. One that was removed must keep pace for its whole period. */
-export type Offence = 'failed' | 'silent' | 'stuck' | 'slow'
+export type Fault = 'failed' | 'silent' | 'stuck' | 'slow'
 
 interface Term {
-  readonly offence: Offence
+  readonly fault: Fault
   readonly since: Millis
   readonly times: number
   readonly forMs: Millis
@@ -29,21 +29,21 @@ interface Failures {
 
 export class Probation {
   readonly #termById = new Map<NodeId, Term>()
-  /** The last term for lag, and the last one for another offence. Each kind counts its own relapses. */
+  /** The last term for lag, and the last one for another fault. Each kind counts its own relapses. */
   readonly #lastByKind = { slow: new Map<NodeId, Term>(), other: new Map<NodeId, Term>() }
   readonly #failuresById = new Map<NodeId, Failures>()
 
-  add(now: Millis, id: NodeId, offence: Offence): void {
+  add(now: Millis, id: NodeId, fault: Fault): void {
     const [before, cleanMs] = [this.#termById.get(id), now - this.until(id)]
-    const wasJustSlow = before?.offence === 'slow' && cleanMs >= 0 && cleanMs < MARGIN * PROBATION.longestMs
-    if (wasJustSlow && offence !== 'stuck') offence = 'slow'
-    const { firstMs, longestMs } = offence === 'slow' ? SLOW_PROBATION : PROBATION
+    const wasJustSlow = before?.fault === 'slow' && cleanMs >= 0 && cleanMs < MARGIN * PROBATION.longestMs
+    if (wasJustSlow && fault !== 'stuck') fault = 'slow'
+    const { firstMs, longestMs } = fault === 'slow' ? SLOW_PROBATION : PROBATION
     if (before !== undefined) before.until = Math.min(before.until, now)
-    const lastById = this.#lastByKind[offence === 'slow' ? 'slow' : 'other']
+    const lastById = this.#lastByKind[fault === 'slow' ? 'slow' : 'other']
     const times = timesInARow(now, lastById.get(id), longestMs)
     const forMs = backoffMs(times - 1, firstMs, longestMs)
-    const until = offence === 'failed' ? now + forMs : Infinity
-    const term = { offence, since: now, times, forMs, until, keptPaceSince: Infinity }
+    const until = fault === 'failed' ? now + forMs : Infinity
+    const term = { fault, since: now, times, forMs, until, keptPaceSince: Infinity }
     this.#termById.set(id, term)
     lastById.set(id, term)
   }
@@ -84,13 +84,13 @@ export class Probation {
   /** The time until which the place of a watched server is kept, because it has far less to copy than a spare. */
   placeKeptUntil(id: NodeId): Millis {
     const term = this.#termById.get(id)
-    const isKept = term?.offence === 'silent' && term.times === 1 && term.until === Infinity
+    const isKept = term?.fault === 'silent' && term.times === 1 && term.until === Infinity
     return isKept ? term.since + CURRENT_MS : -Infinity
   }
 
   /** The servers that have yet to show that they keep pace. */
-  get watched(): { readonly id: NodeId; readonly offence: Offence }[] {
-    return [...this.#termById].flatMap(([id, { offence, until }]) => (until === Infinity ? [{ id, offence }] : []))
+  get watched(): { readonly id: NodeId; readonly fault: Fault }[] {
+    return [...this.#termById].flatMap(([id, { fault, until }]) => (until === Infinity ? [{ id, fault }] : []))
   }
 
   /** Records whether a watched server keeps pace now, and ends its probation once it has done so for long enough. */

@@ -8,7 +8,7 @@ import { answerMs, describeLag, fillsLink, lags } from '../liveness/lag.js'
 import { isInterrupted } from '../liveness/timeouts.js'
 import type { Outbox } from '../outbox.js'
 import { LAG_BUDGET_MS, LEARN_REPEAT_MS, SLOW_PROBATION } from '../tuning.js'
-import { Probation, type Offence } from './probation.js'
+import { Probation, type Fault } from './probation.js'
 
 export class SlowServers {
   readonly probation = new Probation()
@@ -99,22 +99,22 @@ export class SlowServers {
   }
 
   /** Advances the probation of a removed member, and returns the server if it is slow. */
-  #observe({ id, offence }: { id: NodeId; offence: Offence }): SlowServer[] {
+  #observe({ id, fault }: { id: NodeId; fault: Fault }): SlowServer[] {
     const detector = this.#detector
     const { now, chosen } = detector.judge
     // An operator, or a group with too few members, may take a server that is on probation.
-    if (chosen.members.includes(id) || (timeoutsOf(chosen).slowMs === 0 && offence !== 'stuck')) {
+    if (chosen.members.includes(id) || (timeoutsOf(chosen).slowMs === 0 && fault !== 'stuck')) {
       this.probation.end(now, id)
       return []
     }
     // Reports disprove silence. The other faults need the primary's measurement.
-    const needsProof = offence !== 'silent' && [id, chosen.members[0]!].every((each) => detector.report(each)?.timing)
+    const needsProof = fault !== 'silent' && [id, chosen.members[0]!].every((each) => detector.report(each)?.timing)
     const [isAlive, isLagging] = [detector.alive(now, id), lags(detector, id)]
     // A lagging primary delays all answers, which would hide this server's own lag.
     const limitMs = lags(detector, chosen.members[0]!) ? timeoutsOf(chosen).slowMs : Infinity
     const isClean = isAlive && !isLagging && (!needsProof || (answerMs(detector, id) ?? Infinity) < limitMs)
     // A server on probation exchanges fewer packets than a member, so their loss may show only in its longest waits.
-    this.probation.observe(now, id, isClean, offence !== 'slow' || !lags(detector, id, 'highMs'))
+    this.probation.observe(now, id, isClean, fault !== 'slow' || !lags(detector, id, 'highMs'))
     if (!isAlive || this.probation.until(id) !== Infinity) return []
     return isLagging ? [describeLag(detector, id)] : this.servers.filter((server) => server.id === id)
   }

@@ -5,7 +5,7 @@ import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { holdsState, spaceShortage, type Detector } from '../liveness/detector.js'
 import { deathOf, minReplicas } from '../liveness/verdict.js'
 import { candidatesOf } from './preference.js'
-import type { Offence } from './probation.js'
+import type { Fault } from './probation.js'
 
 export interface Trigger {
   /** A message for the history of epochs. */
@@ -13,7 +13,7 @@ export interface Trigger {
   /** Members that may not be part of the next epoch. */
   readonly condemned: ReadonlySet<NodeId>
   /** The condemned members that have timed out, although their processes may still run. */
-  readonly removes: ReadonlyMap<NodeId, Offence>
+  readonly removes: ReadonlyMap<NodeId, Fault>
   /**
    * The time at which commits stopped, as far as this leader knows. This is the time of a member's exit, of a silent
    * member's last message, or at which a stalled operation started.
@@ -39,7 +39,7 @@ export function membersLeft(s: ConfigState, detector: Detector, { condemned }: T
  */
 export function failoverTrigger(s: ConfigState, detector: Detector, now: Millis): Trigger | undefined {
   const condemned = new Set<NodeId>()
-  const removes = new Map<NodeId, Offence>()
+  const removes = new Map<NodeId, Fault>()
   const reasons: string[] = []
   let stoppedAt = now
   for (const id of s.members) {
