@@ -37,7 +37,8 @@ x-host: &host
       }
       # A join line or a running host shows that there is a cluster already.
       if [ "$$name" = one ] && [ ! -s /invitation/line ] && ! answers two && ! answers three; then
-        exec coppice init --listen one
+        # Its output has the tokens and the join line, which must not reach the container's log.
+        exec coppice init --listen one -o json > /dev/null
       fi
       until [ -s /invitation/line ]; do sleep 1; done
       exec coppice join --listen "$$name" --from /invitation/line

@@ -149,3 +149,5 @@ export {
 } from './core/wire/queues/queue-queries.js'
 export { decodeWorkReply, encodeWork, JOB_DONE, JOB_FAILED } from './core/wire/queues/work.js'
 export { STREAM_QUEUES } from './core/wire/changes.js'
+export { recordsAt, recordsUnder } from './client/kv/reads/records.js'
+export type { KeyRecord } from './core/store/key-record.js'

@@ -2,9 +2,8 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Db } from '@coppice/vkv'
 import { expect, test, vi } from 'vitest'
-import { exportTree, pathProblem } from '../../../packages/cli/src/kv/export.js'
+import { pathProblem, prepareExport } from '../../../packages/cli/src/kv/export.js'
 import { Pool } from '../../../packages/cli/src/kv/pool.js'
 import { jsonField, shownName } from '../../../packages/cli/src/kv/show.js'
 import { TreeDigest } from '../../../packages/cli/src/kv/tree-digest.js'
@@ -18,7 +17,7 @@ test('no path may lead outside the directory', () => {
   expect(pathProblem(Buffer.from([0x66, 0xff, 0x2f, 0x80]))).toBeUndefined()
 })
 
-test('a walk reports names that are not text, and follows no links', async () => {
+test('a walk reports names that are not text, and follows no links', () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-walk-'))
   const odd = Buffer.from([0x66, 0xff, 0x80])
   mkdirSync(join(dir, 'sub'))
@@ -26,7 +25,7 @@ test('a walk reports names that are not text, and follows no links', async () =>
   writeFileSync(under(dir, odd), 'y')
   symlinkSync('/', join(dir, 'sub', 'root'))
   const found = new Map<string, string>()
-  for await (const { path, kind } of walk(dir)) found.set(path.toString('latin1'), kind)
+  for (const { path, kind } of walk(dir)) found.set(path.toString('latin1'), kind)
   expect(Object.fromEntries(found)).toEqual({
     'sub/file': 'file',
     'sub/root': 'link',
@@ -51,12 +50,12 @@ test('the digest of a tree depends on paths and contents, and not on their order
   expect(new Set([one, ...others]).size).toBe(5)
 })
 
-test('an export of many pages prefetches one, and its digest is that of the files', async () => {
+test('an export writes each page before it reads the next, and its digest is that of the files', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-export-'))
   const digest = new TreeDigest()
   let asked = 0
   let most = 0
-  async function* pages(): AsyncGenerator<{ entries: { key: Buffer; value: Buffer }[] }> {
+  async function* pages(): AsyncGenerator<{ key: Buffer; value: Buffer }[]> {
     for (let page = 0; page < 20; page++) {
       asked++
       const written = existsSync(join(dir, 'p')) ? readdirSync(join(dir, 'p')).length / 10 : 0
@@ -66,17 +65,16 @@ test('an export of many pages prefetches one, and its digest is that of the file
         digest.add(Buffer.from(path), Buffer.from(path))
         return { key: Buffer.from(`pre/${path}`), value: Buffer.from(path) }
       })
-      yield { entries }
+      yield entries
     }
   }
-  const db = { kv: { bytes: { range: () => ({ pages }) } } } as unknown as Db
   const out = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-  const code = await exportTree(db, { dir, prefix: 'pre/', json: true })
+  const code = await prepareExport({ path: dir, prefix: 'pre/', json: true })(pages())
   const reported = JSON.parse(String(out.mock.calls[0]?.[0])) as object
   out.mockRestore()
   expect({ code, ...reported }).toMatchObject({ code: 0, files: 200, digest: digest.hex() })
   expect(readFileSync(join(dir, 'p', '137'), 'utf8')).toBe('p/137')
-  expect(most).toBeLessThanOrEqual(2)
+  expect(most).toBe(1)
 })
 
 test('a pool keeps its limits of jobs and bytes, and throws the first failure', async () => {

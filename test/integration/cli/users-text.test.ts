@@ -8,10 +8,10 @@ import { startEmbedded } from '@coppice/embedded'
 import { forTerminal, jsonText, onOneLine, shellWord } from '@coppice/server/internal/base'
 import { afterAll, expect, test, vi } from 'vitest'
 import { table } from '../../../packages/cli/src/base/output.js'
-import { run } from '../../../packages/cli/src/run.js'
 import { rounds } from '../../kit/index.mjs'
 import { findTool } from '../../process/support/tools.js'
 import fc from '../../unit/seeded-fast-check.js'
+import { runInProcess } from './in-process.js'
 
 const PIECES = [
   ...[
@@ -49,24 +49,7 @@ function argumentsOf(pasted: string, shell = 'bash'): string[] {
     .slice(0, -1)
 }
 
-/** Runs the command in this process, with stdout as a terminal or as a pipe. */
-async function coppice(args: readonly string[], isTTY = true) {
-  const printed = { out: '', err: '' }
-  const capture = (stream: NodeJS.WriteStream, name: 'out' | 'err') =>
-    vi.spyOn(stream, 'write').mockImplementation((part) => ((printed[name] += Buffer.from(part).toString()), true))
-  const spies = [capture(process.stdout, 'out'), capture(process.stderr, 'err')]
-  const before = { isTTY: process.stdout.isTTY, argv: process.argv }
-  process.stdout.isTTY = isTTY
-  process.argv = ['node', 'coppice', '--config', cluster.url, ...args]
-  try {
-    return { code: await run(process.argv), ...printed }
-  } finally {
-    for (const spy of spies) spy.mockRestore()
-    process.stdout.isTTY = before.isTTY
-    process.argv = before.argv
-    process.exitCode = undefined
-  }
-}
+const coppice = (args: readonly string[], isTTY = true) => runInProcess(['--config', cluster.url, ...args], isTTY)
 vi.stubEnv('NO_COLOR', '1')
 
 test.for(['bash', 'zsh', 'sh', 'fish'])('%s reads a quoted word as the original text', (name, { skip }) => {
@@ -128,7 +111,7 @@ test.for(texts(rounds(2, 200)).map((text, i) => [i, text] as const))(
       [0, 'kv', 'history', key],
       [0, 'kv', 'diff', `t${i}/`, '--from', String(version)],
       [0, 'kv', 'undo', '--prefix', key, '--to', String(version), '--dry-run'],
-      [0, 'kv', 'import', files, '--prefix', `i${key}`],
+      [8, 'kv', 'import', files, '--prefix', `i${key}`],
       [8, 'kv', 'export', `${files}-exported`, '--prefix', `t${i}/`],
       [1, 'kv', 'export', join(files, 'txn', 'below')],
       [2, 'kv', 'put', key, '--file', `${files}-missing`],
@@ -146,7 +129,9 @@ test.for(texts(rounds(2, 200)).map((text, i) => [i, text] as const))(
     ]
     for (const [code, ...args] of commands) {
       for (const format of ['table', 'json']) {
-        const ran = await coppice(['-o', format, ...args])
+        rmSync(`${files}-exported`, { recursive: true, force: true })
+        const literal = args.includes('--prefix') || ['get', 'del'].includes(args[1]!) ? ['--literal'] : []
+        const ran = await coppice(['-o', format, ...args, ...literal])
         const what = JSON.stringify([format, ...args, ran])
         expect(ran.code, what).toBe(code)
         expect(ran.out + ran.err, what).not.toMatch(CONTROL)

@@ -78,7 +78,7 @@ test('a backup replaces an earlier backup, but never the private key', async () 
   const [key, latest] = [join(dir, 'backup.key'), join(dir, 'latest.backup')]
   await runCommand(['backup', 'keygen', key])
   const before = readFileSync(key, 'utf8')
-  expect(await second.coppice(['backup', key])).toMatchObject({ code: 1, err: expect.stringContaining('private key') })
+  expect(await second.coppice(['backup', key])).toMatchObject({ code: 4, err: expect.stringContaining('not a backup') })
   expect(readFileSync(key, 'utf8')).toBe(before)
   copyFileSync(file, latest)
   expect(await second.coppice(['backup', latest])).toMatchObject({ code: 0 })

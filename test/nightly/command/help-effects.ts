@@ -90,6 +90,17 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
       leaves: ['coppice kv history gone || echo none', /^none$/m],
     },
   ],
+  [
+    'kv import orders.jsonl',
+    {
+      given: `echo '{"key":"orders/new","value":"paid"}' > orders.jsonl`,
+      leaves: ['coppice kv get orders/new', /^paid$/m],
+    },
+  ],
+  [
+    'kv export monday.jsonl',
+    { given: 'coppice backup monday.backup', leaves: ['cat monday.jsonl', /"key":"orders\/42"/] },
+  ],
   ['kv import', { leaves: ['coppice kv count photos/', /^1100$/m] }],
   ['kv export', { leaves: ['diff -r photos restored && echo same', /^same$/m] }],
   ['backup monday.backup', whole('monday.backup')],

@@ -1,7 +1,16 @@
 // Trees that are not as one would wish: names that are no text, links, files above the limit, keys
 // that lead out of a directory.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -22,7 +31,6 @@ afterAll(async () => {
 interface Moved {
   readonly files: number
   readonly digest: string
-  readonly skipped: { path: string; reason: string }[]
   readonly leftOut: { path: string; reason: string }[]
 }
 
@@ -45,8 +53,7 @@ test('import lists odd names, links and oversized files by name', async () => {
   symlinkSync('/etc/passwd', join(dir, 'link'))
   const imported = await move('import', dir, 'odd/', 8)
   expect(imported.files).toBe(4)
-  expect(imported.leftOut.map(({ path }) => path)).toEqual(['sub/too-large'])
-  expect(imported.skipped.map(({ path }) => path)).toEqual(['link'])
+  expect(imported.leftOut.map(({ path }) => path)).toEqual(['link', 'sub/too-large'])
   const out = join(scratch, 'odd-out')
   const exported = await move('export', out, 'odd/')
   expect(exported.digest).toBe(imported.digest)
@@ -57,15 +64,18 @@ test('export writes nothing outside its directory, whatever the keys are', async
   const db = await cluster.connect()
   const hostile = ['../escaped', '/absolute', 'a/../../escaped', 'ok/../../../escaped', '']
   for (const name of hostile) await db.kv.put(`hostile/${name}`, 'x')
-  await db.kv.put('hostile/through-link/escaped', 'x')
+  await db.kv.put('hostile/through-link/file', 'x')
   await db.kv.put('hostile/fine', 'y')
   const outside = join(scratch, 'outside')
   const out = join(scratch, 'hostile')
   mkdirSync(outside)
   mkdirSync(out)
   symlinkSync(outside, join(out, 'through-link'))
-  const exported = await move('export', out, 'hostile/', 8)
-  expect(exported.files).toBe(1)
-  expect(exported.leftOut).toHaveLength(hostile.length + 1)
+  const refused = await runCommand(['--config', cluster.addresses.join(), 'kv', 'export', out, '--prefix', 'hostile/'])
+  expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('is not empty') })
+  const exported = await move('export', join(scratch, 'new'), 'hostile/', 8)
+  expect(exported.files).toBe(2)
+  expect(exported.leftOut).toHaveLength(hostile.length)
+  expect(readdirSync(outside)).toEqual([])
   expect(execFileSync('find', [scratch, '-name', 'escaped']).toString()).toBe('')
 })

@@ -105,6 +105,7 @@ describe.skipIf(!canBuildImages)('the hosts of compose.yaml', () => {
   test('form a secured cluster as an unprivileged user, and pass the health check', SLOW, async () => {
     await upWithNewVolumes()
     for (const container of containers.values()) expect(await container.checkHealth()).toMatchObject({ code: 0 })
+    for (const { log } of containers.values()) expect(log).not.toMatch(/cop_|#join-/)
     expect(await containers.get('two')!.exec('id', '-un')).toMatchObject({ out: 'coppice\n' })
     expect(await coppice('one', 'token', 'create', 'app', '--scope', 'read,write,lock')).toMatch(/^cop_/)
     await coppice('two', 'kv', 'put', 'greeting', 'hello')

@@ -1,7 +1,9 @@
 // The commands around etcd's users: the import, etcdctl, the audit log, backups, and reissued certificates.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { startEmbedded } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { runCommand } from '../../kit/command.mjs'
 import { TestCa } from '../../conformance/tls-kit.js'
 import { Dev } from '../../kit/dev.mjs'
 import { isInstalled, startEtcd } from '../../kit/servers.mjs'
@@ -53,10 +55,20 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))('users of a sec
       dev.coppice([
         'import',
         '--from',
-        `etcd://root:top@${source.addresses[0]}`,
+        `etcd://root@${source.addresses[0]}`,
+        '--from-password-file',
+        fileWith('root-password', 'top\r\n'),
         '--passwords',
         fileWith('passwords', passwords),
       ])
+    const open = await startEmbedded({ listen: true })
+    onTestFinished(() => open.close())
+    const intoOpen = ['--config', open.url, 'import', '--from', `etcd://root:top@${source.addresses[0]}`]
+    const copy = await open.connect()
+    expect(await runCommand(intoOpen)).toMatchObject({ code: 4, err: expect.stringContaining('--allow-open') })
+    expect(await copy.kv.has('app/a')).toBe(false)
+    expect(await runCommand([...intoOpen, '--allow-open'])).toMatchObject({ code: 0 })
+    expect(await copy.kv.has('app/a')).toBe(true)
     expect(await load('just-a-secret')).toMatchObject({ code: 2, err: expect.not.stringContaining('just-a-secret') })
     expect(await load('shpo:x')).toMatchObject({ code: 2, err: expect.stringContaining('no user "shpo"') })
     expect(await load('\ufeff# ours\r\nshop:a: b \r\n\r\n')).toMatchObject({

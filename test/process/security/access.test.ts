@@ -1,7 +1,7 @@
 // Tokens, the audit log and CA rotation, on a secured cluster of one host with two groups.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createConnection, createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
@@ -53,6 +53,47 @@ test('a command for an unknown group fails without waiting for its timeout', asy
   const expected = { code: 3, err: 'error: there is no group ordres; the groups are main, orders\n' }
   expect(await withToken(printed.token, '--group', 'ordres', 'kv', 'get', 'a')).toMatchObject(expected)
   expect(await host.coppice(['--group', 'ordres', 'status', '--timeout', '60s'])).toMatchObject(expected)
+})
+
+test('the token from init backs up every group, and no lesser backup replaces the file', async () => {
+  const [file, notes, part] = ['all.backup', 'notes', 'part.backup'].map((name) => join(host.dataDir, name)) as [
+    string,
+    string,
+    string,
+  ]
+  await operator('--group', 'orders', 'kv', 'put', 'saved', 'paid')
+  const env = { COPPICE_URL: printed.url, COPPICE_TOKEN: printed.token, COPPICE_GROUP: 'orders' }
+  expect(await runCommand(['backup', file, '--timeout', '60s'], { env })).toMatchObject({ code: 0 })
+  expect(await withToken(printed.token, '--group', 'main', 'backup', file)).toMatchObject({ code: 4 })
+  expect(await operator('backup', 'verify', file)).toMatch(/^whole: .*group main.*group orders/s)
+  expect(await operator('--group', 'orders', 'kv', 'export', '-', '--from-backup', file)).toBe(
+    '{"key":"saved","value":"paid"}',
+  )
+  await operator('--group', 'orders', 'kv', 'del', 'saved')
+  await operator('--group', 'main', 'backup', part)
+  expect(await operator('backup', 'verify', part)).toMatch(/^partial: /)
+  writeFileSync(notes, 'mine')
+  expect(await host.coppice(['backup', notes])).toMatchObject({ code: 4, err: expect.stringContaining('not a backup') })
+  expect(readFileSync(notes, 'utf8')).toBe('mine')
+})
+
+test("only an admin of main reads another group's backup, and only the backup", async () => {
+  const reader = await operator('token', 'create', 'reader-of-main', '--scope', 'read,write,lock')
+  for (const path of ['/backup', '/backup/code', '/backup/source', '/tokens'])
+    expect([path, (await httpsGet(replica, `${path}?group=orders`, ca, reader)).status]).toEqual([path, 401])
+  expect((await httpsGet(replica, '/keys?group=orders', ca, printed.token)).status).toBe(401)
+  await operator('token', 'revoke', 'reader-of-main')
+})
+
+test('a revocation fails if the token stays valid in another group', async () => {
+  await operator('token', 'create', 'both', '--scope', 'read', '--all-groups')
+  await operator('token', 'create', 'single', '--scope', 'read')
+  expect(await withToken(printed.token, 'token', 'revoke', 'single')).toMatchObject({ code: 0, err: '' })
+  expect(await withToken(printed.token, 'token', 'revoke', 'both')).toMatchObject({
+    code: 6,
+    err: expect.stringContaining('group orders'),
+  })
+  await operator('--group', 'orders', 'token', 'revoke', 'both')
 })
 
 test('init prints an application token without admin rights', async () => {

@@ -1,5 +1,6 @@
 // Describes a backup file as text and as JSON.
 import type { BackupHead, BackupManifest } from '@coppice/protocol'
+import { lackingGroups } from './omissions.js'
 
 /** The top-level fields describe the first group. The CA's key is never printed. */
 export function factsOf(heads: readonly BackupHead[], manifest: BackupManifest | undefined): object {
@@ -33,7 +34,7 @@ interface Contents {
 
 /** `lostValues` is undefined if the file cannot be read to its end. */
 export function contentsOf(manifest: BackupManifest | undefined, lostValues: number | undefined): Contents {
-  const lacksGroups = (manifest?.omitted.length ?? 0) > 0
+  const lacksGroups = lackingGroups(manifest).length > 0
   return {
     partial: lacksGroups || (lostValues === undefined ? null : lostValues > 0),
     lostValues: lostValues ?? null,

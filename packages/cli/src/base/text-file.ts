@@ -45,11 +45,41 @@ export function textOfFile(bytes: Uint8Array, name: string): string {
   }
 }
 
-/** Parses JSON. An error gives the file's `name` and the position of the problem. */
-export function parseJsonText(text: string, name: string): unknown {
+/** Like `textOfFile`, for a file of any size. */
+export async function* linesOf(
+  parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  name: string,
+): AsyncGenerator<string> {
+  let decoder: InstanceType<typeof TextDecoder> | undefined
+  let [rest, count] = ['', 0]
+  const decode = (part?: Uint8Array): string => {
+    try {
+      return decoder?.decode(part, { stream: part !== undefined }) ?? ''
+    } catch {
+      const place = count === 0 ? '' : ` after line ${count}`
+      throw new ExitError(
+        EXIT.usage,
+        `${name} is not valid ${decoder!.encoding.toUpperCase()}${place}; save it as UTF-8`,
+      )
+    }
+  }
+  for await (const part of parts) {
+    decoder ??= new TextDecoder(encodingOf(part), { fatal: true })
+    const lines = decode(part).split('\n')
+    lines[0] = rest + lines[0]!
+    rest = lines.pop()!
+    count += lines.length
+    yield* lines
+  }
+  yield rest + decode()
+}
+
+/** Parses JSON that begins on `line` of a file. An error gives the file's `name` and the position of the problem. */
+export function parseJsonText(text: string, name: string, line = 1): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {
+    if (line > 1) return parseJsonText('\n'.repeat(line - 1) + text, name)
     throw new ExitError(
       EXIT.usage,
       `${name} is not JSON: ${jsonProblem(text) ?? messageWithPlace(error as Error, text)}`,

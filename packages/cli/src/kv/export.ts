@@ -1,19 +1,26 @@
-// coppice kv export: writes every key under a prefix to a file. Keys are untrusted, so they must not resolve to paths
-// outside the directory.
-import { closeSync, constants, mkdirSync, openSync, realpathSync, writeSync } from 'node:fs'
-import { dirname, sep } from 'node:path'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
-import type { Db } from '@coppice/vkv'
-import { Progress, bytesText } from '../base/output.js'
+// coppice kv export: writes keys into a file of JSON lines, or as files below a directory. Only the owner can read
+// either. Keys are untrusted, so they must not resolve to paths outside the directory.
+import { closeSync, lstatSync, mkdirSync, openSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, resolve, sep } from 'node:path'
+import { setImmediate as turn } from 'node:timers/promises'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
+import type { KeyRecord } from '@coppice/vkv/internal'
+import { interruptible } from '../base/interruption.js'
+import { endWithReader, note, Progress } from '../base/output.js'
+import { lineOf } from './key-lines.js'
 import { Transfer } from './transfer.js'
 import { TreeDigest } from './tree-digest.js'
 import { under } from './walk.js'
 
 export interface ExportOptions {
-  readonly dir: string
+  /** A directory, a file of lines, or - for stdout. */
+  readonly path: string
   readonly prefix: string
   readonly json: boolean
 }
+
+/** The keys to export, in byte order. */
+export type Pages = AsyncIterable<readonly KeyRecord[]>
 
 const SLASH = 0x2f
 
@@ -23,56 +30,87 @@ const SLASH = 0x2f
  */
 const TURN_MS = 20
 
-/** Exports the keys, and resolves with the exit code. At most two pages of keys are in memory at a time. */
-export async function exportTree(db: Db, { dir, prefix, json }: ExportOptions): Promise<number> {
+/** Checks the destination, and changes nothing. Returns the function that fills it and resolves with the exit code. */
+export function prepareExport(options: ExportOptions): (pages: Pages) => Promise<number> {
+  const { path } = options
+  const isLines = path === '-' || /\.(jsonl|ndjson|json)$/i.test(path)
+  const taken = path === '-' ? undefined : problemOfDestination(path, isLines)
+  if (taken !== undefined)
+    throw new ExitError(EXIT.conditionNotMet, `${path} ${taken}; choose another name, or remove it`)
+  return (pages) => (isLines ? exportLines(pages, options) : exportTree(pages, options))
+}
+
+function problemOfDestination(path: string, isLines: boolean): string | undefined {
+  try {
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return undefined
+    if (isLines || !statSync(path).isDirectory()) return 'exists'
+    return readdirSync(path).some((name) => name !== 'lost+found') ? 'is not empty' : undefined
+  } catch (error) {
+    throw new ExitError(EXIT.error, `${path} cannot be created: ${messageOf(error)}`)
+  }
+}
+
+/** The file gets its name only when it is complete, because a list of keys does not show where it was cut off. */
+async function exportLines(pages: Pages, { path, json }: ExportOptions): Promise<number> {
+  const { targetAt } = await import('@coppice/server/internal/backup')
+  const [transfer, progress, isPiped] = [new Transfer('keys'), new Progress('export'), path === '-']
+  if (isPiped) endWithReader()
+  async function* parts(signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    for await (const page of pages) {
+      signal.throwIfAborted()
+      transfer.count += page.length
+      for (const { value } of page) transfer.bytes += value.length
+      if (!isPiped) transfer.show(progress)
+      yield Buffer.from(page.map(lineOf).join(''))
+    }
+  }
+  const target = targetAt(isPiped ? path : resolve(path))
+  await interruptible((signal) => target.write(parts(signal), signal)).finally(() => progress.clear())
+  return transfer.report(json, 'exported', { isPiped })
+}
+
+async function exportTree(pages: Pages, { path: dir, prefix, json }: ExportOptions): Promise<number> {
   const { makeDirectory } = await import('@coppice/runtime')
   try {
-    makeDirectory(dir, 0o777)
+    makeDirectory(dir, 0o700)
   } catch (error) {
-    throw new ExitError(EXIT.error, `${dir} cannot be created: ${(error as Error).message}`)
+    throw new ExitError(EXIT.error, `${dir} cannot be created: ${messageOf(error)}`)
   }
-  const folders = new Folders(dir, realpathSync(dir))
-  const transfer = new Transfer()
+  const folders = new Folders(dir)
+  const transfer = new Transfer('files')
   const digest = new TreeDigest()
   const progress = new Progress('export')
-  const prefixBytes = Buffer.from(prefix)
-  const pages = db.kv.bytes.range({ prefix: prefixBytes }).pages()
+  const prefixBytes = Buffer.byteLength(prefix)
+  let begun = performance.now()
   try {
-    for (let next = pages.next(); ;) {
-      const page = await next
-      if (page.done === true) break
-      // Prefetch the next page while the files of this page are written.
-      next = pages.next()
-      next.catch(() => undefined) // The next iteration awaits this promise and gets its error.
-      await turn()
-      let begun = performance.now()
-      for (const { key, value } of page.value.entries) {
-        const path = plain(key).subarray(prefixBytes.length)
-        const problem = pathProblem(path) ?? folders.write(path, value)
+    for await (const page of pages)
+      for (const record of page) {
+        const { key, value } = record
+        const path = Buffer.from(key.buffer, key.byteOffset, key.byteLength).subarray(prefixBytes)
+        const problem = lossInFile(record) ?? pathProblem(path) ?? folders.write(path, value)
         if (problem === undefined) {
-          transfer.files++
+          transfer.count++
           transfer.bytes += value.length
           // Keys arrive in byte order, so their paths are in the order that the digest needs.
           digest.next(path, value)
         } else transfer.leave(path, problem)
         if (performance.now() - begun < TURN_MS) continue
-        progress.update(transfer.files, transfer.files, `${bytesText(transfer.bytes)} ${transfer.perSecond}`)
+        transfer.show(progress)
         await turn()
         begun = performance.now()
       }
-    }
   } finally {
     progress.clear()
   }
-  return transfer.report(json, 'exported', digest.hex())
+  const code = transfer.report(json, 'exported', { digest: digest.hex() })
+  if (code !== EXIT.ok && !json) note('an export to FILE.jsonl holds every key')
+  return code
 }
 
-function turn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve))
-}
-
-function plain(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+/** An import of the file would make such a key permanent, or an ordinary one. */
+function lossInFile({ ttlMs, session, mergeable }: KeyRecord): string | undefined {
+  const lost = session !== undefined ? 'session' : ttlMs !== undefined ? 'ttl' : mergeable && 'mergeable type'
+  return lost && `a file cannot hold the key's ${lost}`
 }
 
 /** Why a key cannot be a path below a directory; undefined when it can. */
@@ -91,25 +129,17 @@ export function pathProblem(path: Uint8Array): string | undefined {
 }
 
 /**
- * The maximum number of directories whose check is cached. Clearing the cache costs little, because keys arrive in
- * order, so the keys of one directory are adjacent.
- */
-const MAX_CHECKED = 10_000
-// Without O_NOFOLLOW, a symbolic link at the file's path could lead outside the directory.
-const WRITE_NEW = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW
-
-/**
- * Creates directories and files only below one directory, even if symbolic links are in the path. The calls are
- * synchronous, because a round trip to the thread pool takes longer than writing a small file.
+ * Fills an empty directory. Every file and folder must be new, so no link is followed, and two keys do not become one on
+ * a file system that ignores case. The calls are synchronous, because a round trip to the thread pool takes longer than
+ * writing a small file.
  */
 class Folders {
   readonly #dir: string
-  readonly #real: string
-  readonly #checked = new Map<string, string | undefined>()
+  /** The folders that have been tried, by their paths as latin1 strings, with the reason if one could not be created. */
+  readonly #tried = new Map<string, string | undefined>()
 
-  constructor(dir: string, real: string) {
+  constructor(dir: string) {
     this.#dir = dir
-    this.#real = real
   }
 
   /** Returns an error message, or undefined if the file was written. */
@@ -118,9 +148,9 @@ class Folders {
     const problem = slash < 0 ? undefined : this.#folder(path.toString('latin1', 0, slash))
     if (problem !== undefined) return problem
     try {
-      const file = openSync(under(this.#dir, path), WRITE_NEW, 0o644)
+      const file = openSync(under(this.#dir, path), 'wx', 0o600)
       try {
-        for (let at = 0; at < content.length;) at += writeSync(file, content, at)
+        writeFileSync(file, content)
       } finally {
         closeSync(file)
       }
@@ -130,28 +160,16 @@ class Folders {
     }
   }
 
-  // Creates `folder` and its parents, and returns an error message on failure. The name is a latin1 string, with one
-  // character per byte.
   #folder(folder: string): string | undefined {
     if (folder === '.') return undefined
-    if (this.#checked.has(folder)) return this.#checked.get(folder)
-    const problem = this.#folder(dirname(folder)) ?? this.#make(folder)
-    if (this.#checked.size >= MAX_CHECKED) this.#checked.clear()
-    this.#checked.set(folder, problem)
-    return problem
+    if (!this.#tried.has(folder)) this.#tried.set(folder, this.#folder(dirname(folder)) ?? this.#make(folder))
+    return this.#tried.get(folder)
   }
 
   #make(folder: string): string | undefined {
-    const path = under(this.#dir, Buffer.from(folder, 'latin1'))
     try {
-      try {
-        mkdirSync(path)
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
-      }
-      const real = realpathSync(path, 'buffer')
-      const inside = under(this.#real, Buffer.from(folder, 'latin1'))
-      return real.equals(inside) ? undefined : 'a symbolic link is in the path'
+      mkdirSync(under(this.#dir, Buffer.from(folder, 'latin1')), 0o700)
+      return undefined
     } catch (error) {
       return `its directory cannot be created: ${(error as Error).message}`
     }

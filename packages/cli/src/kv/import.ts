@@ -1,97 +1,151 @@
-// coppice kv import: stores every regular file of a directory under its relative path.
-import { constants } from 'node:fs'
-import { open, stat } from 'node:fs/promises'
+// coppice kv import: stores every file of a directory under its relative path, or the keys of an exported file.
+import { closeSync, constants, createReadStream, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
-import { Progress, bytesText } from '../base/output.js'
-import { Pool } from './pool.js'
+import type { KeyRecord } from '@coppice/vkv/internal'
+import { Progress, bytesText, note } from '../base/output.js'
+import { fileName, linesOf } from '../base/text-file.js'
+import { recordsIn, type ImportedRecord } from './key-lines.js'
+import { shownName } from './show.js'
+import { storeRecords } from './store-records.js'
 import { Transfer } from './transfer.js'
 import { TreeDigest } from './tree-digest.js'
-import { under, walk } from './walk.js'
+import { walk, type Found } from './walk.js'
 
 export interface ImportOptions {
-  readonly dir: string
+  /** A directory, a file, or - for stdin. */
+  readonly path: string
   readonly prefix: string
   readonly concurrency: number
   readonly resume: boolean
+  readonly ifAbsent: boolean
   readonly json: boolean
 }
 
-const MAX_BYTES_AT_ONCE = 32 * 1024 * 1024
-
-/** Resolves with the exit code. */
-export async function importTree(db: Db, options: ImportOptions): Promise<number> {
-  const { dir, concurrency, json } = options
-  const found = await stat(dir).catch(() => undefined)
-  if (found?.isDirectory() !== true) throw new ExitError(EXIT.notFound, `${dir} is not a directory`)
-  const transfer = new Transfer()
-  const digest = new TreeDigest()
-  const paths: Buffer[] = []
-  for await (const { path, kind } of walk(dir)) {
-    if (kind === 'file') paths.push(path)
-    else transfer.leave(path, kind === 'link' ? 'symbolic link' : 'not a regular file', true)
-  }
-  const progress = new Progress('import')
-  const pool = new Pool(concurrency, MAX_BYTES_AT_ONCE)
-  try {
-    for (const path of paths) {
-      const { size } = await stat(under(dir, path)).catch(() => ({ size: 0 }))
-      await pool.run(size, async () => {
-        await importFile(db, options, path, transfer, digest)
-        progress.update(
-          transfer.files + transfer.leftOut.length,
-          paths.length,
-          `${bytesText(transfer.bytes)} ${transfer.perSecond}`,
-        )
-      })
-    }
-    await pool.end()
-  } finally {
-    progress.clear()
-  }
-  return transfer.report(json, 'imported', digest.hex())
+/** Checks the source, and changes nothing. Returns the function that imports it and resolves with the exit code. */
+export async function prepareImport(options: ImportOptions): Promise<(db: Db) => Promise<number>> {
+  const { path } = options
+  const found = path === '-' ? undefined : statSync(path, { throwIfNoEntry: false })
+  if (found === undefined && path !== '-') throw new ExitError(EXIT.notFound, `${path} does not exist`)
+  if (found?.isDirectory() === true) return (db) => importTree(db, options)
+  // A pipe can be read only once, so its content is kept.
+  const kept: Buffer[] = []
+  if (found?.isFile() !== true) for await (const part of bytesOf(path)) kept.push(part)
+  const read = (): AsyncIterable<ImportedRecord> =>
+    recordsIn(linesOf(found?.isFile() === true ? bytesOf(path) : kept, fileName(path)), fileName(path))
+  const total = await countSelected(read(), options)
+  return (db) => importRecords(db, read(), total, options)
 }
 
-async function importFile(
+async function* bytesOf(path: string): AsyncGenerator<Buffer> {
+  try {
+    yield* (path === '-' ? process.stdin : createReadStream(path)) as AsyncIterable<Buffer>
+  } catch (error) {
+    throw new ExitError(EXIT.usage, `${fileName(path)} cannot be read: ${messageOf(error)}`)
+  }
+}
+
+function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {
+  return prefix.equals(key.subarray(0, prefix.length))
+}
+
+async function countSelected(records: AsyncIterable<KeyRecord>, { path, prefix }: ImportOptions): Promise<number> {
+  const [seen, wanted] = [new Set<string>(), Buffer.from(prefix)]
+  let selected = 0
+  for await (const { key } of records) {
+    const name = Buffer.from(key).toString('latin1')
+    if (seen.has(name)) throw new ExitError(EXIT.usage, `${fileName(path)} has the key ${shownName(key)} twice`)
+    seen.add(name)
+    if (hasPrefix(key, wanted)) selected++
+  }
+  // An empty pipe is also what a failed export leaves.
+  if (selected === 0) {
+    const which = prefix === '' ? '' : ` that begins with ${JSON.stringify(prefix)}`
+    throw new ExitError(EXIT.notFound, `${fileName(path)} has no key${which}`)
+  }
+  if (selected < seen.size) note(`${seen.size - selected} keys do not begin with the prefix, and are not imported`)
+  return selected
+}
+
+async function importRecords(
   db: Db,
-  { dir, prefix, resume }: ImportOptions,
-  path: Buffer,
-  transfer: Transfer,
-  digest: TreeDigest,
-): Promise<void> {
-  const kv = db.kv.bytes
-  const key = Buffer.concat([Buffer.from(prefix), path])
-  if (key.length > MAX_KEY_BYTES)
-    return transfer.leave(path, `its path is a key of ${key.length} bytes, above the limit of ${MAX_KEY_BYTES}`)
-  const content = await readRegular(under(dir, path))
-  if (typeof content === 'string') return transfer.leave(path, content)
-  if (resume) {
-    const stored = await kv.get(key)
-    if (stored !== undefined && content.equals(stored)) {
-      transfer.unchanged++
-      transfer.files++
-      digest.add(path, content)
-      return
-    }
+  records: AsyncIterable<ImportedRecord>,
+  total: number,
+  options: ImportOptions,
+): Promise<number> {
+  const transfer = new Transfer('keys')
+  const prefix = Buffer.from(options.prefix)
+  async function* selected(): AsyncGenerator<ImportedRecord> {
+    for await (const record of records) if (hasPrefix(record.key, prefix)) yield record
   }
-  await kv.put(key, content)
-  transfer.files++
-  transfer.bytes += content.length
-  digest.add(path, content)
+  await store(db, selected(), total, options, transfer, ({ key, loss }) => loss && transfer.leave(key, loss))
+  return transfer.report(options.json, 'imported')
 }
 
-// Returns the content, or the reason why the file is left out. The size is checked before anything is read.
-async function readRegular(path: Buffer): Promise<Buffer | string> {
+async function importTree(db: Db, options: ImportOptions): Promise<number> {
+  const transfer = new Transfer('files')
+  const digest = new TreeDigest()
+  const prefix = Buffer.from(options.prefix)
+  const files: Found[] = []
+  for (const found of walk(options.path)) {
+    if (found.kind === 'file') files.push(found)
+    else if (found.kind === 'link') transfer.leave(found.path, 'symbolic link')
+    else transfer.leave(found.path, 'not a regular file', true)
+  }
+  function* records(): Generator<KeyRecord> {
+    for (const { path, file } of files) {
+      const key = Buffer.concat([prefix, path])
+      const value =
+        key.length > MAX_KEY_BYTES
+          ? `its path is a key of ${key.length} bytes, above the limit of ${MAX_KEY_BYTES}`
+          : readRegular(file)
+      if (typeof value === 'string') transfer.leave(path, value)
+      else yield { key, value }
+    }
+  }
+  await store(db, records(), files.length, options, transfer, ({ key, value }) =>
+    digest.add(key.subarray(prefix.length), value),
+  )
+  return transfer.report(options.json, 'imported', { digest: digest.hex() })
+}
+
+async function store<R extends KeyRecord>(
+  db: Db,
+  records: AsyncIterable<R> | Iterable<R>,
+  total: number,
+  options: ImportOptions,
+  transfer: Transfer,
+  onStored: (record: R) => void,
+): Promise<void> {
+  const progress = new Progress('import')
+  await storeRecords(db, records, {
+    ...options,
+    onResult: (record, result) => {
+      if (typeof result === 'object') return transfer.leave(record.key, result.leftOut)
+      transfer.count++
+      if (result === 'written') transfer.bytes += record.value.length
+      else transfer.unchanged++
+      onStored(record)
+      transfer.show(progress, total)
+    },
+  }).finally(() => progress.clear())
+}
+
+/**
+ * Returns the content, or the reason why the file is left out. The calls are synchronous, because a round trip to the
+ * thread pool takes longer than reading a small file.
+ */
+function readRegular(path: Buffer): Buffer | string {
   try {
-    const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW)
+    const file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW)
     try {
-      const { size } = await file.stat()
+      const { size } = fstatSync(file)
       if (size > MAX_VALUE_BYTES) return `${bytesText(size)}, above the limit of ${bytesText(MAX_VALUE_BYTES)}`
-      const content = await file.readFile()
+      const content = readFileSync(file)
       return content.length > MAX_VALUE_BYTES ? 'it grew above the limit while it was read' : content
     } finally {
-      await file.close()
+      closeSync(file)
     }
   } catch (error) {
     return `cannot be read: ${(error as Error).message}`

@@ -1,48 +1,59 @@
-// The bookkeeping that import and export share: the transferred files, the omitted files with their reasons, and the
-// final report.
+// The bookkeeping that import and export share: the transferred files or keys, the omitted ones with their reasons, and
+// the final report.
 import { EXIT } from '@coppice/server/internal/base'
-import { bytesText, note, onOneLine, paint, print, printJson } from '../base/output.js'
+import { bytesText, jsonText, note, onOneLine, paint, print, printJson, type Progress } from '../base/output.js'
 import { shownName } from './show.js'
 
-export interface LeftOut {
+interface LeftOut {
   readonly path: string
   readonly reason: string
-  /** True for links and special files, which are never stored and do not count as failures. */
+  /** True for special files, which have no content and do not count as failures. */
   readonly expected: boolean
 }
 
 export class Transfer {
-  files = 0
+  count = 0
   bytes = 0
-  /** Files that were there already with the same content (--resume). */
+  /** The part of `count` that was there already (--resume, --if-absent). */
   unchanged = 0
-  readonly leftOut: LeftOut[] = []
+  readonly #leftOut: LeftOut[] = []
+  readonly #unit: 'files' | 'keys'
   readonly #begun = performance.now()
 
+  constructor(unit: 'files' | 'keys') {
+    this.#unit = unit
+  }
+
   leave(path: Uint8Array, reason: string, expected = false): void {
-    this.leftOut.push({ path: shownName(path), reason: onOneLine(reason), expected })
+    this.#leftOut.push({ path: shownName(path), reason: onOneLine(reason), expected })
   }
 
-  get perSecond(): string {
-    return `${bytesText((this.bytes * 1_000) / Math.max(performance.now() - this.#begun, 1))}/s`
+  show(progress: Progress, total = this.count): void {
+    if (process.stderr.isTTY !== true) return
+    const perSecond = (this.bytes * 1_000) / Math.max(performance.now() - this.#begun, 1)
+    progress.update(this.count, total, `${bytesText(this.bytes)} ${bytesText(Math.round(perSecond))}/s`)
   }
 
-  /** Prints the result and returns the exit code. */
-  report(json: boolean, verb: string, digest: string): number {
-    const { files, bytes, unchanged, leftOut } = this
+  /** Prints the result and returns the exit code. If stdout has the data, the result goes to stderr. */
+  report(json: boolean, verb: string, { digest, isPiped }: { digest?: string; isPiped?: boolean } = {}): number {
+    const { count, bytes, unchanged } = this
     const seconds = (performance.now() - this.#begun) / 1_000
-    const skipped = leftOut.filter(({ expected }) => expected)
-    const failed = leftOut.filter(({ expected }) => !expected)
+    const skipped = this.#leftOut.filter(({ expected }) => expected)
+    const failed = this.#leftOut.filter(({ expected }) => !expected)
     for (const { path, reason } of skipped) note(paint('dim', `skipped  ${path}  (${reason})`, process.stderr))
     for (const { path, reason } of failed) note(`${paint('yellow', 'left out', process.stderr)} ${path}  (${reason})`)
     if (json) {
       const plain = (list: readonly LeftOut[]): object[] => list.map(({ path, reason }) => ({ path, reason }))
-      printJson({ files, bytes, unchanged, seconds, digest, skipped: plain(skipped), leftOut: plain(failed) })
+      const lists = { skipped: plain(skipped), leftOut: plain(failed) }
+      const result = { [this.#unit]: count, bytes, unchanged, seconds, digest, ...lists }
+      if (isPiped === true) note(jsonText(result))
+      else printJson(result)
     } else {
       const same = unchanged === 0 ? '' : `, ${unchanged} unchanged`
-      print(`${verb} ${files} files, ${bytesText(bytes)}${same} in ${seconds.toFixed(1)} s`)
-      print(`digest ${digest}`)
-      if (leftOut.length > 0) note(`${failed.length} left out, ${skipped.length} links and special files skipped`)
+      const say = isPiped === true ? note : print
+      say(`${verb} ${count} ${this.#unit}, ${bytesText(bytes)}${same} in ${seconds.toFixed(1)} s`)
+      if (digest !== undefined) say(`digest ${digest}`)
+      if (failed.length > 0) note(`${failed.length} left out`)
     }
     return failed.length === 0 ? EXIT.ok : EXIT.incomplete
   }

@@ -1,34 +1,42 @@
-// All files below a directory, with names as bytes, because a file name need not be text. Links are
-// not followed.
-import { opendir } from 'node:fs/promises'
-import type { Dirent } from 'node:fs'
+// All files below a directory, with names as bytes, because a file name need not be text. Links are not followed,
+// except those with which Kubernetes lays out a ConfigMap or a Secret.
+import { lstatSync, readdirSync, readlinkSync, type Dirent, type Stats } from 'node:fs'
 
-/** A path below the root, with / between its parts. */
 export interface Found {
+  /** The path below the root, with / between its parts. */
   readonly path: Buffer
+  /** The path in the file system. */
+  readonly file: Buffer
   readonly kind: 'file' | 'link' | 'other'
 }
 
 const SLASH = Buffer.from('/')
+/** Kubernetes keeps a volume's files in a dated folder, to which this link leads. Each name is a link through it. */
+const VOLUME_LINK = Buffer.from('..data')
 
 /** Returns the file system path of a file below `root`. */
-export function under(root: string, path: Uint8Array): Buffer {
+export function under(root: string | Buffer, path: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(root), SLASH, path])
 }
 
-/**
- * Yields all entries below `root`, depth first. Within a directory, entries come in the order in which the file system
- * lists them.
- */
-export async function* walk(root: string, below: Buffer = Buffer.alloc(0)): AsyncGenerator<Found> {
-  const path = below.length === 0 ? Buffer.from(root) : under(root, below)
-  // The cast is needed because Node's type declarations allow the encoding 'buffer' only for `readdir`, not for
-  // `opendir`.
-  const options = { encoding: 'buffer' as BufferEncoding }
-  for await (const entry of await opendir(path as unknown as string, options)) {
-    const name = (entry as unknown as Dirent<Buffer>).name
-    const child = below.length === 0 ? Buffer.from(name) : Buffer.concat([below, SLASH, name])
-    if (entry.isDirectory()) yield* walk(root, child)
-    else yield { path: child, kind: entry.isFile() ? 'file' : entry.isSymbolicLink() ? 'link' : 'other' }
+/** Yields all entries below `dir`, depth first. `below` is the path of `dir` below the root. */
+export function* walk(dir: string | Buffer, below?: Buffer): Generator<Found> {
+  // Node 20's type declarations lack this combination of options.
+  const options = { encoding: 'buffer' as BufferEncoding, withFileTypes: true } as const
+  const entries = readdirSync(dir, options) as unknown as Dirent<Buffer>[]
+  const isVolume = entries.some((entry) => entry.isSymbolicLink() && VOLUME_LINK.equals(entry.name))
+  // The link is read once, so that all files are of one update.
+  const dated = isVolume ? under(dir, readlinkSync(under(dir, VOLUME_LINK), 'buffer')) : undefined
+  for (const entry of entries) {
+    const { name } = entry
+    if (isVolume && name.toString('latin1').startsWith('..')) continue
+    const path = below === undefined ? name : under(below, name)
+    const own = under(dir, name)
+    const isOfVolume =
+      isVolume && entry.isSymbolicLink() && readlinkSync(own, 'buffer').equals(under(VOLUME_LINK, name))
+    const file = isOfVolume ? under(dated!, name) : own
+    const type: Dirent<Buffer> | Stats = isOfVolume ? lstatSync(file) : entry
+    if (type.isDirectory()) yield* walk(file, path)
+    else yield { path, file, kind: type.isFile() ? 'file' : type.isSymbolicLink() ? 'link' : 'other' }
   }
 }

@@ -26,32 +26,53 @@ export function fingerprintsIn(settings: Settings, group: string): Promise<reado
   })
 }
 
+/** The tokens of a group that does not know the caller's token. Its replicas tell an admin of the cluster. */
+async function fingerprintsAsClusterAdmin(settings: Settings, group: string): Promise<readonly TokenFingerprints[]> {
+  const { servers } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getConfig())
+  const way = { ...(await httpWayTo(settings)), group }
+  const { answers, failures } = await askServers<TokenFingerprints[]>(servers, '/tokens', way)
+  if (answers.length === 0) throw failures[0]!.error
+  return answers.flatMap(({ value }) => value)
+}
+
 /**
- * Returns the other groups that have a token `name` with one of the same secrets as in the selected group. A group that
- * cannot be checked causes only a warning on stderr, so that the token can still be revoked in the remaining groups.
+ * Returns the other groups that have a token `name` with one of the same secrets as in the selected group. `unchecked`
+ * describes the groups that could not be asked, so that the token can still be changed in the remaining ones.
  */
-export async function groupsSharing(settings: Settings, name: string): Promise<string[]> {
-  const secretsIn = async (group: string): Promise<readonly string[]> =>
-    (await fingerprintsIn(settings, group)).findLast(({ id }) => id === name)?.fingerprints ?? []
-  const unchecked = (what: string, error: unknown): readonly string[] => {
-    note(`warning: cannot check whether token ${name} also covers ${what}: ${messageOf(error)}`)
+export async function groupsSharing(
+  settings: Settings,
+  name: string,
+): Promise<{ shared: string[]; unchecked: string[] }> {
+  const result = { shared: [] as string[], unchecked: [] as string[] }
+  const skip = (what: string, error: unknown): [] => {
+    result.unchecked.push(`${what} cannot be checked: ${messageOf(error)}`)
     return []
   }
-  const own = await secretsIn(settings.group).catch((error: unknown) => {
-    if (exitCodeOf(error) === EXIT.auth) throw error
-    return unchecked('other groups', error)
-  })
-  if (own.length === 0) return []
+  const isDenied = (error: unknown): boolean => exitCodeOf(error) === EXIT.auth
+  const tokens = await fingerprintsIn(settings, settings.group).catch((error: unknown) =>
+    isDenied(error) ? Promise.reject(error) : skip('the other groups', error),
+  )
+  const own = tokens.findLast(({ id }) => id === name)?.fingerprints ?? []
+  if (own.length === 0) return result
   const all = await groupsNow(settings, TIMEOUT_MS).then(
     (groups) => [...groups.keys()],
-    (error: unknown) => unchecked('other groups', error),
+    (error: unknown) => {
+      if (!isDenied(error)) return skip('the other groups', error)
+      // The admin of an additional group cannot see the others, and is responsible only for that one.
+      note(`this token can change ${name} only in group ${settings.group}`)
+      return []
+    },
   )
-  const shared: string[] = []
   for (const group of all.filter((each) => each !== settings.group)) {
-    const theirs = await secretsIn(group).catch((error: unknown) => unchecked(`group ${group}`, error))
-    if (theirs.some((fingerprint) => own.includes(fingerprint))) shared.push(group)
+    const theirs = await fingerprintsIn(settings, group)
+      .catch((error: unknown) =>
+        isDenied(error) ? fingerprintsAsClusterAdmin(settings, group) : Promise.reject(error),
+      )
+      .catch((error: unknown) => skip(`group ${group}`, error))
+    const secrets = theirs.findLast(({ id }) => id === name)?.fingerprints ?? []
+    if (secrets.some((fingerprint) => own.includes(fingerprint))) result.shared.push(group)
   }
-  return shared
+  return result
 }
 
 /** Returns, for each of `tokens`, the time of its last use on any server, in ms since 1970. */

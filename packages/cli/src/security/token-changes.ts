@@ -74,10 +74,10 @@ export async function rotateToken(
   settings: Settings,
   name: string,
 ): Promise<ChangedToken & { readonly failures: readonly string[] }> {
-  const others = await groupsSharing(settings, name)
+  const { shared: others, unchecked } = await groupsSharing(settings, name)
   const rotated = await inGroup(settings, settings.group, (tokens) => tokens.rotate(name))
   const { done, failures } = await inEach(settings, others, (tokens) => tokens.rotate(name, { secret: rotated.secret }))
-  return { ...rotated, groups: [settings.group, ...done], failures }
+  return { ...rotated, groups: [settings.group, ...done], failures: [...unchecked, ...failures] }
 }
 
 /** Revokes the token in all its groups. `failures` describes the groups in which the token may still be valid. */
@@ -85,10 +85,10 @@ export async function revokeToken(
   settings: Settings,
   name: string,
 ): Promise<Omit<ChangedToken, 'secret'> & { readonly failures: readonly string[] }> {
-  const others = await groupsSharing(settings, name)
+  const { shared: others, unchecked } = await groupsSharing(settings, name)
   const token = await inGroup(settings, settings.group, (tokens) => tokens.revoke(name))
   const { done, failures } = await inEach(settings, others, (tokens) => tokens.revoke(name))
-  return { token, groups: [settings.group, ...done], failures }
+  return { token, groups: [settings.group, ...done], failures: [...unchecked, ...failures] }
 }
 
 async function inEach(

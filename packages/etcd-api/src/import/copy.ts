@@ -55,6 +55,7 @@ async function copy(source: SourceClient, store: Store, from: EtcdSource, target
     source.call('KV/Range', pb.RangeRequest, pb.RangeResponse, { rangeEnd: ALL, ...fields })
   let page = await range({ key: ALL, limit: FIRST_PAGE_KEYS })
   const sourceRevision = page.header!.revision
+  if (target?.beforeProtectedCopy !== undefined && (await source.isProtected())) await target.beforeProtectedCopy()
   await checkKeys(source, sourceRevision)
   const copyUsers = await prepareUsers(source, target, from.user)
   const sourceRequiresCertificate = await source.requiresCertificate()

@@ -5,6 +5,7 @@ import { CoppiceError } from '@coppice/protocol'
 import { Code, EtcdError, hasCode } from '../errors.js'
 import { encodeFrame, FrameReader } from '../grpc/frames.js'
 import { AuthenticateRequest, AuthenticateResponse } from '../schema/auth.js'
+import { RangeRequest, RangeResponse } from '../schema/kv.js'
 import { decodeResponse, type Message } from '../schema/message.js'
 import type { EtcdSource } from './types.js'
 
@@ -63,6 +64,19 @@ export class SourceClient {
     const without = await SourceClient.connect({ endpoints, tls: { ca: tls.ca } }).catch(() => undefined)
     without?.close()
     return without === undefined
+  }
+
+  /** Whether etcd refuses to show its keys to a client with neither this one's password nor its certificate. */
+  async isProtected(): Promise<boolean> {
+    const { endpoints, tls, user } = this.#source
+    // etcd accepts a login only while it requires one.
+    if (user !== undefined) return true
+    if (tls?.cert === undefined) return false
+    const anonymous = await SourceClient.connect({ endpoints, tls: { ca: tls.ca } }).catch(() => undefined)
+    const firstKey = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), limit: 1 }
+    const answer = await anonymous?.call('KV/Range', RangeRequest, RangeResponse, firstKey).catch(() => undefined)
+    anonymous?.close()
+    return answer === undefined
   }
 
   /** Makes a unary call of a method in the package etcdserverpb. Logs in again if the token has expired. */

@@ -23,6 +23,11 @@ export interface Route {
    * authorised to read the server's status.
    */
   readonly for: 'anybody' | 'readers'
+  /**
+   * Whether an admin of the group `main` may use the route of every group. Such a token gains nothing by that, because
+   * it can let a host join.
+   */
+  readonly isForClusterAdmin?: boolean
   /** Default: GET. */
   readonly method?: 'GET' | 'POST'
   /** Whether the response is a stream, which a HEAD request must not start. */

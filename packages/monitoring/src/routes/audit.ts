@@ -56,6 +56,7 @@ export function clientsRoute(server: ObservedServer, registry: ClientRegistry, u
 export function tokensRoute(server: ObservedServer): Route {
   return {
     for: 'readers',
+    isForClusterAdmin: true,
     answer: async ({ response, who }) => {
       if (server.tokens === undefined) return sendText(response, `${server.id} does not store tokens`, 404)
       const refusal = await server.tokens.refusalOf(who)

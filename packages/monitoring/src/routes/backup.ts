@@ -8,6 +8,7 @@ import { sendText, type Route } from '../http/route.js'
 export function backupRoute(server: ObservedServer, taken: () => void): Route {
   return {
     for: 'readers',
+    isForClusterAdmin: true,
     isStream: true,
     audit: 'backup.download',
     answer: async ({ response, url, who }) => {

@@ -1,6 +1,6 @@
 // The places where backup files are kept: a local path, stdin or stdout, or an S3 bucket. A file appears under its name
 // only when it is complete. A local file is readable by its owner alone.
-import { createReadStream, readFileSync, statSync } from 'node:fs'
+import { createReadStream, statSync } from 'node:fs'
 import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { whenAborted } from '@coppice/protocol'
@@ -20,7 +20,6 @@ export interface BackupTarget {
 export const PIPE = '-'
 /** The suffix that a local file has while it is still being written. */
 export const UNFINISHED = '.unfinished'
-const MAX_KEY_FILE_BYTES = 64 * 1024
 /** A file is flushed in steps, because one large flush would delay the write-ahead log of a server on the same disk. */
 const FLUSH_BYTES = 4 * 1024 * 1024
 
@@ -136,8 +135,6 @@ async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promis
   let file: FileHandle
   try {
     if (isDirectory(path)) throw new Error('the path is a directory')
-    // "backup FILE" is one word short of "backup keygen FILE", and without that key no earlier backup can be read.
-    if (holdsPrivateKey(path)) throw new Error('the file holds the private key of encrypted backups')
     await rm(unfinished, { force: true })
     file = await open(unfinished, 'wx', 0o600)
   } catch (error) {
@@ -165,13 +162,4 @@ async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promis
     await rm(unfinished, { force: true })
     throw error
   }
-}
-
-function holdsPrivateKey(path: string): boolean {
-  const stats = statSync(path, { throwIfNoEntry: false })
-  return (
-    stats?.isFile() === true &&
-    stats.size <= MAX_KEY_FILE_BYTES &&
-    /^AGE-SECRET-KEY-/m.test(readFileSync(path, 'latin1'))
-  )
 }

@@ -10,6 +10,12 @@ type Bytes = AsyncIterable<Uint8Array>
 /** A file is not encrypted for any of the given keys. Unlike a damaged file, it can be read with another key. */
 export class IdentityError extends ExitError {}
 
+/** Whether a file begins like a backup that the command has written. An encrypted one may hold anything. */
+export function beginsLikeBackup(start: Buffer): boolean {
+  const text = start.toString('latin1', 0, START_BYTES)
+  return text.startsWith('coppice backup ') || (text.startsWith(MAGIC.toString()) && ageFileProblem(text) === undefined)
+}
+
 /** Creates a key pair, and the text of an identity file as `age-keygen` writes it. */
 export async function newIdentity(): Promise<{ readonly text: string; readonly recipient: string }> {
   const age = await import('age-encryption')

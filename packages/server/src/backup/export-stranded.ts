@@ -8,6 +8,7 @@ import { EMPTY_BYTES, type GroupName, type Index } from '@coppice/protocol'
 import { loadChanges, readMachineCode } from '@coppice/replica/server'
 import { nodeBytes } from '@coppice/runtime'
 import { CHANGE_DELETE, KvMachine, STREAM_KEYS, type Mergeable } from '@coppice/vkv/core'
+import type { KeyRecord } from '@coppice/vkv/internal'
 import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import { codeInUse } from '../machines/archive.js'
@@ -73,9 +74,10 @@ async function exportKeys(
 async function writeKeys(
   { group, from, isCounted }: StrandedGroup,
   file: string,
-  { keys }: KvMachine,
+  machine: KvMachine,
   { changes, completeFrom, loss }: Awaited<ReturnType<typeof loadChanges>>,
 ): Promise<ExportedGroup['changes']> {
+  const { keys } = machine
   const written: { version: Index; handle: number }[] = []
   keys.scan(EMPTY_BYTES, 0, 0, false, (handle) => {
     if (keys.versionOf(handle) >= from) written.push({ version: keys.versionOf(handle), handle })
@@ -90,9 +92,7 @@ async function writeKeys(
   function* lines(): Generator<string> {
     for (const each of [...written, ...deleted.values()].sort((a, b) => a.version - b.version)) {
       const fields =
-        'key' in each
-          ? { ...field('key', each.key), deleted: true }
-          : { ...field('key', keys.keyOf(each.handle)), ...field('value', keys.valueOf(each.handle)) }
+        'key' in each ? { ...field('key', each.key), deleted: true } : fieldsOf(machine.recordOf(each.handle))
       yield `${JSON.stringify({ ...fields, version: each.version })}\n`
     }
   }
@@ -104,6 +104,11 @@ async function writeKeys(
     hasAllDeletions: isCounted || completeFrom === from,
     ...lostField(missingInState(group, loss)),
   }
+}
+
+/** The fields that `coppice kv import` reads. A key that has just expired gets the shortest ttl. */
+function fieldsOf({ key, value, ttlMs, session, mergeable }: KeyRecord): object {
+  return { ...field('key', key), ...field('value', value), ttlMs: ttlMs === 0 ? 1 : ttlMs, session, ...mergeable }
 }
 
 /** Bytes that are not UTF-8 go into the field `keyBase64` or `valueBase64`. */

@@ -1,5 +1,6 @@
 // Restores and recoveries, for the coppice command. This entry loads the servers' code, and is not a public API.
 export { foundRegister } from '@coppice/configsvc/server'
+export * from './backup-keys.js'
 export * from './export-stranded.js'
 export * from './recover.js'
 export * from './recovery-plan.js'

@@ -23,7 +23,7 @@ export function findArchive(group: GroupName, directories: readonly (string | un
 
 /** Returns the path of the archive. */
 export function writeArchive(directory: string, group: GroupName, files: MachineCode): string {
-  makeDirectory(directory, 0o777)
+  makeDirectory(directory)
   const path = join(directory, archiveNameOf(group))
   writeStateFile(path, { format: 1, files })
   return path

@@ -8,6 +8,7 @@ import type { Mergeable } from './native/merges/registry.js'
 import { valuesNeededBy } from './needed-values.js'
 import type { CacheLeases } from './store/cache-leases.js'
 import { captureHistory, HistoryImport } from './store/history/portable-history.js'
+import { recordIn, type KeyRecord } from './store/key-record.js'
 import { KeyStore } from './store/key-store.js'
 import { largeValuesOf } from './store/large-values.js'
 import type { Lifetimes } from './store/lifetimes/lifetimes.js'
@@ -119,6 +120,10 @@ export abstract class KvState extends KvRules {
   /** @internal */
   get keys(): Table {
     return this.store.keys
+  }
+  /** @internal `handle` is a record of `keys`. */
+  recordOf(handle: number): KeyRecord {
+    return recordIn(this.store, handle, this.bytes)
   }
   /** @internal */
   get locks(): Table {

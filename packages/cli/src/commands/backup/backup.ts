@@ -9,8 +9,10 @@ import { ExitError, EXIT, messageOf, sendResult } from '@coppice/server/internal
 import { attachToParent } from '@coppice/server/internal/process'
 import { Option, type Command } from 'commander'
 import { contentsOf, describe, describeContents, factsOf, warningsOf } from '../../backup/describe.js'
+import type { Fetched } from '../../backup/fetch-backup.js'
 import { ASK_TIMEOUT_MS } from '../../backup/find-replica.js'
 import type { BackupPlan, BackupRequest } from '../../backup/plan-backup.js'
+import { lackingGroups, missingGroups } from '../../backup/omissions.js'
 import type { OpenedBackup } from '../../backup/open-backup.js'
 import { reportMissing } from '../../backup/report-missing.js'
 import { settingsFor, withAdmin } from '../../base/context.js'
@@ -58,7 +60,8 @@ export function addBackup(program: Command): void {
       `
 The file holds every group with its keys, locks, sessions, tokens, settings and state machine code; with --group, that group alone. Every
 write that was acknowledged before the command started is in it. "coppice init --restore" starts a new cluster from it. Without the key of
-the CA, that cluster has another URL. S3 is configured by the standard AWS_* variables, and by HTTPS_PROXY.
+the CA, that cluster has another URL. An existing file is replaced only if it is a backup of this cluster that holds no more
+than the new one. S3 is configured by the standard AWS_* variables, and by HTTPS_PROXY.
 
 Examples:
   coppice backup monday.backup
@@ -68,9 +71,10 @@ Examples:
   coppice backup ls s3://my-bucket/coppice/`,
     )
     .action(async (path: string, flags: BackupFlags, command: Command) => {
-      const settings = settingsFor(command)
+      // The group of a URL or a variable is meant for applications, and must not narrow a backup.
+      const oneGroup = command.optsWithGlobals()['group'] !== undefined
+      const settings = { ...settingsFor(command), ...(!oneGroup && { group: DEFAULT_GROUP }) }
       const { from, prefer, sequence, every: everyMs, keep } = flags
-      const oneGroup = settings.group !== DEFAULT_GROUP || command.optsWithGlobals()['group'] !== undefined
       const request = {
         oneGroup,
         from,
@@ -108,7 +112,9 @@ Examples:
 
   backup
     .command('verify')
-    .description('read and check a whole backup file; exit code 4 if it is damaged or cut off, 8 if it lacks keys')
+    .description(
+      'read and check a whole backup file; exit code 4 if it is damaged or cut off, 8 if it lacks groups or keys',
+    )
     .argument('<file>', FILE)
     .action((path: string, _flags, command: Command) =>
       reading(command, path, async (settings, { groups, manifest }) => {
@@ -119,9 +125,10 @@ Examples:
           heads.push(await readBackup(section.bytes))
           lost = lost.concat(missingInFile(section.head.group, section.lost))
         }
-        const whole = lost.length === 0
+        const whole = lost.length === 0 && lackingGroups(manifest).length === 0
         show(settings, whole ? 'whole: ' : 'partial: ', { whole, ...lostField(lost) }, heads, manifest)
         reportMissing(lost)
+        if (missingGroups(manifest).length > 0) process.exitCode = EXIT.incomplete
       }),
     )
 
@@ -135,7 +142,7 @@ Examples:
         const { codeInUse, writeArchive } = await import('@coppice/server/internal/machines')
         const { makeDirectory } = await import('@coppice/runtime')
         // The directory is created even if it stays empty, so that --machines can name it.
-        makeDirectory(directory, 0o777)
+        makeDirectory(directory)
         const files: string[] = []
         for await (const section of groups) {
           const code = codeInUse(section.settings.code, section.head.version)
@@ -216,20 +223,31 @@ async function backUp(
   const named = sequence === undefined ? targetAt(destination) : undefined
   const { hasLostGroup, planBackup } = await import('../../backup/plan-backup.js')
   const { fetchBackup } = await import('../../backup/fetch-backup.js')
+  const { existingAt, refuseToReplace } = await import('../../backup/replacement.js')
+  const existing = named && (await existingAt(settings, destination))
   signal.throwIfAborted()
   const plan = await new Promise<BackupPlan>((resolve, reject) => {
     const forget = whenAborted(signal, () => reject(signal.reason as Error))
     planBackup(settings, request).then(resolve, reject).finally(forget)
   })
   const { manifest, sources, unavailable } = plan
+  const staleIn = (heads: readonly BackupHead[]): BackupHead[] =>
+    heads.filter(({ group, epoch }) => epoch < (sources.get(group)!.epoch ?? 0))
+  const check = ({ heads, lost }: Fetched): void => {
+    const lacksData = lost.length > 0 || staleIn(heads).length > 0
+    const isEncrypted = settings.encryptTo !== undefined
+    if (existing !== undefined) refuseToReplace(destination, existing, { manifest, heads, lacksData, isEncrypted })
+  }
   let path = destination
   const targetFor = (head: BackupHead, mayLackValues: boolean): BackupTarget => {
     if (sequence === undefined) return named!
-    const content = contentOf(head, manifest, unavailable.length > 0 || mayLackValues)
+    // A file of `--group main` has the same kind of name as a whole one, which it must not push out of a schedule.
+    const lacksGroups = head.group === DEFAULT_GROUP && lackingGroups(manifest).length > 0
+    const content = contentOf(head, manifest, lacksGroups || mayLackValues || staleIn([head]).length > 0)
     path = pathBelow(destination, fileNameOf(head.group, { atMs, sequence, content }))
     return targetAt(path)
   }
-  const fetched = await fetchBackup(settings, plan, targetFor, destination === PIPE, signal).catch(
+  const fetched = await fetchBackup(settings, plan, targetFor, check, destination === PIPE, signal).catch(
     async (error: unknown) => {
       // The start of a file lists its groups, and a pipe cannot begin again.
       if (destination === PIPE || signal.aborted || !(await hasLostGroup(settings, plan))) throw error
@@ -244,12 +262,15 @@ async function backUp(
     note(`${bytesText(bytes)}, ${describe(heads, manifest)}`)
     warningsOf(heads, manifest).forEach(warn)
   } else show(settings, `${path}: ${bytesText(bytes)}, `, { file: path, bytes, ...lostField(lost) }, heads, manifest)
-  for (const { group, from, epoch } of heads)
-    if (epoch < (sources.get(group)!.epoch ?? 0))
-      warn(`group ${group}: ${from} is not a member any more, so the writes after epoch ${epoch} are missing`)
   reportMissing(lost)
   if (unavailable.length > 0)
     throw new ExitError(EXIT.incomplete, `${path} was written without ${unavailable.join(', ')}`)
+  const [stale] = staleIn(heads)
+  if (stale !== undefined)
+    throw new ExitError(
+      EXIT.incomplete,
+      `${path} lacks the writes of group ${stale.group} after epoch ${stale.epoch}, because ${stale.from} is not a member any more`,
+    )
   const { cluster } = heads[0]!
   if (lost.length === 0) return { cluster }
   // A server shows this message to callers who may not read the keys.

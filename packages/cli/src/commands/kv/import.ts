@@ -3,7 +3,10 @@ import { existsSync, statSync } from 'node:fs'
 import type { EtcdImport, EtcdSource } from '@coppice/etcd-api'
 import { parseHostPort } from '@coppice/protocol'
 import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
+import type { SecurityAnswer } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
+import { httpWayTo } from '../../base/ask-http.js'
+import { askServers } from '../../base/ask-servers.js'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
@@ -12,25 +15,32 @@ import { warn } from '../../base/warnings.js'
 import { fetchClientTrust } from '../../security/client-ca.js'
 
 const TIMEOUT_MS = 60_000
-const SOURCE_URL = /^(etcds?):\/\/(?:([^:@/]+):([^/]*)@)?([^@/?#]+)\/?$/
+const SOURCE_URL = /^(etcds?):\/\/(?:([^:@/]+)(?::([^/]*))?@)?([^@/?#]+)\/?$/
 
 interface ImportFlags {
   readonly from: string
   readonly fromCacert?: string
   readonly fromCert?: string
   readonly fromKey?: string
+  readonly fromPasswordFile?: string
   readonly passwords?: string
+  readonly allowOpen?: boolean
 }
 
 export function addImport(program: Command): void {
   program
     .command('import')
     .description('copy the keys, leases, users and roles of a running etcd cluster into an empty group')
-    .requiredOption('--from <url>', 'etcd://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], or etcds:// for TLS')
+    .requiredOption('--from <url>', 'etcd://[USER@]HOST:PORT[,HOST:PORT…], or etcds:// for TLS')
+    .option('--from-password-file <file>', "the first line is that user's password; - reads stdin")
     .option('--from-cacert <file>', "the CA of etcd's certificates; turns on TLS")
     .option('--from-cert <file>', 'a client certificate for etcd; turns on TLS')
     .option('--from-key <file>', 'the private key of that certificate')
     .option('--passwords <file>', "the passwords of etcd's users, as lines of the form USER:PASSWORD")
+    .option(
+      '--allow-open',
+      'import from an etcd with logins or client certificates, although this cluster is not secured',
+    )
     .addHelpText(
       'after',
       `
@@ -44,11 +54,16 @@ For an etcd on this host, without TLS: coppice import --from etcd://127.0.0.1:23
     )
     .action(async (flags: ImportFlags, command: Command) => {
       const settings = settingsFor(command)
+      if (flags.fromPasswordFile === '-' && flags.passwords === '-')
+        throw new ExitError(EXIT.usage, 'only one of --from-password-file and --passwords can read stdin')
       const source = await sourceOf(flags)
       const { importFromEtcd } = await import('@coppice/etcd-api')
       const passwords = flags.passwords === undefined ? new Map() : readPasswords(flags.passwords)
+      const beforeProtectedCopy = flags.allowOpen === true ? undefined : () => requireSecured(settings)
       const done = await withDb(settings, TIMEOUT_MS, (db) =>
-        withAdmin(settings, TIMEOUT_MS, ({ tokens }) => importFromEtcd(db.clerk, source, { tokens, passwords })),
+        withAdmin(settings, TIMEOUT_MS, ({ tokens }) =>
+          importFromEtcd(db.clerk, source, { tokens, passwords, beforeProtectedCopy }),
+        ),
       )
       const { keys, leases, sourceRevision, laterRevisions, revision } = done
       if (settings.output === 'json') printJson(done)
@@ -62,6 +77,17 @@ For an etcd on this host, without TLS: coppice import --from etcd://127.0.0.1:23
       note(`etcd wrote ${laterRevisions} more revisions during the import, which the copy does not have`)
       process.exitCode = EXIT.incomplete
     })
+}
+
+/** A cluster that is still being secured serves clients without a token, too. */
+async function requireSecured(settings: Settings): Promise<void> {
+  const { servers } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getConfig())
+  const { answers } = await askServers<SecurityAnswer>(servers, '/door', await httpWayTo(settings))
+  if (answers.length > 0 && answers.every(({ value }) => value.door === 'closed')) return
+  throw new ExitError(
+    EXIT.conditionNotMet,
+    'nothing was copied, because etcd protects its keys, and this cluster would show them to everybody. Run "coppice secure" first, or add --allow-open',
+  )
 }
 
 /** A password is everything after the first colon, including spaces. Errors do not repeat a line, which may be secret. */
@@ -130,13 +156,13 @@ function refuseFiles(path: string): void {
     EXIT.usage,
     '--from must be a running etcd, not a snapshot file or a data directory. The commands above start a temporary etcd and import from it. ' +
       'A data directory may lack the last writes unless its etcd has stopped cleanly. ' +
-      'With etcd 3.6, restore with etcdutl. If authentication was enabled, write etcd://root:PASSWORD@…',
+      'With etcd 3.6, restore with etcdutl. If authentication was enabled, write etcd://root@… and add --from-password-file',
   )
 }
 
-async function sourceOf({ from, fromCacert, fromCert, fromKey }: ImportFlags): Promise<EtcdSource> {
+async function sourceOf({ from, fromCacert, fromCert, fromKey, fromPasswordFile }: ImportFlags): Promise<EtcdSource> {
   refuseFiles(from.replace(/^file:\/\//, ''))
-  const [, scheme, name, password = '', hosts = ''] = SOURCE_URL.exec(from.trim()) ?? []
+  const [, scheme, name, password, hosts = ''] = SOURCE_URL.exec(from.trim()) ?? []
   const endpoints = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:2379`))
   // The URL may hold a password, so the error does not repeat it.
   if (scheme === undefined || endpoints.some((endpoint) => parseHostPort(endpoint) === undefined))
@@ -151,11 +177,15 @@ async function sourceOf({ from, fromCacert, fromCert, fromKey }: ImportFlags): P
   )
   await checkTlsFiles(ca, cert, key)
   const tls = scheme === 'etcds' || ca !== undefined || cert !== undefined ? { ca, cert, key } : undefined
-  return {
-    endpoints,
-    tls,
-    user: name === undefined ? undefined : { name: unescaped(name), password: unescaped(password) },
-  }
+  return { endpoints, tls, user: userOf(name, password, fromPasswordFile) }
+}
+
+/** `name` and `password` are parts of the URL. */
+function userOf(name?: string, password?: string, file?: string): EtcdSource['user'] {
+  if (name === undefined && file === undefined) return undefined
+  if (name === undefined || (password === undefined) === (file === undefined))
+    throw new ExitError(EXIT.usage, 'to log in, write --from etcd://USER@HOST:PORT and add --from-password-file FILE')
+  return { name: unescaped(name), password: file === undefined ? unescaped(password!) : readText(file).split('\n')[0]! }
 }
 
 async function checkTlsFiles(ca?: string, cert?: string, key?: string): Promise<void> {

@@ -1,6 +1,8 @@
 // coppice kv get: prints the value of a key, or the keys of a prefix with their values.
+import type { StoredValue } from '@coppice/mergeable'
+import { CompactedError } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import type { Db } from '@coppice/vkv'
+import type { Db, Page } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
@@ -87,21 +89,50 @@ async function printPrefix(reading: Reading, prefix: string, limit: number | und
   for await (const page of db.kv.bytes.range({ ...options, prefix, limit, at }).pages()) {
     more = page.more
     count += page.entries.length
-    const mergeables = await Promise.all(
-      page.entries.map(async ({ key }) => {
-        const name = showsViews ? textOf(key) : undefined
-        return name === undefined ? undefined : mergeableOf(db, name, options)
-      }),
-    )
-    for (const [i, { key, value, version }] of page.entries.entries()) {
-      const merged = mergeables[i]
-      const shown = merged && shownView(merged)
-      if (!json) print(`${shownName(key)}\t${shownName(shown === undefined ? value : Buffer.from(shown.text))}`)
+    const types = showsViews ? await typesIn(reading, page) : new Map<string, Mergeable>()
+    const lines: string[] = []
+    for (const { key, value, version } of page.entries) {
+      const merged = types.size === 0 ? undefined : types.get(nameOf(key))
+      const shown = merged && shownView({ ...merged, version, value: textOf(value)! })
+      if (!json) lines.push(`${shownName(key)}\t${shownName(shown === undefined ? value : Buffer.from(shown.text))}`)
       else if (merged === undefined) keys.push({ ...jsonField('key', key), ...jsonField('value', value), version })
-      else keys.push({ ...jsonField('key', key), value: shown!.view, type: merged.type, version: merged.version })
+      else keys.push({ ...jsonField('key', key), value: shown!.view, type: merged.type, version })
     }
+    if (lines.length > 0) print(lines.join('\n'))
   }
   if (json) printJson({ keys, more })
   else if (more) note('more keys follow; raise --limit to see them')
   if (count === 0) throw new ExitError(EXIT.notFound, `no key begins with ${JSON.stringify(prefix)}`)
+}
+
+type Mergeable = Pick<StoredValue, 'type' | 'typeVersion'>
+
+function nameOf(key: Uint8Array): string {
+  return Buffer.from(key).toString('latin1')
+}
+
+/** The types of the mergeable keys of a page. One request reads them from the key history, at the index of the page. */
+async function typesIn(
+  { db, options }: Reading,
+  { entries, index }: Page<{ readonly key: Uint8Array; readonly version: number }>,
+): Promise<Map<string, Mergeable>> {
+  const types = new Map<string, Mergeable>()
+  if (entries.length === 0) return types
+  const { recordsAt } = await import('@coppice/vkv/internal')
+  const range = { start: entries[0]!.key, through: entries.at(-1)!.key, keysOnly: true }
+  try {
+    for await (const records of recordsAt(db, index - 1, range, options))
+      for (const { key, mergeable } of records) if (mergeable !== undefined) types.set(nameOf(key), mergeable)
+  } catch (error) {
+    // A cluster that keeps no history can only be asked for each key.
+    if (!(error instanceof CompactedError)) throw error
+    await Promise.all(
+      entries.map(async ({ key, version }) => {
+        const name = textOf(key)
+        const stored = name === undefined ? undefined : await mergeableOf(db, name, options)
+        if (stored?.version === version) types.set(nameOf(key), stored)
+      }),
+    )
+  }
+  return types
 }

@@ -8,8 +8,6 @@ import { settingsFor, withDb } from '../../base/context.js'
 import { countOption, durationOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { exportTree } from '../../kv/export.js'
-import { importTree } from '../../kv/import.js'
 import { jsonField } from '../../kv/show.js'
 import { valueOfArgument, valueOfFile } from '../../kv/value-argument.js'
 import { addDu } from './kv-du.js'
@@ -18,13 +16,11 @@ import { addDiff, addHistory } from './kv-history.js'
 import { addCount, addLs } from './kv-ls.js'
 import { addMerge } from './kv-merge.js'
 import { addPurgeHistory } from './kv-purge-history.js'
+import { addExport, addImport, TRANSFER_TIMEOUT_MS } from './kv-transfer.js'
 import { addUndo } from './kv-undo.js'
 import { addWatch } from './kv-watch.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
-/** The timeout of an import or export, which is long enough to continue through a failover. */
-const TRANSFER_TIMEOUT_MS = 60_000
-const CONCURRENCY = 64
 
 export function addKv(program: Command): void {
   const kv = program.command('kv').description('read and write keys: get, put, del, ls, watch, history and more')
@@ -42,7 +38,8 @@ export function addKv(program: Command): void {
   addDiff(kv)
   addUndo(kv)
   addPurgeHistory(kv)
-  addTransfers(kv)
+  addImport(kv)
+  addExport(kv)
 }
 
 function addPut(kv: Command): void {
@@ -200,59 +197,6 @@ async function deletePrefix(settings: Settings, prefix: string, command: Command
   print(`deleted ${deleted} ${deleted === 1 ? 'key' : 'keys'}, version ${version}`)
   const undo = `kv undo ${shellOption('--prefix', prefix)} --to ${first - 1}${prefix.includes('*') ? ' --literal' : ''}`
   note(`to restore them: ${commandLike(command, undo, settings.group)}`)
-}
-
-function addTransfers(kv: Command): void {
-  const options = (command: Command): Command =>
-    command
-      .option('--prefix <text>', 'the text that precedes the file path in every key', '')
-      .option(
-        '--concurrency <n>',
-        'the number of files imported concurrently; an export writes files sequentially, which is faster',
-        countOption(1),
-        CONCURRENCY,
-      )
-  options(kv.command('import'))
-    .description('store every file of a directory under its relative path')
-    .argument('<dir>')
-    .option('--resume', 'skip files that are already stored with the same content')
-    .addHelpText(
-      'after',
-      `
-Symbolic links and special files are skipped and listed; modes and empty directories are not kept. Files above 16 MiB,
-or with a path longer than 1 KiB, are left out and listed at the end, and the exit code is 8. The import continues
-through failovers (--timeout, default 60s, applies to each file) and can be repeated. The digest covers paths and
-contents; an export of the same files prints the same digest.
-
-Example:
-  coppice kv import ./photos --prefix photos/`,
-    )
-    .action(async (dir: string, flags: { prefix: string; concurrency: number; resume?: boolean }, command: Command) => {
-      const settings = settingsFor(command)
-      const { prefix, concurrency, resume = false } = flags
-      const json = settings.output === 'json'
-      process.exitCode = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) =>
-        importTree(db, { dir, prefix, concurrency, resume, json }),
-      )
-    })
-  options(kv.command('export'))
-    .description('write every key as a file below a directory')
-    .argument('<dir>')
-    .addHelpText(
-      'after',
-      `
-A key that would lead outside the directory (through .., an absolute path or a symbolic link) is left out and listed,
-and the exit code is 8.
-
-Example:
-  coppice kv export ./restored --prefix photos/`,
-    )
-    .action(async (dir: string, flags: { prefix: string }, command: Command) => {
-      const settings = settingsFor(command)
-      const { prefix } = flags
-      const json = settings.output === 'json'
-      process.exitCode = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) => exportTree(db, { dir, prefix, json }))
-    })
 }
 
 function ttlOption(): Option {

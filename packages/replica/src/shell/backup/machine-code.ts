@@ -25,6 +25,7 @@ export function machineCodeRoute(
 ): Route {
   return {
     for: 'readers',
+    isForClusterAdmin: true,
     answer: async ({ response, who }) => {
       const refusal = await refusalOf(who)
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)

@@ -48,7 +48,7 @@ function isWrite(run: Run, bytes: Uint8Array): boolean {
  * @internal
  */
 export async function loadChanges(
-  stopped: StoppedStore,
+  stopped: { backup(): AsyncIterable<Uint8Array> },
   machine: StateMachine,
   from: Index,
   scratchDir?: string,

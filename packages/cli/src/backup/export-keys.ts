@@ -1,0 +1,33 @@
+// Reads the keys of one group from a backup, without a cluster.
+import { withKeysOfBackup } from '@coppice/server/internal/rebuild'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { codeInUse, loadMergeables } from '@coppice/server/internal/machines'
+import type { Settings } from '../base/settings.js'
+import type { Pages } from '../kv/export.js'
+import { withBackupToExamine } from './read-backups.js'
+import { reportMissing } from './report-missing.js'
+
+/** Without a selected group, the keys are those of the file's first group. Resolves with the exit code. */
+export async function exportFromBackup(
+  settings: Settings,
+  path: string,
+  prefix: string,
+  write: (pages: Pages) => Promise<number>,
+): Promise<number> {
+  const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
+  return withBackupToExamine(settings, path, async (file) => {
+    const group = settings.groupGiven === true ? settings.group : file.head.group
+    for await (const section of file.groups) {
+      if (section.head.group !== group) continue
+      if (codeInUse(section.settings.code, section.head.version) !== undefined)
+        throw new ExitError(EXIT.usage, `group ${group} has a user-defined state machine, and no keys`)
+      return withKeysOfBackup(section, Buffer.from(prefix), mergeables, async (pages, lost) => {
+        const code = await write(pages)
+        reportMissing(lost)
+        return lost.length === 0 ? code : EXIT.incomplete
+      })
+    }
+    const groups = file.manifest?.groups ?? [file.head.group]
+    throw new ExitError(EXIT.notFound, `${file.path} has no group ${group}; its groups are ${groups.join(', ')}`)
+  })
+}

@@ -1,0 +1,27 @@
+// A key with everything that an export needs to write it again elsewhere.
+import { copyOf, type BytesPort, type Index, type Millis } from '@coppice/protocol'
+import { KEY_MERGEABLE } from '../wire/replies/past-replies.js'
+import { KeyState, type Keys } from './history/key-state.js'
+
+/** @internal */
+export interface KeyRecord {
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+  /** The ttl that is left, or 0 if the key has expired. */
+  readonly ttlMs?: Millis | undefined
+  /** The session or etcd lease that the key is bound to. */
+  readonly session?: Index | undefined
+  readonly mergeable?: { readonly type: string; readonly typeVersion: number } | undefined
+}
+
+export function recordIn(store: Keys, handle: number, bytes: BytesPort): KeyRecord {
+  const key = copyOf(store.keys.keyOf(handle))
+  const { kind, expiry, session, type, typeVersion } = new KeyState().present(store, handle, key, 0, key.length)
+  return {
+    key,
+    value: copyOf(store.keys.valueOf(handle)),
+    ttlMs: expiry === 0 ? undefined : Math.max(0, expiry - store.elapsedMs),
+    session: session === 0 ? undefined : session,
+    mergeable: kind === KEY_MERGEABLE ? { type: bytes.utf8(type, 0, type.length), typeVersion } : undefined,
+  }
+}
