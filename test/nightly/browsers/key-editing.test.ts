@@ -181,7 +181,7 @@ describe.skipIf(BROWSER === undefined)('the key browser with a token for one pre
     const done = new AbortController()
     const waiting = [1, 2].map(() => db.lock('team/nightly', { signal: done.signal, wait: '5m' }))
     const page = await visit('locks')
-    const names = `${hostname()}:${process.pid}, ${hostname()}:${process.pid}`
+    const names = `${hostname()}/${process.pid}, ${hostname()}/${process.pid}`
     await shows(page, 'locks', `2: ${names}`)
     expect((await host.coppice(['locks'])).out).toContain(`(waiting: ${names})`)
     done.abort()

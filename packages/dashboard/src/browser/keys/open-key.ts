@@ -39,8 +39,9 @@ export function noteOf({ shown, theirs, earlier }: OpenKey): string {
   return shown.version === 0 ? `This key does not exist.${may('write') ? ' Saving a value creates it.' : ''}` : ''
 }
 
-export function factsOf({ head, shown, earlier }: OpenKey): [string, string][] {
+export function factsOf({ head, shown: edited, theirs, earlier }: OpenKey): [string, string][] {
   if (head === undefined || (earlier ?? head.version) === 0) return []
+  const shown = theirs ?? edited
   const facts: [string, string][] = [
     ['Version', String(shown?.version ?? '…')],
     ['Size', shown === undefined ? '…' : bytes(shown.size)],
