@@ -2,3 +2,5 @@
 export { readAsset, readStartPage, type Asset } from './assets.js'
 export type { KeyAction, KeyAnswers, Rights } from './browser/api/keys-api.js'
 export type { ClusterLook, ClusterUpdate } from './browser/api/cluster-api.js'
+export type { Listing } from './browser/api/locks-api.js'
+export type { DeadJobEntry, QueueEntry } from './browser/api/queues-api.js'

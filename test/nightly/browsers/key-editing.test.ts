@@ -176,6 +176,26 @@ describe.skipIf(BROWSER === undefined)('the key browser with a token for one pre
     await expect.poll(() => page.innerText('#key-panel')).not.toContain('a secret')
   })
 
+  test('shows the counts and the dead jobs of the queues that the token covers', async () => {
+    const [failing, waiting] = [db.queue('team/mail', { attempts: 1 }), db.queue('team/later')]
+    await db.queue('private').enqueue('hidden')
+    await waiting.enqueue('now')
+    for (const data of ['a', 'b']) await waiting.enqueue(data, { delay: '1h' })
+    await failing.enqueue('data', { id: 'welcome' })
+    const worker = failing.work(() => Promise.reject(new Error('<b>no such mailbox</b>')))
+    const page = await visit('queues')
+    await expect.poll(() => page.innerText('#dead-jobs')).toMatch(/welcome\s+1\s.*<b>no such mailbox<\/b>/)
+    await worker.close()
+    await shows(page, 'dead-jobs-title', 'Dead jobs of team/mail')
+    expect(await page.innerText('#queues tbody')).toMatch(
+      /^team\/later\s+1\s+\S+ m?s\s+2\s+0\s+0\s+team\/mail\s+0\s+0\s+0\s+1\s*$/,
+    )
+    await click(page, 'team/later')
+    await shows(page, 'dead-jobs', 'No job is dead')
+    expect((await page.request.get(`${origin}/page/queues/dead?queue=private`)).status()).toBe(403)
+    expect((await page.request.get(`${origin}/page/queues/dead`)).status()).toBe(400)
+  })
+
   test('shows who waits for a lock, as the command does', async () => {
     await using _held = await db.lock('team/nightly', { ttl: '5m' })
     const done = new AbortController()

@@ -82,7 +82,7 @@ test('the probes of the chart and of the image pass on a full disk', async () =>
     whyNotReady: async () => undefined,
   } as never
   const routes = new Map([...LIVE_ROUTES, ...readyRoutes(server, () => [server])])
-  const files = ['helm/coppice/templates/statefulset.yaml', 'alive.mjs']
+  const files = ['helm/coppice/templates/_pod.tpl', 'alive.mjs']
   const text = files.map((file) => readFileSync(new URL(`../../../deploy/${file}`, import.meta.url), 'utf8')).join()
   const paths = [...text.matchAll(/(?:httpGet: \{ path: '?|\$\{address\})(\/[\w?=&]+)/g)].map(([, path]) => path!)
   expect(paths).toHaveLength(4)

@@ -9,6 +9,7 @@ import { openKeyList } from './keys/key-list.js'
 import { openKeyPanel } from './keys/key-panel.js'
 import { addressOf, type Address } from './base/links.js'
 import { openLocks } from './lists/locks.js'
+import { openQueues } from './lists/queues.js'
 import { poller } from './base/requests.js'
 import { loadRights } from './base/rights.js'
 import { showServers, showServersUnknown } from './cluster/servers.js'
@@ -35,6 +36,7 @@ const TABS: Readonly<Record<string, Tab>> = {
     },
   },
   locks: { needs: 'store', open: openLocks },
+  queues: { needs: 'store', open: openQueues },
   work: { needs: 'machine', open: openWork },
   events: { open: openEvents },
 }

@@ -1,7 +1,8 @@
 // Answers the queries of the dashboard's key browser from this replica's own state, without a client.
 import type { KeyAnswers } from '@coppice/monitoring'
 import { setTimeout } from '@coppice/runtime'
-import { HttpError } from '@coppice/runtime/server'
+import type { ReadAs } from '@coppice/replica/server'
+import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
 import { childPages, type KeyPage } from '../client/kv/reads/children.js'
 import type { KeyVersion } from '../client/kv/reads/past.js'
 import { decodeKeySession } from '../core/native/key-session.js'
@@ -30,6 +31,14 @@ const SLASH = Uint8Array.of(0x2f)
 
 /** Runs a query with the caller's token. */
 export type Read = (query: Uint8Array) => Promise<Uint8Array>
+
+export function readerOf(readAs: ReadAs, who: CallerCredentials): Read {
+  return async (query) => {
+    const answer = await readAs(who, query)
+    if ('status' in answer) throw new HttpError(answer.status, answer.words)
+    return answer
+  }
+}
 
 export async function head(read: Read, key: Uint8Array, mayListSessions: boolean): Promise<KeyAnswers['head']> {
   const found = decodeEntryReply(await read(encodeEntrySession(key)))

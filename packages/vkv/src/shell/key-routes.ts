@@ -15,7 +15,7 @@ import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { HttpError } from '@coppice/runtime/server'
 import { isServer, showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { Db } from '../client/db.js'
-import { earlier, head, history, list, valueOf, type Read } from './key-queries.js'
+import { earlier, head, history, list, readerOf, valueOf, type Read } from './key-queries.js'
 
 const TIMEOUT_MS = 30_000
 /** A member that was paused may execute its copy of a change much later. */
@@ -32,9 +32,7 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
     return async (bytes) => {
       // Ends a search of the history.
       if (hasLeft) throw new HttpError(503, 'the caller has left')
-      const answer = await readAs(who, bytes)
-      if ('status' in answer) throw new HttpError(answer.status, answer.words)
-      return answer
+      return readerOf(readAs, who)(bytes)
     }
   }
   const query = async (call: Call): Promise<KeyAnswers[keyof KeyAnswers]> => {

@@ -2,7 +2,6 @@
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { sendJson, type Route } from '@coppice/monitoring'
 import { nodeText } from '@coppice/runtime'
-import { HttpError } from '@coppice/runtime/server'
 import { queueOfSemaphore, readLocks, waitersOf } from '../client/locks/list-locks.js'
 import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'
@@ -10,11 +9,11 @@ import { decodeLock } from '../core/store/locks/lock-record.js'
 import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries/queries.js'
 import { decodeRangeReply, type RangeEntry } from '../core/wire/replies/replies.js'
 import { leaseOfSession } from '../core/etcd/lease-text.js'
+import { readerOf, type Read } from './key-queries.js'
 
 /** Maximum number of entries in a response, which is meant for people to read. */
 const MOST = 100
 
-type Read = (query: Uint8Array) => Promise<Uint8Array>
 /** A fencing token is the index of the entry that granted the lock, so the age of that entry is the age of the hold. */
 type AgeOf = GroupAccess['entryAge']
 
@@ -26,12 +25,7 @@ export function shownTables(readAs: ReadAs, ageOf: AgeOf): ReadonlyMap<string, R
   const route = (list: (read: Read, parameters: URLSearchParams) => Promise<object>): Route => ({
     for: 'readers',
     answer: async ({ response, url, who }) => {
-      const read: Read = async (query) => {
-        const answer = await readAs(who, query)
-        if ('status' in answer) throw new HttpError(answer.status, answer.words)
-        return answer
-      }
-      sendJson(response, await list(read, url.searchParams))
+      sendJson(response, await list(readerOf(readAs, who), url.searchParams))
     },
   })
   return new Map([

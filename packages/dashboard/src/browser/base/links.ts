@@ -2,7 +2,7 @@
 // browser's history needs no help.
 import { hexOf } from './value-text.js'
 
-const VIEWS = ['cluster', 'keys', 'key', 'new-key', 'locks', 'work', 'events'] as const
+const VIEWS = ['cluster', 'keys', 'key', 'new-key', 'locks', 'queues', 'work', 'events'] as const
 
 export interface Address {
   readonly view: (typeof VIEWS)[number]

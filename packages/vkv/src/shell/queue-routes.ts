@@ -1,0 +1,54 @@
+// The HTTP routes from which the dashboard gets the counts of queues and their dead jobs. They run with the caller's token.
+import { sendJson, type DeadJobEntry, type Listing, type QueueEntry, type Route } from '@coppice/monitoring'
+import type { ReadAs } from '@coppice/replica/server'
+import { HttpError } from '@coppice/runtime/server'
+import { MAX_QUEUE_NAME_BYTES } from '../core/wire/queues/job-names.js'
+import { decodeDeadJobs, decodeQueues, encodeQueueQuery } from '../core/wire/queues/queue-queries.js'
+import { QUERY_DEAD_JOBS, QUERY_QUEUES } from '../core/wire/queues/queue-queries.js'
+import { readerOf, type Read } from './key-queries.js'
+
+/** The maximum number of entries in a response, which is meant for people to read. */
+const MAX_ENTRIES = 100
+
+/** `/queues?prefix=TEXT` lists queues, and `/queues/dead?queue=NAME` the dead jobs of one, without their payloads. */
+export function queueRoutes(readAs: ReadAs): ReadonlyMap<string, Route> {
+  const route = (parameter: string, list: (read: Read, name: Uint8Array) => Promise<object>): Route => ({
+    for: 'readers',
+    answer: async ({ response, url, who }) => {
+      const name = Buffer.from(url.searchParams.get(parameter) ?? '')
+      if (name.length > MAX_QUEUE_NAME_BYTES || name.includes(0) || (parameter === 'queue' && name.length === 0))
+        throw new HttpError(400, `${parameter} must have at most ${MAX_QUEUE_NAME_BYTES} bytes, and name a queue`)
+      sendJson(response, await list(readerOf(readAs, who), name))
+    },
+  })
+  return new Map([
+    ['/queues', route('prefix', queues)],
+    ['/queues/dead', route('queue', deadJobs)],
+  ])
+}
+
+async function queues(read: Read, prefix: Uint8Array): Promise<Listing<QueueEntry>> {
+  const entries: QueueEntry[] = []
+  for (let after: Uint8Array = new Uint8Array(); ;) {
+    const page = decodeQueues(await read(encodeQueueQuery(QUERY_QUEUES, prefix, false, after)))
+    entries.push(...page.queues.map((queue) => ({ ...queue, name: textOf(queue.name) })))
+    if (!page.more || entries.length > MAX_ENTRIES) return listingOf(entries)
+    after = page.queues.at(-1)!.name
+  }
+}
+
+async function deadJobs(read: Read, queue: Uint8Array): Promise<Listing<DeadJobEntry>> {
+  const entries: DeadJobEntry[] = []
+  for (let cursor: Uint8Array = new Uint8Array(); ;) {
+    const page = decodeDeadJobs(await read(encodeQueueQuery(QUERY_DEAD_JOBS, queue, false, cursor)))
+    entries.push(...page.map(({ id, attempt, error }) => ({ id: textOf(id), attempts: attempt, error: textOf(error) })))
+    if (page.length === 0 || entries.length > MAX_ENTRIES) return listingOf(entries)
+    cursor = page.at(-1)!.cursor
+  }
+}
+
+function listingOf<Entry>(entries: readonly Entry[]): Listing<Entry> {
+  return { entries: entries.slice(0, MAX_ENTRIES), more: entries.length > MAX_ENTRIES }
+}
+
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
