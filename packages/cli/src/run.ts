@@ -5,11 +5,17 @@ import { checkArguments, withArgumentsOnOneLine } from './base/arguments.js'
 import { isJsonWanted, note, paint } from './base/output.js'
 import { holdWarnings, takeWarnings, warn } from './base/warnings.js'
 import { refuseDoubts } from './convention/doubts.js'
+import { hintsFor } from './convention/hints.js'
 import { applyConvention } from './convention/index.js'
 import { readLine } from './convention/line.js'
 import { withPrefixAsOption } from './convention/prefix.js'
 import { COMMAND_LOADERS, commandNameIn } from './lazy-commands.js'
 import { rootCommand } from './root-command.js'
+
+/** The errors of a line that may have been typed as for another program. */
+const MISSPELLINGS = ['unknownCommand', 'unknownOption', 'excessArguments', 'missingArgument', 'invalidArgument'].map(
+  (code) => `commander.${code}`,
+)
 
 /** Runs the command; resolves with its exit code. */
 export async function run(argv: readonly string[]): Promise<number> {
@@ -33,8 +39,7 @@ export async function run(argv: readonly string[]): Promise<number> {
     const warnings = takeWarnings()
     if (error instanceof CommanderError) {
       if (error.exitCode === 0) return EXIT.ok
-      // A command without its subcommand has printed its help.
-      if (error.code !== 'commander.help') await suggest(argv.slice(2))
+      if (MISSPELLINGS.includes(error.code)) for (const hint of hintsFor(program.args)) note(hint)
       return EXIT.usage
     }
     const message = withArgumentsOnOneLine(messageOf(error), argv)
@@ -42,16 +47,6 @@ export async function run(argv: readonly string[]): Promise<number> {
     sendResult({ failure: messageOf(error) })
     return exitCodeOf(error)
   }
-}
-
-/** Follows commander's error with the command that the user probably meant. */
-async function suggest(args: readonly string[]): Promise<void> {
-  const [{ suggestionFor }, { buildProgram }] = await Promise.all([
-    import('./convention/suggest.js'),
-    import('./program.js'),
-  ])
-  const suggestion = suggestionFor(buildProgram(), args)
-  if (suggestion !== undefined) note(`try: ${suggestion}`)
 }
 
 /**

@@ -18,6 +18,7 @@ const SERVING = ['server', 'dev', 'init', 'join', 'run']
 /** Code that only certain commands reach, although their modules do not import it. */
 const REACHED_BY: Record<string, string[]> = {
   'cli/src/convention/doubts.ts': ['locks'],
+  'cli/src/convention/hints.ts': ['kv'],
   'cli/src/convention/prefix.ts': ['kv', 'locks'],
   'cli/src/convention/synonyms.ts': ['kv', 'group', 'init', 'recover'],
   'server/src/backup/backup-file.ts': ['backup'],

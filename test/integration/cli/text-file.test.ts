@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import { parseJsonText, textOfFile } from '../../../packages/cli/src/base/text-file.js'
+import { linesOf, parseJsonText, textOfFile } from '../../../packages/cli/src/base/text-file.js'
 
 const TEXT = '{ "group": "höhe", "note": "№ 7 // no comment" }\n'
 const utf16be = (text: string): Buffer => Buffer.from(text, 'utf16le').swap16()
@@ -15,35 +15,44 @@ test.each([
   ['a mark', Buffer.from(`\ufeff${TEXT}`)],
   ['UTF-16 as Windows saves it', Buffer.from(`\ufeff${TEXT}`, 'utf16le')],
   ['UTF-16, the other way round', utf16be(`\ufeff${TEXT}`)],
-  ['UTF-16 without a mark', Buffer.from(TEXT, 'utf16le')],
   ['lines of Windows', Buffer.from(TEXT.replace('\n', '\r\n'))],
 ])('a file in %s gives the same text', (_how, bytes) => {
   expect(textOfFile(bytes, 'f')).toBe(TEXT)
 })
 
-test.each(['fffe00007b000000', '0000feff0000007b', '7b000000'])('a file in UTF-32 (%s) is refused by name', (hex) => {
-  expect(() => textOfFile(Buffer.from(hex, 'hex'), 'f')).toThrow('f is UTF-32')
+test.each(['fffe00007b000000', '0000feff0000007b', '7b000000', '7b007d00'])(
+  'a file in UTF-32, or in UTF-16 without a mark (%s), is refused',
+  (hex) => expect(() => textOfFile(Buffer.from(hex, 'hex'), 'f')).toThrow('f is not UTF-8 on line 1; save it as UTF-8'),
+)
+
+test('a file in a legacy code page is refused with the line', () => {
+  const bytes = Buffer.from('{\n  "zone": "Köln"\n}', 'latin1')
+  expect(() => textOfFile(bytes, 'f.json')).toThrow('f.json is not UTF-8 on line 2; save it as UTF-8')
+  expect(() => textOfFile(Buffer.from('\naé').subarray(0, 3), 'f')).toThrow('f is not UTF-8 on line 2')
 })
 
-test('a file in a legacy code page is refused with the position', () => {
-  const bytes = Buffer.from('{\n  "zone": "Köln"\n}', 'latin1')
-  expect(() => textOfFile(bytes, 'f.json')).toThrow(
-    'f.json is not UTF-8: byte 0xF6 at line 2, column 13; save it as UTF-8',
-  )
-  expect(() => textOfFile(Buffer.from('café au lait', 'latin1'), 'f')).toThrow('byte 0xE9 at line 1, column 4')
-  expect(() => textOfFile(Buffer.from('aé').subarray(0, 2), 'f')).toThrow(
-    'f is not UTF-8: it ends in the middle of a character',
-  )
+test('the lines of a file do not depend on where its parts end', async () => {
+  const read = async (bytes: Buffer, at: number): Promise<string[]> => {
+    const lines = []
+    for await (const line of linesOf([bytes.subarray(0, at), bytes.subarray(at)], 'f')) lines.push(line)
+    return lines
+  }
+  const good = Buffer.from('aö\n😀\nb')
+  for (let at = 2; at <= good.length; at++) {
+    expect(await read(good, at)).toEqual(['aö', '😀', 'b'])
+    await expect(read(Buffer.concat([good, Buffer.of(0xf6, 0x20)]), at)).rejects.toThrow('on line 3')
+  }
 })
 
 test.each([
-  ['{\n  // mine\n  "a": 1 }', 'line 2, column 3: JSON does not allow comments (//)'],
-  ['{ "a": "//", /* b */ "b": 1 }', 'line 1, column 14: JSON does not allow comments (/*)'],
-  ['# mine\n{}', 'line 1, column 1: JSON does not allow comments (#)'],
-  ['{ "a": [1, 2,\n] }', 'line 1, column 13: JSON does not allow a comma before a closing bracket'],
-  ["{ 'a': 1 }", "line 1, column 3: ' is not a valid quotation mark"],
-  ['{ “a”: 1 }', 'line 1, column 3: “ is not a valid quotation mark'],
-  ['{ "a": "don\'t }', 'line 1, column 8: a string has no closing quotation mark'],
+  ['{\n  // mine\n  "a": 1 }', 'line 2, column 3: "/" is not expected there'],
+  ['{ "a": "//", /* b */ "b": 1 }', 'line 1, column 14: "/"'],
+  ['# mine\n{}', 'line 1, column 1: "#"'],
+  ['{ "a": [1, 2,\n] }', 'line 2, column 1: "]"'],
+  ["{ 'a': 1 }", `line 1, column 3: "'"`],
+  ['{ “a”: 1 }', 'line 1, column 3: "“"'],
+  ['{ "a": "don\'t }', 'line 1, column 16: the text ends too early'],
+  ['{ "a": "b }\n', 'line 1, column 12: "\\n"'],
   ['{\n  "timeout":}', 'line 2, column 13: "}" is not expected there'],
   ['```json\n{}\n```', 'line 1, column 1: "`" is not expected there'],
 ])('the error for the JSON text %j says what is wrong and where', (text, problem) => {
@@ -62,5 +71,5 @@ test('a settings file from other editors is read, or refused by name', () => {
   writeFileSync(file, Buffer.from('\ufeff{ "zone": "Köln" }', 'utf16le'))
   expect(settingsOf({}, {}, dir).zone).toBe('Köln')
   writeFileSync(file, Buffer.from('{ "zone": "Köln" }', 'latin1'))
-  expect(() => settingsOf({}, {}, dir)).toThrow('./coppice.json is not UTF-8: byte 0xF6 at line 1, column 13')
+  expect(() => settingsOf({}, {}, dir)).toThrow('./coppice.json is not UTF-8 on line 1')
 })

@@ -1,5 +1,5 @@
-// Everyday tasks, typed as a user of etcdctl or consul would guess them. Each one works, or its error prints a command
-// that does. A task is judged by its effect.
+// Everyday tasks, typed as a user of etcdctl or consul would guess them. Each one works, or its error names a command
+// or flag that does. A task is judged by its effect.
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -32,38 +32,42 @@ function shell(line: string, settings: Record<string, string> = {}): Promise<Ran
   return endOf(child)
 }
 
-/** Types a command, and then the one that its error suggests, if any. Returns the output. */
-async function guess(args: string): Promise<string> {
+/** Types a command. If `meant` is given, the command must fail with hints that name its words, and `meant` is typed next. */
+async function guess(args: string, meant?: string): Promise<string> {
   const first = await shell(`coppice ${args}`)
-  const suggested = /^try: (coppice .*)$/m.exec(first.err)?.[1]
-  const { code, out, err } = first.code === 2 && suggested !== undefined ? await shell(suggested) : first
+  if (meant !== undefined) {
+    const hints = first.err.match(/(?<=^try: coppice |^in place of \S+ write ).*/gm) ?? []
+    expect([first.code, hints.length > 0], first.err).toEqual([2, true])
+    for (const word of hints.join(' ').match(/(?<!\S)[a-z-]+(?!\S)/g)!) expect(meant.split(' ')).toContain(word)
+  }
+  const { code, out, err } = meant === undefined ? first : await shell(`coppice ${meant}`)
   expect(code, err).toBe(0)
   return out
 }
 
 describe('a guess', () => {
   test.each([
-    ['get app/a', /^one$/],
-    ['get app/ --prefix', /^app\/a\tone\napp\/b\ttwo\\(n|x0a)lines\n$/],
-    ['kv get -recurse app/', /^app\/a\tone\napp\/b\t/],
-    ['get --prefix --keys-only app/', /^app\/a\napp\/b\n$/],
-    ['kv list --prefix app/', /^app\/a\napp\/b\n$/],
-    ['get app/ --prefix --count-only -w json', /^\{"count":2\}\n$/],
-    ['member list', /r\d .*primary/],
-    ['endpoint health', /./],
-    ['version', /^\d+\.\d+\.\d+\n$/],
-  ])('%s prints what was asked for', async (args, output) => {
-    expect(await guess(args)).toMatch(output)
+    ['get app/a', 'kv get app/a', /^one$/],
+    ['get app/ --prefix', 'kv get app/ --prefix', /^app\/a\tone\napp\/b\ttwo\\(n|x0a)lines\n$/],
+    ['kv get -recurse app/', 'kv get --prefix app/', /^app\/a\tone\napp\/b\t/],
+    ['get --prefix --keys-only app/', 'kv ls app/', /^app\/a\napp\/b\n$/],
+    ['kv list --prefix app/', undefined, /^app\/a\napp\/b\n$/],
+    ['get app/ --prefix --count-only -w json', 'kv count app/ -o json', /^\{"count":2\}\n$/],
+    ['member list', 'status', /r\d .*primary/],
+    ['endpoint health', 'status --check', /./],
+    ['version', undefined, /^\d+\.\d+\.\d+\n$/],
+  ])('%s prints what was asked for', async (args, meant, output) => {
+    expect(await guess(args, meant)).toMatch(output)
   })
 
   test('put writes a key', async () => {
-    await guess(`put greeting "it's me"`)
+    await guess(`put greeting "it's me"`, `kv put greeting "it's me"`)
     expect(await db.kv.get('greeting')).toBe("it's me")
   })
 
   test('kv put -cas writes only over the given version', async () => {
     const { version } = await db.kv.put('cas', 'old')
-    await guess(`kv put -cas -modify-index=${version} cas new`)
+    await guess(`kv put -cas -modify-index=${version} cas new`, `kv put cas new --if-version ${version}`)
     expect(await db.kv.get('cas')).toBe('new')
   })
 
@@ -75,14 +79,14 @@ describe('a guess', () => {
 
   test('del --prefix deletes only the keys of the prefix', async () => {
     await Promise.all(['tmp/1', 'tmp/2', 'tmq'].map((key) => db.kv.put(key, 'x')))
-    await guess('del tmp/ --prefix')
+    await guess('del tmp/ --prefix', 'kv del tmp/ --prefix')
     expect([await db.kv.count({ prefix: 'tmp/' }), await db.kv.get('tmq')]).toEqual([0, 'x'])
   })
 
   test('get --rev reads a past version', async () => {
     const { version } = await db.kv.put('revised', 'old')
     await db.kv.put('revised', 'new')
-    expect(await guess(`get revised --rev=${version}`)).toBe('old')
+    expect(await guess(`get revised --rev=${version}`, `kv get revised --at ${version}`)).toBe('old')
   })
 
   test('kv get --at reads the value at a timestamp', async () => {
@@ -105,8 +109,8 @@ describe('a guess', () => {
   })
 
   test('snapshot save writes a backup, and snapshot status describes it', async () => {
-    await guess('snapshot save monday.db')
-    expect(await guess('snapshot status monday.db -w json')).toContain('"main"')
+    await guess('snapshot save monday.db', 'backup monday.db')
+    expect(await guess('snapshot status monday.db -w json', 'backup inspect monday.db -o json')).toContain('"main"')
   })
 
   test('backup list lists backups, and writes no file', async () => {
@@ -116,11 +120,11 @@ describe('a guess', () => {
     expect(readdirSync(cwd)).toEqual(before)
   })
 
-  test('lease list shows a session, and lease revoke deletes its keys', async () => {
+  test('lease list shows a session, and session destroy deletes its keys', async () => {
     const session = await db.session({ name: 'worker' })
     await db.kv.put('bound', 'x', { session })
-    expect(await guess('lease list')).toContain('worker')
-    await guess(`lease revoke ${session.id}`)
+    expect(await guess('lease list', 'session ls')).toContain('worker')
+    await guess(`session destroy ${session.id}`, `session revoke ${session.id}`)
     expect(await db.kv.get('bound')).toBeUndefined()
   })
 
@@ -130,22 +134,25 @@ describe('a guess', () => {
     const body = JSON.stringify({ ID: String(BigInt(`0x${lease}`)), TTL: 300 })
     const granted = await fetch(`http://${cluster.replicas[0]!.address}/v3/lease/grant`, { method: 'POST', body })
     expect(granted.status).toBe(200)
-    await guess(`lease revoke ${lease}`)
+    await guess(`lease revoke ${lease}`, `session revoke --lease ${lease}`)
     const names = []
     for await (const { name } of db.sessions()) names.push(name)
     expect(names).toEqual(['bystander'])
   })
 
-  test('kv put with @FILE stores the word, and names the flag for a file', async () => {
-    expect((await shell('touch data && coppice kv put at @data')).err).toContain('use --file')
-    expect(await db.kv.get('at')).toBe('@data')
+  test('kv put with @FILE stores nothing, and says how to store the file', async () => {
+    expect(await shell('touch data && coppice kv put at @data')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('stdin'),
+    })
+    expect(await db.kv.has('at')).toBe(false)
   })
 
   test('lock --wait 0s runs the job if the lock is free, and only then', async () => {
     const lock = await db.lock('cron')
     expect((await shell('coppice lock cron --wait 0s -- touch ran')).code).toBe(4)
     expect(existsSync(join(cwd, 'ran'))).toBe(false)
-    expect(await guess('lock list')).toContain('cron')
+    expect(await guess('lock list', 'locks')).toContain('cron')
     await lock.release()
     await guess('lock cron --wait 0s -- touch ran')
     expect(existsSync(join(cwd, 'ran'))).toBe(true)

@@ -157,7 +157,7 @@ test('undo prints its plan, restores a deleted prefix, and changes nothing when 
   expect(plan).toMatchObject({ code: 0, out: expect.stringContaining('restore 4, revert 1, delete 1') })
   expect(plan.err).toBe('')
   const tooEarly = await coppice(['kv', 'undo', '--prefix', 'undo/', '--to', '10d', '--dry-run'])
-  expect(tooEarly).toMatchObject({ code: 0, err: expect.stringContaining('--to is before the first write') })
+  expect(tooEarly).toMatchObject({ code: 2, err: expect.stringContaining('--to is before the first write') })
   expect((await coppice(undo)).code).toBe(2)
   expect((await coppice(['kv', 'diff', 'undo/', '--from', String(before)])).out).toContain('~ undo/a "1" → "other"')
   expect(await coppice([...undo, '--yes'])).toMatchObject({ code: 0, out: expect.stringContaining('reverted 6 keys') })

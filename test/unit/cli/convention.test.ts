@@ -3,10 +3,9 @@ import type { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
 import { refuseDoubts } from '../../../packages/cli/src/convention/doubts.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import { FOREIGN_COMMANDS } from '../../../packages/cli/src/convention/foreign.js'
+import { COMMAND_HINTS, FLAG_HINTS, hintsFor } from '../../../packages/cli/src/convention/hints.js'
 import { pathOf, readLine } from '../../../packages/cli/src/convention/line.js'
 import { withPrefixAsOption } from '../../../packages/cli/src/convention/prefix.js'
-import { suggestionFor } from '../../../packages/cli/src/convention/suggest.js'
 import { momentOption } from '../../../packages/cli/src/kv/moment.js'
 import { buildProgram } from '../../../packages/cli/src/program.js'
 
@@ -183,8 +182,8 @@ test.each([
   'get a --user ann:hunter2',
   'get a --password hunter2',
   'get a --endpoints http://ann:hunter2@a:1',
-])('the suggestion for "%s" does not repeat the password', (typed) => {
-  expect(suggestionFor(program, typed.split(' '))).toMatch(/^(coppice|etcdctl) (?!.*hunter2)/)
+])('the hint for "%s" does not repeat the password', (typed) => {
+  expect(hintsFor(typed.split(' ')).join()).toMatch(/^try: (coppice|etcdctl) (?!.*hunter2)/)
 })
 
 test.each(['--user=ann:hunter2', '--password=hunter2', '-uann:hunter2', '-token=hunter2'])(
@@ -206,57 +205,49 @@ test('the help has a section for every command, and begins with the everyday one
 })
 
 test.each([
-  ['get a', 'kv get a'],
-  ['--data d put a b', 'kv put a b --data d'],
-  ["put a it's", "kv put a 'it'\\''s'"],
-  ['get a/ --prefix --keys-only', 'kv ls a/ --prefix'],
-  ['get --prefix --keys-only a/', 'kv ls a/ --prefix'],
-  ['get --prefix a/ --count-only -w json', 'kv count --prefix a/ --output json'],
-  ['get a --rev=7 --print-value-only', 'kv get a --at 7'],
-  ['watch a/ --prefix --rev 7', 'kv watch a/ --prefix --from 7'],
-  ['--endpoints=http://a:1,http://b:2 get a', 'kv get a --config a:1,b:2'],
-  ['kv get -recurse', "kv get --prefix ''"],
-  ['kv get -recurse a/', 'kv get a/ --prefix'],
-  ['kv delete -recurse a/', 'kv delete a/ --prefix'],
-  ['kv put -cas -modify-index=7 a b', 'kv put a b --if-version 7'],
-  ['kv set a b -ttl 5s', 'kv put a b --ttl 5s'],
-  ['get a --token cop_secret', 'kv get a'],
-  ['endpoint status --cluster -w table', 'status --output table'],
-  ['status -w json', 'status --output json'],
-  ['member remove r3', 'host remove r3'],
-  ['snapshot save a.db', 'backup a.db'],
-  ['backup create a.db', 'backup a.db'],
-  ['lease grant 60', 'kv put KEY VALUE --ttl DURATION'],
-  ['lock list', 'locks'],
-  ['agent -dev', 'dev'],
-  ['get a c', 'kv ls --start=a --end=c'],
-  ['lock a --ttl 5s', 'lock a --ttl 5s -- COMMAND'],
-  ['lock a --ttl 5s sh -c job', 'lock a --ttl 5s -- sh -c job'],
-  ['get a --from-key --keys-only', 'kv ls --start a'],
-  ['del a --from-key', 'kv del --help'],
-  ['kv put -cas a b', 'kv put a b --if-absent'],
-  ['lease revoke 17', 'session revoke 17'],
-  ['lease revoke 0000000000000017', 'session revoke --lease 0000000000000017'],
-  ['session revoke 0000000000abc123', 'session revoke --lease 0000000000abc123'],
-  ['del a --prev-kv', 'kv del --help'],
-])('the error for "%s" suggests "%s"', (typed, meant) => {
-  expect(suggestionFor(program, typed.split(' '))).toBe(`coppice ${meant}`)
+  ['get a', 'coppice kv get KEY'],
+  ['put a b', 'coppice kv put KEY VALUE'],
+  ['get a/ --prefix --keys-only', 'coppice kv ls PREFIX'],
+  ['get --prefix a/ --count-only', 'coppice kv count PREFIX'],
+  ['get a c', 'coppice kv ls --start KEY --end KEY'],
+  ['endpoint status --cluster', 'coppice status'],
+  ['endpoint health', 'coppice status --check'],
+  ['member list', 'coppice status'],
+  ['member remove r3', 'coppice host remove ID'],
+  ['snapshot save a.db', 'coppice backup FILE'],
+  ['backup create a.db', 'coppice backup FILE'],
+  ['lease grant 60', 'coppice kv put KEY VALUE --ttl DURATION'],
+  ['lease revoke 0000000000000017', 'coppice session revoke --lease ID'],
+  ['session revoke 0000000000abc123', 'coppice session revoke --lease ID'],
+  ['lock list', 'coppice locks'],
+  ['lock a sh -c job', 'coppice lock NAME -- COMMAND'],
+  ['agent -dev', 'coppice dev'],
+  ['compact 5', 'etcdctl --endpoints REPLICA …'],
+  ['auth status', 'etcdctl --endpoints REPLICA …'],
+])('the error for "%s" names "%s"', (typed, meant) => {
+  expect(hintsFor(typed.split(' '))).toEqual([`try: ${meant}`])
 })
 
-test.each(['frobnicate', 'kv get a b c', 'kv put a b --ttl soon', 'kv', 'kv del -recurse', 'settle a'])(
-  'the error for "%s" suggests nothing',
-  (typed) => expect(suggestionFor(program, typed.split(' '))).toBeUndefined(),
+test('the error for a flag of etcdctl or consul names the corresponding one', () => {
+  expect(hintsFor(['kv', 'get', '-recurse', 'a/'])).toEqual(['in place of -recurse, write --prefix PREFIX'])
+  expect(hintsFor(['--endpoints=http://a:1', 'get', 'a'])).toEqual([
+    'try: coppice kv get KEY',
+    'in place of --endpoints, write --config HOST:PORT',
+  ])
+})
+
+test.each(['frobnicate', 'kv get a b c', 'kv put a b --ttl soon', 'kv', 'settle a', 'elect a -x -- job --rev'])(
+  'the error for "%s" has no hint',
+  (typed) => expect(hintsFor(typed.split(' '))).toEqual([]),
 )
 
-test.each(['compact 5', 'defrag', 'role list', 'auth status'])('the error for "%s" refers to etcdctl', (typed) => {
-  expect(suggestionFor(program, typed.split(' '))).toBe(`etcdctl --endpoints REPLICA ${typed}`)
-})
-
-test('every translation names a command and flags that exist', () => {
-  for (const [, meant] of FOREIGN_COMMANDS) {
+test('every hint names a command and flags that exist', () => {
+  for (const [, meant] of COMMAND_HINTS) {
     const { command, unknownOptions } = readLine(program, meant.split(' '))
     expect([command === program, unknownOptions], meant).toEqual([false, []])
   }
+  const flags = [program, ...commands].flatMap(({ options }) => options.map(({ long }) => long))
+  for (const [, meant] of FLAG_HINTS) expect(flags).toContain(meant.split(' ')[0])
 })
 
 test.each([

@@ -6,6 +6,7 @@ import { loadMergeables } from '@coppice/server/internal/machines'
 import { restoreDirectory, type GroupSource, type RestoredGroup } from '@coppice/server/internal/rebuild'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
+import { missingGroups } from './omissions.js'
 import type { OpenedBackup } from './open-backup.js'
 import { withBackups } from './read-backups.js'
 import { reportMissing } from './report-missing.js'
@@ -64,6 +65,8 @@ export async function restoreFiles(
   for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))
     if (restored.every((each) => each.group !== omitted.group))
       note(`group ${omitted.group} is not restored, because it is not in the file: ${omitted.reason}`)
+  const missing = files.flatMap(({ manifest }) => missingGroups(manifest))
+  if (missing.some((name) => restored.every((each) => each.group !== name))) process.exitCode = EXIT.incomplete
   reportMissing(lostIn(restored))
   for (const { group, loss } of restored) if (loss.dropsHistory) note(describeDroppedHistory(group))
   return restored

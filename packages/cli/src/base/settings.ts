@@ -9,7 +9,7 @@ import { durationSchema, listOf, textSchema } from '../settings/values.js'
 import { chooseCluster, DEFAULT_DATA_DIR, type Actor, type Cluster } from './cluster-choice.js'
 import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
-import { parseJsonText, readBytes, textOfFile } from './text-file.js'
+import { parseJsonText, readText } from './text-file.js'
 import { MAX_TOKEN_CHARS, readToken } from './token-file.js'
 
 export const SETTINGS_FILE = 'coppice.json'
@@ -163,7 +163,7 @@ function valueIn(env: NodeJS.ProcessEnv, variable: string): string | undefined {
 
 function readFile(path: string): unknown {
   const name = `./${SETTINGS_FILE}`
-  return existsSync(path) ? parseJsonText(textOfFile(readBytes(path), name), name) : {}
+  return existsSync(path) ? parseJsonText(readText(path, name), name) : {}
 }
 
 function check(value: unknown, source: string, nameOf: (field: string) => string) {

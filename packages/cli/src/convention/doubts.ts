@@ -64,6 +64,8 @@ function subcommandIn({ command, operands }: Line): string | undefined {
   const word = operands[0]?.text
   const argument = command.registeredArguments[0]?.name()
   if (word === undefined || argument === undefined || !looksLikeSubcommand(word, command)) return undefined
+  // Commander refuses a line with too many operands, such as `backup create FILE`, and a hint follows.
+  if (operands.length > command.registeredArguments.length) return undefined
   const path = `coppice ${pathOf(command).join(' ')}`
   const doubt = `"${word}" is not a subcommand of "${path}"`
   if (/\b(file|dir|directory|location|path)\b/.test(argument))

@@ -1,4 +1,5 @@
-// Reads a command line against the tree of commands without running anything, as commander will read it.
+// Reads a command line as commander will, but keeps the position of each word. Commander forgets those, and they decide
+// what `--prefix` applies to, and whether a flag follows the program of a lock.
 import type { Command, Option } from 'commander'
 
 /** A word of the line, with its position in the arguments. */
@@ -27,7 +28,7 @@ export function subcommandOf(command: Command, word: string): Command | undefine
 }
 
 /** The option of the command, or of one of its parents. */
-export function optionOf(command: Command | null, flag: string): Option | undefined {
+function optionOf(command: Command | null, flag: string): Option | undefined {
   if (command === null) return undefined
   return command.options.find(({ short, long }) => flag === short || flag === long) ?? optionOf(command.parent, flag)
 }

@@ -1,2 +1,2 @@
 // Helpers for the key-value store. This is not a public API.
-export { readJson } from '../structure/read-json.js'
+export { offsetOfJsonError, readJson } from '../structure/read-json.js'

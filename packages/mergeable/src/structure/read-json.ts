@@ -25,6 +25,12 @@ export function readJson(text: string): Json {
   return value
 }
 
+/** @internal Returns the offset at which a text stops being JSON, or undefined if it is JSON. */
+export function offsetOfJsonError(text: string): number | undefined {
+  const parser = new Parser(text)
+  return parser.parse() === undefined ? parser.offset : undefined
+}
+
 /** In JSON, a backslash occurs only in a string, and a string is a field name if a colon follows it. */
 function hasEscapedName(text: string): boolean {
   let at = text.indexOf('\\')
@@ -51,13 +57,18 @@ class Parser {
     this.#text = text
   }
 
+  /** Where the parser has stopped. */
+  get offset(): number {
+    return this.#at
+  }
+
   parse(): Parsed | undefined {
     const root: Parsed[] = []
     const outer: Container[] = []
     let open: Container = root
     for (;;) {
-      const name = Array.isArray(open) ? '' : this.#name()
-      const value = this.#value()
+      const name: string | undefined = Array.isArray(open) ? '' : this.#name()
+      const value: Parsed | undefined = name === undefined ? undefined : this.#value()
       if (name === undefined || value === undefined) return undefined
       if (Array.isArray(open)) open.push(value)
       // An assignment would treat `__proto__` as the prototype.
@@ -75,7 +86,7 @@ class Parser {
 
   #name(): string | undefined {
     const name = this.#takes(QUOTE) ? this.#string() : undefined
-    return this.#takes(COLON) ? name : undefined
+    return name !== undefined && this.#takes(COLON) ? name : undefined
   }
 
   /** Reads only the opening bracket of an array or an object, and returns it empty. */
@@ -100,8 +111,9 @@ class Parser {
     let result = ''
     for (let start = this.#at, at = start; at < text.length; at++) {
       const code = text.charCodeAt(at)
+      if (code >= 0x20 && code !== QUOTE && code !== BACKSLASH) continue
+      this.#at = at
       if (code < 0x20) return undefined
-      if (code !== QUOTE && code !== BACKSLASH) continue
       result += text.slice(start, at)
       this.#at = at + 1
       if (code === QUOTE) return result
@@ -111,6 +123,7 @@ class Parser {
       start = this.#at
       at = start - 1
     }
+    this.#at = text.length
     return undefined
   }
 

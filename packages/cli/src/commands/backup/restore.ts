@@ -51,7 +51,7 @@ Examples:
   ssh safe cat monday.backup | coppice restore - /var/lib/coppice/r1`,
     )
     .action(async (path: string, given: string | undefined, flags: RestoreFlags, command: Command) => {
-      const settings = settingsFor(command)
+      const settings = settingsFor(command, 'host')
       const directory = resolve(given ?? join(settings.data, FIRST_REPLICA))
       const id = flags.id ?? basename(directory)
       if (!isName(id)) throw new ExitError(EXIT.usage, `"${id}" is not a valid replica id: give one with --id`)

@@ -53,9 +53,12 @@ Examples:
           else steps.push(step)
         }
         const counts = countsOf(steps)
-        if (!json) showPlan(prefix, index, steps, left)
         if (index === 0 && counts.delete > 0)
-          note('warning: --to is before the first write to this group, so the plan deletes every key that it covers')
+          throw new ExitError(
+            EXIT.usage,
+            '--to is before the first write to this group, so the undo would delete every key that it covers; give a later point, or run "coppice kv del --prefix"',
+          )
+        if (!json) showPlan(prefix, index, steps, left)
         if (dryRun || steps.length === 0) {
           if (json) printJson({ prefix, to: index, ...counts, done: false, left: left.map(fieldsOf) })
           return
