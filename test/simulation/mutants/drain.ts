@@ -11,8 +11,8 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: `${CORE}/parts/writes/proposer.js`,
-        find: 'this.#s.role.leading && this.#s.role.running && !this.#s.role.draining;',
-        replace: 'this.#s.role.leading && this.#s.role.running;',
+        find: 'role.running && !role.draining &&',
+        replace: 'role.running &&',
       },
       {
         file: `${CORE}/parts/epochs/seal.js`,

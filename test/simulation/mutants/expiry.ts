@@ -14,7 +14,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'replica/dist/core/parts/writes/machine-time.js',
-        find: 'if (!s.role.leading || !s.role.running || s.role.draining)',
+        find: 'if (!this.#proposer.mayPropose)',
         replace: 'if (!s.role.running || s.role.draining)',
       },
       {
