@@ -155,45 +155,49 @@ test('a mirror always shows the store at its index, through failovers and compac
 test('discovery ends up with exactly the living instances and their latest values', async () => {
   let returns = 0
   for (const seed of SEEDS)
-    await simulate(seed, ({ client, random, isOver }) => {
-      const living = new Map<string, { registration?: Registration<number> }>()
-      let isAgreed = false
-      for (const id of ['a', 'b', 'c', 'leaves', 'dies']) {
-        const own = living.set(id, {}).get(id)!
-        const body: Parameters<typeof client>[0] = async ({ kv }, sleep) => {
-          await using registration = await persist(sleep, () =>
-            kv.json<number>().register(`api/${id}`, 0, { ttl: '1s', ...PATIENT }),
-          )
-          own.registration = registration
-          await sleep(random.between(0, 5_000))
-          await persist(sleep, () => registration.update(1, PATIENT))
-          while (!(id === 'leaves' ? isOver() : isAgreed)) await sleep(100)
-          living.delete(id)
-          await persist(sleep, () => registration.close(PATIENT))
-        }
-        client(body, id === 'dies' ? () => living.delete(id) : undefined)
-      }
-      client(async ({ kv }, sleep) => {
-        using instances = await kv.prefix('api/').json<number>().mirror('', PATIENT)
-        const gone = new Set<string>()
-        instances.onChange((changes) => {
-          for (const { key, value } of changes) {
-            if (value === undefined) gone.add(key)
-            else if (gone.delete(key)) returns++
+    await simulate(
+      seed,
+      ({ client, random, isOver }) => {
+        const living = new Map<string, { registration?: Registration<number> }>()
+        let isAgreed = false
+        for (const id of ['a', 'b', 'c', 'leaves', 'dies']) {
+          const own = living.set(id, {}).get(id)!
+          const body: Parameters<typeof client>[0] = async ({ kv }, sleep) => {
+            await using registration = await persist(sleep, () =>
+              kv.json<number>().register(`api/${id}`, 0, { ttl: '1s', ...PATIENT }),
+            )
+            own.registration = registration
+            await sleep(random.between(0, 5_000))
+            await persist(sleep, () => registration.update(1, PATIENT))
+            while (!(id === 'leaves' ? isOver() : isAgreed)) await sleep(100)
+            living.delete(id)
+            await persist(sleep, () => registration.close(PATIENT))
           }
+          client(body, id === 'dies' ? () => living.delete(id) : undefined)
+        }
+        client(async ({ kv }, sleep) => {
+          using instances = await kv.prefix('api/').json<number>().mirror('', PATIENT)
+          const gone = new Set<string>()
+          instances.onChange((changes) => {
+            for (const { key, value } of changes) {
+              if (value === undefined) gone.add(key)
+              else if (gone.delete(key)) returns++
+            }
+          })
+          const isListed = (id: string) => instances.get(id) === 1 && living.get(id)!.registration!.registered
+          // The simulator fails the run if this does not end soon after the faults.
+          while (
+            !isOver() ||
+            living.has('leaves') ||
+            instances.size !== living.size ||
+            ![...living.keys()].every(isListed)
+          )
+            await sleep(100)
+          isAgreed = true
         })
-        const isListed = (id: string) => instances.get(id) === 1 && living.get(id)!.registration!.registered
-        // The simulator fails the run if this does not end soon after the faults.
-        while (
-          !isOver() ||
-          living.has('leaves') ||
-          instances.size !== living.size ||
-          ![...living.keys()].every(isListed)
-        )
-          await sleep(100)
-        isAgreed = true
-      })
-    })
+      },
+      NEWEST_STORE,
+    )
   expect(returns).toBeGreaterThan(0)
 })
 

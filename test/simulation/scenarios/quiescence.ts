@@ -126,7 +126,9 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
         })
         await s.sleep(2_000)
         stop()
-        const isRight = pace === 'rare' ? Math.max(reports, rounds) <= 7 : reports >= 2_000 / renewMs - 2
+        // The jitter makes an interval at most a fifth longer.
+        const fewest = Math.floor(2_000 / (1.2 * renewMs))
+        const isRight = pace === 'rare' ? Math.max(reports, rounds) <= 7 : reports >= fewest
         check(isRight, 'I10', () => `${when}, there were ${reports} reports and ${rounds} confirm rounds in 2 s`)
       }
       steady(s)
