@@ -139,7 +139,7 @@ export {
   STEP_INCREMENT,
   STEP_RETRY,
 } from './core/wire/operations/step-cursor.js'
-export { jobName, topicOfWorker } from './core/wire/queues/job-names.js'
+export { jobName } from './core/wire/queues/job-names.js'
 export {
   encodeQueueQuery,
   QUERY_DEAD_JOBS,
@@ -147,7 +147,7 @@ export {
   QUERY_PAYLOAD,
   QUERY_QUEUES,
 } from './core/wire/queues/queue-queries.js'
-export { decodeWorkReply, encodeWork, JOB_DONE, JOB_FAILED } from './core/wire/queues/work.js'
+export { CHANGE_JOB_OFFERED, CHANGE_WORKER_ENDED, decodeWork, decodeWorkReply, encodeWork, JOB_DONE, JOB_FAILED, JOB_RELEASED, OP_WORK, readClaim, type Claim, type RetryPolicy, type WorkRequest } from './core/wire/queues/work.js'
 export { STREAM_QUEUES } from './core/wire/changes.js'
 export { recordsAt, recordsUnder } from './client/kv/reads/records.js'
 export type { KeyRecord } from './core/store/key-record.js'

@@ -8,6 +8,7 @@ import { ORDER_MUTANTS } from './order.js'
 import { OVERLOAD_MUTANTS } from './overload.js'
 import { PAUSE_MUTANTS } from './pauses.js'
 import { QUIET_MUTANTS } from './quiet.js'
+import { QUEUE_MUTANTS } from './queues.js'
 import { QUOTA_MUTANTS } from './quotas.js'
 import { PAST_MUTANTS } from './past.js'
 import { COUNT_MUTANTS } from './counts.js'
@@ -56,6 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ETCD_MUTANTS,
   ...GRACE_MUTANTS,
   ...COUNT_MUTANTS,
+  ...QUEUE_MUTANTS,
   ...QUOTA_MUTANTS,
   ...CACHE_MUTANTS,
   ...WATCH_MUTANTS,

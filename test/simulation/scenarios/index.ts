@@ -36,6 +36,7 @@ import { GRACE_SCENARIOS } from './grace.js'
 import { JOURNAL_SCENARIOS } from './journal.js'
 import { VALUE_SCENARIOS } from './values.js'
 import { PAST_SCENARIOS } from './past.js'
+import { QUEUE_SCENARIOS } from './queues.js'
 import { QUOTA_SCENARIOS } from './quotas.js'
 import { TOKEN_SCENARIOS } from './tokens.js'
 import { TXN_SCENARIOS } from './txns.js'
@@ -73,6 +74,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...ENDING_SCENARIOS,
   ...TIME_SCENARIOS,
   ...DISK_SCENARIOS,
+  ...QUEUE_SCENARIOS,
   ...QUOTA_SCENARIOS,
   ...SLICE_SCENARIOS,
   ...LAG_SCENARIOS,

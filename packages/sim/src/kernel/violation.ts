@@ -4,7 +4,7 @@ export class Violation extends Error {
   override readonly name = 'Violation'
   /**
    * The violated invariant: `I1` to `I23`, `core` (an InvariantError or a halt inside a core), `disk` (a write that
-   * breaks the disk's contract), `journal`, `quota`, or `history`.
+   * breaks the disk's contract), `journal`, `quota`, `queue`, or `history`.
    */
   readonly invariant: string
 

@@ -30,6 +30,7 @@ import {
   OP_KEEP_ALIVE,
   OP_OPEN_SESSION,
   OP_OPEN_STICKY_SESSION,
+  OP_OPEN_WORKER_SESSION,
   OP_PUT,
   OP_RENEW,
   OP_TXN,
@@ -58,6 +59,8 @@ export interface PublishedChange {
   readonly stream: number
   readonly kind: number
   readonly topic: string
+  /** Only the changes of queues have it. */
+  readonly payload?: Uint8Array
 }
 
 export class Endings {
@@ -123,7 +126,7 @@ export class Endings {
     // This checker does not know the deadlines of locks, so any renewal of one may be late.
     if ([OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW].includes(op.kind)) this.#bounds.lateRenewal(now)
     if (op.kind === OP_OPEN_STICKY_SESSION) this.#sticky.add(index)
-    if (op.kind === OP_OPEN_SESSION || op.kind === OP_OPEN_STICKY_SESSION) this.#open(index, now, op.ttlMs)
+    if ([OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION, OP_OPEN_WORKER_SESSION].includes(op.kind)) this.#open(index, now, op.ttlMs)
     if (op.kind === OP_KEEP_ALIVE) for (let i = 0; i < op.ids; i++) this.#renew(readU53(b, op.idsAt + 8 * i), now)
     if (etcd?.kind === OP_ETCD_KEEP_ALIVE) this.#renew(this.#leases.get(etcd.id) ?? 0, now)
     if (etcd?.kind === OP_ETCD_GRANT) {
@@ -168,6 +171,7 @@ export class Endings {
     const steps = op.txn.stepsOf(reply[9] === 1 ? 'success' : 'failure')
     while (steps.next(b)) {
       const isIt = steps.kind === STEP_PUT && this.#bytes.latin1(b, steps.keyStart, steps.keyEnd) === topic
+      if (isIt && steps.by !== undefined && before !== undefined) return before
       if (isIt) return endingOf(steps.ttlMs, steps.session, now, before)
     }
     return undefined

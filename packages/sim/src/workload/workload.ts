@@ -20,6 +20,7 @@ import { MergeClients } from './merge-clients.js'
 import { NowClients } from './now-clients.js'
 import { OrderClients } from './order-clients.js'
 import { PastClients } from './past-clients.js'
+import { QueueClients } from './queue-clients.js'
 import { QuotaClients } from './quota-clients.js'
 import { TimeClients } from './time-clients.js'
 import { TokenClients } from './token-clients.js'
@@ -54,6 +55,7 @@ export class Workload {
   readonly etcd: EtcdClients
   readonly counts: CountClients
   readonly quotas: QuotaClients
+  readonly queues: QueueClients
   readonly watches: WatchClients
   readonly now: NowClients
   readonly endings: EndingClients
@@ -87,6 +89,7 @@ export class Workload {
     this.etcd = new EtcdClients(this.tasks)
     this.counts = new CountClients(this.tasks)
     this.quotas = new QuotaClients(this.tasks)
+    this.queues = new QueueClients(this.tasks)
     this.watches = new WatchClients(this.tasks)
     this.now = new NowClients(this.tasks)
     this.endings = new EndingClients(this.tasks)
@@ -111,6 +114,7 @@ export class Workload {
     if (plan.etcd) this.etcd.start()
     if (plan.counts) this.counts.start()
     if (plan.quotas === true) this.quotas.start()
+    if (plan.queues === true) this.queues.start()
     if (plan.watchers) {
       this.watches.start()
       this.now.start()
@@ -242,6 +246,7 @@ export class Workload {
     if (plan.txns) this.txns.finish()
     if (plan.merges) this.merges.finish()
     if (plan.counts) this.counts.finish(answerBoundMs)
+    if (plan.queues === true) this.queues.finish(answerBoundMs)
     if (plan.endings) this.endings.finish(answerBoundMs)
   }
 

@@ -1,0 +1,148 @@
+// Producers and workers of two queues. Workers fail, time out, pause, drain and crash. The model in the state machine
+// checks the store; these clients check what a program sees (PROTOCOL 9, rules Q1 to Q7):
+// - A job runs only with the data that was enqueued, and completes at most once.
+// - An attempt's signal is aborted before the next attempt starts.
+// - Once everything has healed, every job that nobody has cancelled or replaced is completed.
+import { Db, type Job, type Queue } from '@coppice/vkv/core'
+import type { ClientHost } from '../hosts/client-host.js'
+import { check, Violation } from '../kernel/violation.js'
+import { outcomeOf } from './calls.js'
+import type { ClientTasks } from './client-tasks.js'
+
+const QUEUES = ['mail', 'mail/urgent']
+const WORKERS = 4
+const TTL_MS = 1_000
+const OPTIONS = { attempts: 3, backoff: (attempt: number): number => 40 * (attempt - 1) }
+
+interface Data {
+  readonly number: number
+  readonly padding: string
+}
+
+interface Enqueued {
+  readonly padding: string
+  /** True if the job has an id that other jobs replace or cancel. */
+  readonly isShared: boolean
+  /** The number of attempts that have started. */
+  starts: number
+}
+
+export class QueueClients {
+  readonly #tasks: ClientTasks
+  readonly #jobs: Enqueued[] = []
+  #names = 0
+  /** The number of jobs that `job.complete` has completed, and of the attempts that have lost their jobs. */
+  completed = 0
+  lost = 0
+
+  constructor(tasks: ClientTasks) {
+    this.#tasks = tasks
+  }
+
+  start(): void {
+    for (let i = 0; i < WORKERS; i++) this.#spawnWorker(QUEUES[i % QUEUES.length]!)
+    for (const name of QUEUES) {
+      const { host, db } = this.#connect('producer')
+      this.#tasks.run(host, async () => {
+        while (!this.#tasks.stopping) {
+          await host.sleep(host.random.exponential(80))
+          await this.#produce(host, db, db.queue<Data>(name)).catch(outcomeOf)
+        }
+        await db.close()
+      })
+    }
+  }
+
+  /** Empties the queues, and compares the jobs that were enqueued with those that were completed. */
+  finish(boundMs: number): void {
+    const { host, db } = this.#connect('finisher')
+    this.#tasks.run(host, async () => {
+      for (const name of QUEUES) {
+        const queue = db.queue<Data>(name, OPTIONS)
+        const worker = queue.work(({ data, complete }) => complete(db.kv.txn().increment(`done/${data.number}`)), { concurrency: 32 })
+        for (let waitedMs = 0; ; waitedMs += 200) {
+          for await (const { id } of queue.dead({ timeout: boundMs })) await queue.retry(id, { timeout: boundMs })
+          const counts = await queue.counts({ timeout: boundMs })
+          if (Object.values(counts).every((count) => count === 0)) break
+          check(waitedMs < boundMs + 10 * TTL_MS, 'I10', () => `the queue ${name} stays at ${JSON.stringify(counts)}`)
+          await host.sleep(200)
+        }
+        await worker.close()
+      }
+      const keys = this.#jobs.flatMap((_, number) => [`made/${number}`, `done/${number}`])
+      const values = await db.kv.getMany(keys, { timeout: boundMs })
+      for (const [number, { isShared }] of this.#jobs.entries()) {
+        const [made = '0', done = '0'] = values.slice(2 * number, 2 * number + 2)
+        check(done === made || (isShared && done === '0'), 'queue', () => `job ${number} was enqueued ${made} times, and completed ${done} times`)
+      }
+      await db.close()
+    })
+  }
+
+  async #produce({ random }: ClientHost, db: Db, queue: Queue<Data>): Promise<unknown> {
+    const dice = random.next()
+    const sharedId = `shared${random.int(3)}`
+    if (dice < 0.1) return queue.cancel(sharedId)
+    if (dice < 0.2) {
+      for await (const { id } of queue.dead()) await queue.retry(id)
+      return undefined
+    }
+    const txn = db.kv.txn().dynamic()
+    if (random.chance(0.1)) txn.if('missing', { exists: true })
+    for (let i = random.pick([0, 0, 0, 3]); i >= 0; i--) {
+      const isShared = i === 0 && random.chance(0.3)
+      const padding = 'x'.repeat(random.pick([0, 0, 700]))
+      const number = this.#jobs.push({ padding, isShared, starts: 0 }) - 1
+      const options = { id: isShared ? sharedId : undefined, delay: random.pick([0, 0, 0, 30, 400]) }
+      txn.increment(`made/${number}`).enqueue(queue, { number, padding }, options)
+    }
+    return txn.commit()
+  }
+
+  /** Runs a worker until it drains or crashes, and then starts another. */
+  #spawnWorker(name: string): void {
+    const { host, db } = this.#connect('worker')
+    const { random } = host
+    this.#tasks.run(host, async () => {
+      const options = { concurrency: random.pick([1, 4]), ttl: TTL_MS, timeout: 600 }
+      const worker = db.queue<Data>(name, OPTIONS).work((job) => this.#watched(this.#handle(host, db, job)), options)
+      for (let dice = 1; dice > 0.15 && !this.#tasks.stopping; dice = random.next()) {
+        if (dice < 0.25) host.pause(random.between(0, 3 * TTL_MS))
+        await host.sleep(random.exponential(400))
+      }
+      check(worker.error === undefined, 'queue', () => `a worker has ended: ${worker.error!.message}`)
+      if (!this.#tasks.stopping) this.#spawnWorker(name)
+      if (random.chance(0.5)) this.#tasks.kill(host)
+      else await db.drain()
+    })
+  }
+
+  /** A worker takes any error of its handler for a failed attempt, so a violation must reach the run in another way. */
+  #watched(handling: Promise<void>): Promise<void> {
+    return handling.catch((error: unknown) => {
+      if (error instanceof Violation) this.#tasks.failure ??= error
+      throw error
+    })
+  }
+
+  async #handle(host: ClientHost, db: Db, job: Job<Data>): Promise<void> {
+    const { number, padding } = job.data
+    const known = this.#jobs[number]!
+    check(padding === known.padding, 'queue', () => `job ${number} has other data than was enqueued`)
+    const start = ++known.starts
+    await host.sleep(host.random.pick([0, 0, 20, 200, 200, 900]))
+    check(known.starts === start || job.signal.aborted, 'queue', () => `job ${number} runs twice, and no signal is aborted`)
+    if (job.signal.aborted) this.lost++
+    // An attempt that has lost its job may well return early.
+    if (job.signal.aborted && host.random.chance(0.5)) return
+    if (host.random.chance(0.25)) throw new Error('the handler has failed')
+    const { results } = await job.complete(db.kv.txn().increment(`done/${number}`))
+    check(results[0]?.value === 1, 'queue', () => `job ${number} was completed ${results[0]?.value} times`)
+    this.completed++
+  }
+
+  #connect(role: string): { host: ClientHost; db: Db } {
+    const { host, clerk } = this.#tasks.connect(`${role}${++this.#names}`)
+    return { host, db: new Db(clerk, { text: this.#tasks.cluster.text }) }
+  }
+}

@@ -1,0 +1,22 @@
+// Mutants of the queues, in the store and in the worker.
+import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+
+const JOBS = 'vkv/dist/core/store/queues/jobs.js'
+const WORKERS = 'vkv/dist/core/store/queues/workers.js'
+const ATTEMPT = 'vkv/dist/client/queues/attempt.js'
+const ofQueues = (name: string, rule: string, file: string, find: string, replace: string): Mutant =>
+  mutant(name, `PROTOCOL 9 ${rule}`, 'jobs-are-run', file, find, replace)
+
+export const QUEUE_MUTANTS: readonly Mutant[] = [
+  ofQueues('a claim ignores the delay', 'Q2', WORKERS, 'readOrdered(next, 0) > now', 'false'),
+  ofQueues('a released job goes to the end of its queue', 'Q2', JOBS, 'job.attempt - 1, job.place', 'job.attempt - 1, this.#place(0)'),
+  ofQueues('a completion needs no claim', 'Q3', JOBS, 'isClaimed(job) && job.session === session && job.token === token', 'true'),
+  ofQueues('a cancelled job is not revoked', 'Q3', JOBS, 'this.#revoke(name, job);', ''),
+  ofQueues('a job has one attempt too many', 'Q4', JOBS, 'job.attempt >= attempts', 'job.attempt > attempts'),
+  ofQueues('a released job has used an attempt', 'Q4', JOBS, 'job.attempt - 1', 'job.attempt'),
+  ofQueues('an enqueued job is not offered', 'Q6', 'vkv/dist/core/native/job-steps.js', 'store.workers.dispatch(queue);', ''),
+  ofQueues('a delayed job wakes no worker', 'Q6', WORKERS, 'this.#expiries.add(index, at, EXPIRY_QUEUE, queue, 0, queue.length);', ''),
+  ofQueues('an ended session keeps its jobs', 'Q7', 'vkv/dist/core/store/expiry.js', 'bound += yield* state.workers.endSession(id);', ''),
+  ofQueues('an aborted attempt completes its job', 'Q7', ATTEMPT, 'this.isAborted ? JOB_RELEASED : JOB_DONE', 'JOB_DONE'),
+  ofQueues('a snapshot has no jobs', 'Q1', 'vkv/dist/core/kv-state.js', 'return this.store.tables;', 'return this.store.etcdTables;'),
+]

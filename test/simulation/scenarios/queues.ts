@@ -1,0 +1,25 @@
+// Directed scenarios in which workers run jobs while members fail, and restart from snapshots.
+import { check, type Scenario, scripted } from '@coppice/sim/internal/kit'
+
+const scenario = (name: string, valueFiles: boolean): Scenario =>
+  scripted(
+    name,
+    async (s) => {
+      const untilCompletions = async (): Promise<void> => {
+        const enough = s.w.queues.completed + 25
+        check(await s.until(() => s.w.queues.completed >= enough, 20_000), 'I10', () => 'no job is completed')
+      }
+      const [primary, backup] = s.members
+      for (const member of [backup!, primary!]) {
+        await untilCompletions()
+        member.crash()
+        await s.sleep(300)
+        member.start()
+        check(await s.until(() => s.members.length === 3, 4_000), 'I10', () => 'a member does not come back')
+      }
+      await untilCompletions()
+    },
+    { queues: true, clients: 1, valueFiles, snapshotEveryBytes: 10_000, minLogBytesKept: 0, healMs: 70_000 },
+  )
+
+export const QUEUE_SCENARIOS: readonly Scenario[] = [scenario('jobs-are-run', false), scenario('jobs-in-value-files', true)]
