@@ -47,6 +47,8 @@ function well() {
     add('coppice_space_headroom_ratio', { server, group, resource: 'disk' }, (i) => 180 - (i % 40) / 20)
     add('coppice_space_headroom_ratio', { server, group, resource: 'memory' }, (i) => 5 + (i % 9) / 10)
     add('coppice_no_space', { server, group }, () => 0)
+    add('coppice_queue_jobs', { server, group, queue: 'mail', state: 'ready' }, () => 7)
+    add('coppice_queue_jobs', { server, group, queue: 'mail', state: 'dead' }, () => 0)
     add('coppice_quota_used_ratio', { server, group, prefix: 'logs/' }, (i) => (i % HOUR === 5 ? 0.9 : 0.5))
     add('coppice_primary', { server, group }, () => (server === 'r1' ? 1 : 0))
     add('coppice_certificate_left_seconds', { server, group }, (i) => 12 * DAY_S - i * EVERY_S)
@@ -167,6 +169,11 @@ const FAULTS = [
     what: 'a prefix is near its quota',
     alerts: ['CoppiceQuotaNearlyFull'],
     change: ({ name }) => (name === 'coppice_quota_used_ratio' ? 0.85 : undefined),
+  },
+  {
+    what: 'a queue has dead jobs',
+    alerts: ['CoppiceDeadJobs'],
+    change: ({ name }) => (name === 'coppice_queue_jobs' ? 2 : undefined),
   },
   {
     what: 'certificates are not renewed',

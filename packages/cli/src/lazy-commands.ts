@@ -31,6 +31,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['lock', async () => (await import('./commands/locks/lock.js')).addLock],
   ['locks', async () => (await import('./commands/locks/locks.js')).addLocks],
   ['unlock', async () => (await import('./commands/locks/locks.js')).addUnlock],
+  ['queue', async () => (await import('./commands/kv/queue.js')).addQueue],
   ['quota', async () => (await import('./commands/kv/quota.js')).addQuota],
   ['reconfigure', async () => (await import('./commands/members/reconfigure.js')).addReconfigure],
   ['replica', async () => (await import('./commands/members/replica.js')).addReplica],

@@ -40,6 +40,7 @@ import { addStatus } from './commands/inspect/status.js'
 import { addTimeouts } from './commands/members/timeouts.js'
 import { addToken } from './commands/security/token.js'
 import { addImport } from './commands/kv/import.js'
+import { addQueue } from './commands/kv/queue.js'
 import { addQuota } from './commands/kv/quota.js'
 import { addTxn } from './commands/kv/txn.js'
 import { addSize } from './commands/members/size.js'
@@ -53,7 +54,7 @@ import { rootCommand } from './root-command.js'
 /** The sections of the help, with the everyday tasks first. */
 const SECTIONS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Everyday commands:': [addDev, addKv, addLock, addStatus, addDoctor, addBackup],
-  'Transactions, locks and sessions:': [addTxn, addLocks, addUnlock, addElect, addSession],
+  'Transactions, queues, locks and sessions:': [addTxn, addQueue, addLocks, addUnlock, addElect, addSession],
   'Set up and run hosts:': [addInit, addInvite, addJoin, addRun, addRestart, addHost, addServer, addImport],
   'Inspect a cluster:': [addEvents, addEpochs, addVerify, addAlerts],
   'Restore and recover:': [addRestore, addRecover, addRestored],

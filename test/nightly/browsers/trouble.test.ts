@@ -80,7 +80,7 @@ describe.skipIf(BROWSER === undefined)('the dashboard of a cluster in trouble', 
     await dev.succeed('group', 'create', 'orders')
     await db.kv.put('large', 'x'.repeat(4_000))
     await dev.succeed('quota', 'set', '', '1KiB')
-    await shows(page, 'problems', 'Its puts fail with NO_SPACE')
+    await shows(page, 'problems', 'New keys fail with NO_SPACE')
     await shows(page, 'headline', 'needs attention')
     expect((await dev.coppice(['doctor'])).out).toMatch(/Its\s+puts\s+fail\s+with\s+NO_SPACE/)
     await page.click('header summary')

@@ -63,6 +63,7 @@ const RULES: readonly Rule[] = [
     before: 'coppice kv put greeting earlier',
     actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put greeting later &> put.log'],
   },
+  { match: /coppice queue /, where: 'dev', beside: 'node session.mjs' },
   { match: /coppice kv purge-history /, where: 'dev' },
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
@@ -100,6 +101,12 @@ const SEATS = `export * from '${fileURLToPath(new URL('../../../examples/machine
 const SESSION = `import { connect } from '${new URL('../../../packages/vkv/dist/index.js', import.meta.url)}'
 const db = await connect('coppice://127.0.0.1:7101')
 await db.kv.put('bound/a', 'x', { session: await db.session() })
+const mail = db.queue('mail', { attempts: 1 })
+const worker = mail.work(() => Promise.reject(new Error('no such mailbox')))
+await mail.enqueue({}, { id: 'bounced' })
+await mail.enqueue({}, { id: 'welcome-7', delay: '1d' })
+await worker.idle()
+await worker.close()
 console.log('running: session')
 setInterval(() => {}, 1_000)`
 const STAND_INS = {

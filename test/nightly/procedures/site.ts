@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Credentials } from '@coppice/runtime'
 import { readMachine } from '@coppice/server/internal/host'
+import { connect } from '@coppice/vkv'
 import { expect, onTestFinished } from 'vitest'
 import { TestCa } from '../../conformance/tls-kit.js'
 import { COMMAND } from '../../kit/command.mjs'
@@ -75,6 +76,7 @@ export class Site {
   #port = ''
   #started = 0
   #hasQuota = false
+  #queueSteps = 0
 
   /** The hosts run `release` until they are upgraded. */
   constructor(random: () => number, release?: string) {
@@ -128,6 +130,7 @@ export class Site {
     await succeeds(this.running, 'kv', 'put', key, 'yes')
     this.written.push(key)
     await this.#checkQuota()
+    if (this.#hasQueues) await this.#checkQueue(key)
   }
 
   /** A quota is set once. It and its usage must outlast every procedure. */
@@ -137,6 +140,31 @@ export class Site {
     const used = this.written.reduce((sum, key) => sum + key.length + 'yes'.length + 100, 0)
     const { quotas } = JSON.parse(await succeeds(this.running, 'quota', 'ls', '-o', 'json'))
     expect(quotas).toEqual([{ prefix: 'written/', limit: 2 ** 20, used }])
+  }
+
+  /** A group has queues once all its members run this release without a hold. */
+  get #hasQueues(): boolean {
+    return this.#command === COMMAND && this.#environment.length === 0
+  }
+
+  /** Each step leaves a delayed, a dead and a ready job, and completes the ready one of the step before. */
+  async #checkQueue(id: string): Promise<void> {
+    const address = serversOf(this.running)[1]
+    const ca = address.credentials.roots
+    const db = await connect(`coppice://${(await this.voters()).map((host) => serversOf(host)[0].address).join()}`, { token: this.token, ca, timeout: STEP_MS })
+    try {
+      const queue = db.queue<string>('steps', { attempts: 1 })
+      await db.kv.txn().enqueue(queue, 'waits', { id, delay: '1d' }).enqueue(queue, 'fails').commit()
+      const worker = queue.work(({ data, complete }) => (data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed'))))
+      await worker.idle({ timeout: STEP_MS })
+      await worker.close()
+      await queue.enqueue('runs')
+      const steps = ++this.#queueSteps
+      expect(await queue.counts()).toEqual({ ready: 1, delayed: steps, running: 0, dead: steps })
+      expect(Number((await db.kv.get('steps/completed')) ?? 0)).toBe(steps - 1)
+    } finally {
+      await db.close()
+    }
   }
 
   async report(command: string) {

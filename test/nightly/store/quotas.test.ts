@@ -27,16 +27,24 @@ let refusals = 0
 const command = (...args: string[]): Promise<string> => dev.succeed('--timeout', '60s', ...args)
 const usageOf = (prefix: string): number =>
   [...model].reduce((sum, [key, value]) => sum + (key.startsWith(prefix) ? key.length + value.length + 100 : 0), 0)
-const isFull = (key: string): boolean =>
-  Object.entries(LIMITS).some(([prefix, limit]) => key.startsWith(prefix) && usageOf(prefix) >= limit)
+const bytesOf = (key: string, value = model.get(key)): number => (value === undefined ? 0 : key.length + value.length + 100)
+
+/** Whether a quota refuses a request that puts one key, and may delete another. */
+function isRefused(key: string, value: string, deleted = key): boolean {
+  return Object.entries(LIMITS).some(([prefix, limit]) => {
+    if (!key.startsWith(prefix) || usageOf(prefix) < limit) return false
+    const freed = bytesOf(key) + (deleted !== key && deleted.startsWith(prefix) ? bytesOf(deleted) : 0)
+    return freed === 0 || (usageOf(prefix) >= limit + limit / 10 && bytesOf(key, value) >= freed)
+  })
+}
 
 /** Expects that a write of one key is refused exactly if the model says so. Returns whether it was applied. */
-async function put(key: string, value: string, write: () => Promise<unknown>, refusal = /NO_SPACE/): Promise<boolean> {
+async function put(key: string, value: string, write: () => Promise<unknown>, refusal = /NO_SPACE/, deleted?: string): Promise<boolean> {
   const error = await write().then(
     () => undefined,
     ({ code, message }) => `${code} ${message}`,
   )
-  expect(error, key).toEqual(isFull(key) ? expect.stringMatching(refusal) : undefined)
+  expect(error, key).toEqual(isRefused(key, value, deleted) ? expect.stringMatching(refusal) : undefined)
   if (error === undefined) model.set(key, value)
   else refusals++
   return error === undefined
@@ -57,7 +65,7 @@ const STEPS: readonly ((key: string, value: string) => Promise<unknown>)[] = [
   async (key, value) => {
     const other = `${pick(FOLDERS)}${6}`
     const txn = () => db.kv.txn().put(key, value).delete(other).commit()
-    if (await put(key, value, txn)) model.delete(other)
+    if (await put(key, value, txn, undefined, other)) model.delete(other)
   },
   async (key, value) => {
     if (await put(key, value, () => db.kv.put(key, value, { ttl: 20 })))

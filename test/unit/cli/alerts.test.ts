@@ -80,6 +80,7 @@ const REPLICA: ServerStats = {
     clerks: 0,
     holds: { keys: 1 },
     limits: [{ name: 'quota', prefix: 'logs/', used: 1, limit: 2 }],
+    queues: [{ name: 'mail', ready: 1, delayed: 0, running: 0, dead: 0, oldestReadyMs: 5 }],
   },
 }
 

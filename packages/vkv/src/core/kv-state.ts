@@ -1,5 +1,5 @@
 // The state of vKV as a whole (PROTOCOL 7): its version, its size, its hash, and how it is saved and loaded with its history.
-import type { BytesPort, Index, Millis, TokenUsage } from '@coppice/protocol'
+import type { BytesPort, Index, Millis, QueueStats, TokenUsage } from '@coppice/protocol'
 import type { Journal, JournalUser, MachineSize, StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 import { eventViews } from './etcd/events.js'
 import { KvRules } from './kv-rules.js'
@@ -14,6 +14,7 @@ import { largeValuesOf } from './store/large-values.js'
 import type { Lifetimes } from './store/lifetimes/lifetimes.js'
 import type { SessionTable } from './store/lifetimes/session-table.js'
 import type { MergeTable } from './store/merge-table.js'
+import { queueNames, summaryOf } from './store/queues/read-queues.js'
 import {
   ETCD_FORMAT,
   FIRST_FORMAT,
@@ -37,6 +38,9 @@ import {
   SINCE_TOKEN_LIMITS,
   SINCE_UNLIMITED_LEASES,
 } from './wire/since.js'
+
+/** Metrics cover this many queues, in the order of their names. */
+const MAX_MEASURED_QUEUES = 1_000
 
 /** @internal */
 export abstract class KvState extends KvRules {
@@ -173,6 +177,18 @@ export abstract class KvState extends KvRules {
       return { name: 'quota', prefix: this.bytes.utf8(prefix, 0, prefix.length), used, limit } as const
     })
     return [...this.store.limitsInUse, ...quotas]
+  }
+
+  /** @internal */
+  queuesAt(elapsedMs: Millis): QueueStats[] {
+    const { jobs } = this.store
+    const now = Math.max(this.store.elapsedMs, Math.floor(elapsedMs))
+    const queues: QueueStats[] = []
+    for (const name of queueNames(jobs)) {
+      queues.push({ ...summaryOf(jobs, name, now), name: this.bytes.utf8(name, 0, name.length) })
+      if (queues.length === MAX_MEASURED_QUEUES) break
+    }
+    return queues
   }
 
   /** @internal */

@@ -19,8 +19,8 @@ export function addQuota(program: Command): void {
     .addHelpText(
       'after',
       `
-A key counts its name, its value and 100 bytes towards each quota whose prefix it has. At the quota, puts under the
-prefix fail with NO_SPACE.
+A key or a job counts its name, its value and 100 bytes towards each quota whose prefix it has. At the quota, new keys
+and jobs under the prefix are refused with NO_SPACE.
 
 Example:
   coppice quota set logs/ 1GiB`,
@@ -34,7 +34,7 @@ Example:
       const used = quotas.find((each) => each.prefix === prefix)?.used ?? 0
       if (settings.output === 'json') printJson({ prefix, limit, used })
       else print(`${shown(prefix)} uses ${bytesText(used)} of its quota of ${bytesText(limit)}`)
-      if (used >= limit) warn(`puts under ${shown(prefix)} fail until keys are deleted`)
+      if (used >= limit) warn(`new keys under ${shown(prefix)} are refused until others are deleted`)
     })
   quota
     .command('ls')

@@ -56,7 +56,7 @@ function quotaFinding(group: string, { prefix = '', used, limit }: LimitUse): Fi
   return {
     name: 'quota',
     cause: `${what} uses ${Math.floor((100 * used) / limit)} % of its quota: ${used} of ${limit} bytes`,
-    effect: used < limit ? 'Its puts fail with NO_SPACE at the quota' : 'Its puts fail with NO_SPACE',
+    effect: used < limit ? 'New keys fail with NO_SPACE at the quota' : 'New keys fail with NO_SPACE',
     next: 'Delete some of its keys, or raise the quota with coppice quota set. To find the largest folders: coppice kv du',
   }
 }

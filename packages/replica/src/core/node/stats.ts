@@ -7,7 +7,7 @@ import { REPLICATION } from '../tuning.js'
 
 type Needs = Pick<
   Services,
-  'access' | 'counts' | 'disk' | 'lag' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
+  'access' | 'counts' | 'disk' | 'lag' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step' | 'time'
 >
 
 export function statsOf(s: Needs, { lease, backup, replication, scrub, standby, watches }: Parts): ReplicaStats {
@@ -57,6 +57,7 @@ export function statsOf(s: Needs, { lease, backup, replication, scrub, standby, 
     clerks: s.recovered.table.size,
     holds: s.state.machineHolds,
     limits: [...s.state.machineLimits, ...s.state.tokens.limitsInUse(log.elapsedMs)],
+    queues: leads ? s.state.queuesAt(s.time.elapsedMs) : undefined,
   }
 }
 

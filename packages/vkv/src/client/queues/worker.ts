@@ -1,5 +1,5 @@
 // A worker of a queue. It keeps a session, opens another whenever that one ends, and closes once its jobs have ended.
-import { CoppiceError, isPermanent, whenAborted, type Duration, type Millis } from '@coppice/protocol'
+import { CoppiceError, isPermanent, whenAborted, type Clock, type Duration, type Millis } from '@coppice/protocol'
 import { callName, drainOf } from '@coppice/clerk/core'
 import { OP_OPEN_WORKER_SESSION } from '../../core/wire/operations/session-operations.js'
 import { MAX_BACKOFFS, MAX_CONCURRENCY } from '../../core/wire/queues/job-names.js'
@@ -118,8 +118,11 @@ export class Worker {
   async #live(): Promise<void> {
     const { clerk } = this.#queue.part
     const { signal } = this.#closing
+    const skips = new TimeSkips(clerk.clock)
     for (let failures = 0; !signal.aborted && !heldResourcesOf(clerk).closing;) {
       try {
+        // A session that is opened while a test skips time would lose its jobs to the rest of that skip.
+        if (skips.isSkipping) await skips.end()
         await this.#serve(await this.#openSession())
         failures = 0
       } catch (error) {
@@ -129,6 +132,7 @@ export class Worker {
         else await backOff(clerk, failures++, signal).catch(() => undefined)
       }
     }
+    skips.close()
     await new Promise<void>((resolve) => {
       this.#onFinished = resolve
       this.#closing.abort(undefined)
@@ -171,5 +175,31 @@ export class Worker {
     const isCutOff = claims?.session.valid !== true
     if (isCutOff) this.#abandoned.abort(undefined)
     if (this.#owner.attempts.size === 0 && (isCutOff || claims.isReported)) this.#onFinished()
+  }
+}
+
+/** Follows the skips of an embedded cluster. A skip moves the clients' clock when it begins, and reports a jump at its end. */
+class TimeSkips {
+  readonly close: () => void
+  readonly #clock: Clock
+  #endedMs: Millis | undefined
+  #onEnd: (() => void) | undefined
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#endedMs = clock.skippedMs
+    const cancel = clock.onJump?.(() => {
+      this.#endedMs = clock.skippedMs
+      this.#onEnd?.()
+    })
+    this.close = () => cancel?.()
+  }
+
+  get isSkipping(): boolean {
+    return this.#clock.skippedMs !== this.#endedMs
+  }
+
+  end(): Promise<void> {
+    return new Promise((resolve) => (this.#onEnd = resolve))
   }
 }
