@@ -7,7 +7,14 @@ import { note } from '../../dist/base/tool.js'
 
 /** A row is marked if today's figure exceeds another system's by more than this factor, by which runs of one build differ. */
 const NOISE = 1.2
-const TITLES = { coppice: 'Coppice', etcd: 'etcd', release: 'last release', redis: 'Redis' }
+const TITLES = {
+  coppice: 'Coppice',
+  etcd: 'etcd',
+  release: 'last release',
+  redis: 'Redis',
+  bullmq: 'BullMQ',
+  'bullmq-default': 'BullMQ, not durable',
+}
 const MARKS = { etcd: 'etcd wins', release: 'got worse' }
 /** The rows that Coppice loses by design. docs/performance.md gives the reason above each table. */
 const TRADED = ['renewals, median ms', 'one member at 60 ms: a lone put, at the leader']

@@ -1,9 +1,9 @@
-// npm run bench -- scoreboard: five benchmarks on this build, the last release and etcd. It prints all three, and marks each row
+// npm run bench -- scoreboard: six benchmarks on this build, the last release and etcd. It prints all three, and marks each row
 // that is more than a fifth behind. After each part, it writes the comparison with etcd into docs/performance.md and README.md.
-// The scoreboard needs Linux, root, etcd, etcdctl, cc, ip and ss. If a part fails, it runs the others and exits with 1.
+// The scoreboard needs Linux, root, etcd, etcdctl, redis-server, cc, ip and ss. If a part fails, it runs the others and exits with 1.
 //
 //   --size full        about 50 minutes and 30 GiB of disk; quick takes about 10, and tiny only checks that all parts work
-//   --parts zones,reads,large,fleet,peers   the other parts keep their results; none only writes the pages again
+//   --parts zones,reads,large,fleet,peers,queue   the other parts keep their results; none only writes the pages again
 //   --runs N           the runs of each row, instead of the number that the size has
 //   --release DIR      a built clone of the last release (default: builds it from this repository's history)
 //   --out DIR          keeps the figures of all runs as PART.json (default: bench-results/scoreboard)

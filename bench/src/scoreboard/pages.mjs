@@ -4,9 +4,9 @@ import { PARTS } from './parts.mjs'
 
 /** The manual describes one release, so its tables leave out the figures of the last one. */
 function sectionOf(name, { command, setting, results }) {
-  const rows = Object.entries(results).map(([row, { coppice, etcd, redis }]) => [
+  const rows = Object.entries(results).map(([row, figures]) => [
     row,
-    { coppice, etcd, ...(redis && { redis }) },
+    Object.fromEntries(Object.entries(figures).filter(([system]) => system !== 'release')),
   ])
   return `\`${command}\`, with ${setting}:\n\n${tableOf(PARTS[name].title, Object.fromEntries(rows))}`
 }
@@ -25,7 +25,9 @@ export function withSummary(page, boards) {
       return [title.replace('SIZE', /--mib (\d+)/.exec(command)?.[1]), { coppice, etcd }]
     }),
   )
-  const all = Object.values(boards).flatMap(({ results }) => Object.values(results))
+  const all = Object.values(boards)
+    .flatMap(({ results }) => Object.values(results))
+    .filter((figures) => 'etcd' in figures)
   const lost = all.filter((figures) => loses(figures, 'etcd'))
   const versions = new Set(Object.values(boards).map(({ setting }) => /etcd [\d.]+/.exec(setting)[0]))
   const intro = `Three members of Coppice beside three of ${[...versions].join(' and ')}, on one host with the clients:`

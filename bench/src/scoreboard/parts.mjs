@@ -62,4 +62,10 @@ export const PARTS = {
       return results
     },
   },
+  queue: {
+    title: 'time, ms',
+    full: '--runs 3',
+    quick: '--runs 1',
+    tiny: '--runs 1 --jobs 100 --paced 10',
+  },
 }

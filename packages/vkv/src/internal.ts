@@ -147,7 +147,21 @@ export {
   QUERY_PAYLOAD,
   QUERY_QUEUES,
 } from './core/wire/queues/queue-queries.js'
-export { CHANGE_JOB_OFFERED, CHANGE_WORKER_ENDED, decodeWork, decodeWorkReply, encodeWork, JOB_DONE, JOB_FAILED, JOB_RELEASED, OP_WORK, readClaim, type Claim, type RetryPolicy, type WorkRequest } from './core/wire/queues/work.js'
+export {
+  CHANGE_JOB_OFFERED,
+  CHANGE_WORKER_ENDED,
+  decodeWork,
+  decodeWorkReply,
+  encodeWork,
+  JOB_DONE,
+  JOB_FAILED,
+  JOB_RELEASED,
+  OP_WORK,
+  readClaim,
+  type Claim,
+  type RetryPolicy,
+  type WorkRequest,
+} from './core/wire/queues/work.js'
 export { STREAM_QUEUES } from './core/wire/changes.js'
 export { recordsAt, recordsUnder } from './client/kv/reads/records.js'
 export type { KeyRecord } from './core/store/key-record.js'

@@ -62,7 +62,12 @@ test('a drain during an outage ends, although a completion is waiting', async ()
     const handle = async (job: Job): Promise<void> => {
       await cluster.crash('r1')
       const completion = job.complete()
-      resolve(db.drain().then(() => completion).catch((error: unknown) => error))
+      resolve(
+        db
+          .drain()
+          .then(() => completion)
+          .catch((error: unknown) => error),
+      )
       await completion
     }
     queue.work(handle, { ttl: '2s' })

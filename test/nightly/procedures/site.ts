@@ -151,11 +151,17 @@ export class Site {
   async #checkQueue(id: string): Promise<void> {
     const address = serversOf(this.running)[1]
     const ca = address.credentials.roots
-    const db = await connect(`coppice://${(await this.voters()).map((host) => serversOf(host)[0].address).join()}`, { token: this.token, ca, timeout: STEP_MS })
+    const db = await connect(`coppice://${(await this.voters()).map((host) => serversOf(host)[0].address).join()}`, {
+      token: this.token,
+      ca,
+      timeout: STEP_MS,
+    })
     try {
       const queue = db.queue<string>('steps', { attempts: 1 })
       await db.kv.txn().enqueue(queue, 'waits', { id, delay: '1d' }).enqueue(queue, 'fails').commit()
-      const worker = queue.work(({ data, complete }) => (data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed'))))
+      const worker = queue.work(({ data, complete }) =>
+        data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed')),
+      )
       await worker.idle({ timeout: STEP_MS })
       await worker.close()
       await queue.enqueue('runs')

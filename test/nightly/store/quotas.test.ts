@@ -27,7 +27,8 @@ let refusals = 0
 const command = (...args: string[]): Promise<string> => dev.succeed('--timeout', '60s', ...args)
 const usageOf = (prefix: string): number =>
   [...model].reduce((sum, [key, value]) => sum + (key.startsWith(prefix) ? key.length + value.length + 100 : 0), 0)
-const bytesOf = (key: string, value = model.get(key)): number => (value === undefined ? 0 : key.length + value.length + 100)
+const bytesOf = (key: string, value = model.get(key)): number =>
+  value === undefined ? 0 : key.length + value.length + 100
 
 /** Whether a quota refuses a request that puts one key, and may delete another. */
 function isRefused(key: string, value: string, deleted = key): boolean {
@@ -39,7 +40,13 @@ function isRefused(key: string, value: string, deleted = key): boolean {
 }
 
 /** Expects that a write of one key is refused exactly if the model says so. Returns whether it was applied. */
-async function put(key: string, value: string, write: () => Promise<unknown>, refusal = /NO_SPACE/, deleted?: string): Promise<boolean> {
+async function put(
+  key: string,
+  value: string,
+  write: () => Promise<unknown>,
+  refusal = /NO_SPACE/,
+  deleted?: string,
+): Promise<boolean> {
   const error = await write().then(
     () => undefined,
     ({ code, message }) => `${code} ${message}`,

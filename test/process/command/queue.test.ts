@@ -4,8 +4,10 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { expectExactBalance } from '../support/queue-load.js'
 
-test('jobs each add to a balance exactly once, through kills, a freeze, a full stop and a purge', { timeout: 300_000 }, () =>
-  expectExactBalance(300, 1),
+test(
+  'jobs each add to a balance exactly once, through kills, a freeze, a full stop and a purge',
+  { timeout: 300_000 },
+  () => expectExactBalance(300, 1),
 )
 
 test('an operator sees the dead jobs, and retries and cancels them', async () => {

@@ -81,5 +81,8 @@ export async function expectExactBalance(jobs: number, rounds: number): Promise<
   expect([paid.length, paid.filter(({ value }) => value !== '1')]).toEqual([jobs, []])
   for (const [i, { note }] of parked.entries()) expect((await queue.get(`parked ${i}`))?.data.note === note).toBe(true)
   const drained = workers.map((worker) => (worker.kill('SIGTERM'), once(worker, 'exit')))
-  expect(await Promise.all(drained)).toEqual([[0, null], [0, null]])
+  expect(await Promise.all(drained)).toEqual([
+    [0, null],
+    [0, null],
+  ])
 }

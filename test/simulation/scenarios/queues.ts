@@ -22,4 +22,7 @@ const scenario = (name: string, valueFiles: boolean): Scenario =>
     { queues: true, clients: 1, valueFiles, snapshotEveryBytes: 10_000, minLogBytesKept: 0, healMs: 70_000 },
   )
 
-export const QUEUE_SCENARIOS: readonly Scenario[] = [scenario('jobs-are-run', false), scenario('jobs-in-value-files', true)]
+export const QUEUE_SCENARIOS: readonly Scenario[] = [
+  scenario('jobs-are-run', false),
+  scenario('jobs-in-value-files', true),
+]

@@ -126,7 +126,8 @@ export class Endings {
     // This checker does not know the deadlines of locks, so any renewal of one may be late.
     if ([OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW].includes(op.kind)) this.#bounds.lateRenewal(now)
     if (op.kind === OP_OPEN_STICKY_SESSION) this.#sticky.add(index)
-    if ([OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION, OP_OPEN_WORKER_SESSION].includes(op.kind)) this.#open(index, now, op.ttlMs)
+    if ([OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION, OP_OPEN_WORKER_SESSION].includes(op.kind))
+      this.#open(index, now, op.ttlMs)
     if (op.kind === OP_KEEP_ALIVE) for (let i = 0; i < op.ids; i++) this.#renew(readU53(b, op.idsAt + 8 * i), now)
     if (etcd?.kind === OP_ETCD_KEEP_ALIVE) this.#renew(this.#leases.get(etcd.id) ?? 0, now)
     if (etcd?.kind === OP_ETCD_GRANT) {

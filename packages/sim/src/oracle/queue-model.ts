@@ -44,7 +44,15 @@ export class QueueModel {
   }
 
   /** Checks an operation in [start, end) after it was applied. */
-  applied(index: Index, elapsedMs: Millis, b: Uint8Array, start: number, end: number, reply: Uint8Array, published: readonly PublishedChange[]): void {
+  applied(
+    index: Index,
+    elapsedMs: Millis,
+    b: Uint8Array,
+    start: number,
+    end: number,
+    reply: Uint8Array,
+    published: readonly PublishedChange[],
+  ): void {
     this.#begin(index, elapsedMs)
     this.#checkNobodyWaits(this.#now - TICK_MS)
     const op = this.#op
@@ -113,10 +121,15 @@ export class QueueModel {
       else if (outcome === wire.JOB_RELEASED) release(job)
       else kept.add(Object.assign(job, { state: 'running' }))
     }
-    for (const job of this.#jobsOf(session)) if (job.state === 'offered' || (request.policy !== undefined && !kept.has(job))) release(job)
+    for (const job of this.#jobsOf(session))
+      if (job.state === 'offered' || (request.policy !== undefined && !kept.has(job))) release(job)
     const ready = this.#ready(queue, this.#now).slice(0, wanted)
     const got = reply.claims.map(({ id, attempt }) => [this.#text(id), attempt])
-    this.#expect('the claims', got, ready.map(({ id, attempt }) => [id, attempt + 1]))
+    this.#expect(
+      'the claims',
+      got,
+      ready.map(({ id, attempt }) => [id, attempt + 1]),
+    )
     for (const job of ready) this.#handOut(job, session, 'running')
     this.#expect('the worker waits', reply.isWaiting, ready.length < wanted)
     this.#workers.set(session, { queue, policy, waitsSince: reply.isWaiting ? this.#index : Infinity })
@@ -124,13 +137,15 @@ export class QueueModel {
 
   #follow(published: readonly PublishedChange[]): void {
     for (const { stream, kind, topic, payload } of published) {
-      if (stream === wire.STREAM_SESSIONS) this.#expect('an ended session has a worker', this.#workers.has(sessionOf(topic)), false)
+      if (stream === wire.STREAM_SESSIONS)
+        this.#expect('an ended session has a worker', this.#workers.has(sessionOf(topic)), false)
       if (stream !== wire.STREAM_QUEUES) continue
       const session = sessionOf([...topic.slice(-8)].reverse().join(''))
       const r = new Reader(payload!)
       if (kind === wire.CHANGE_JOB_OFFERED) this.#offer(session, wire.readClaim(r))
       else if (kind === wire.CHANGE_WORKER_ENDED) this.#endWorker(session)
-      else this.#expect('a revocation is due', this.#revoked.delete(`${session} ${r.u53()} ${this.#text(r.rest())}`), true)
+      else
+        this.#expect('a revocation is due', this.#revoked.delete(`${session} ${r.u53()} ${this.#text(r.rest())}`), true)
     }
     this.#expect('the revocations that nobody was told of', [...this.#revoked], [])
   }
@@ -139,8 +154,14 @@ export class QueueModel {
     const worker = this.#workers.get(session)!
     const [job] = this.#ready(worker.queue, this.#now)
     this.#expect('the offer', [this.#text(id), attempt], job && [job.id, job.attempt + 1])
-    const first = [...this.#workers.values()].filter(({ queue }) => queue === worker.queue).map(({ waitsSince }) => waitsSince)
-    this.#expect('the worker has waited longest', worker.waitsSince < Infinity && worker.waitsSince === Math.min(...first), true)
+    const first = [...this.#workers.values()]
+      .filter(({ queue }) => queue === worker.queue)
+      .map(({ waitsSince }) => waitsSince)
+    this.#expect(
+      'the worker has waited longest',
+      worker.waitsSince < Infinity && worker.waitsSince === Math.min(...first),
+      true,
+    )
     worker.waitsSince = Infinity
     this.#handOut(job!, session, 'offered')
   }
@@ -156,7 +177,12 @@ export class QueueModel {
 
   #checkNobodyWaits(readyBy: Millis): void {
     for (const [session, { queue, waitsSince }] of this.#workers)
-      if (waitsSince < Infinity) this.#expect(`the ready job beside the waiting worker ${session}`, this.#ready(queue, readyBy)[0]?.id, undefined)
+      if (waitsSince < Infinity)
+        this.#expect(
+          `the ready job beside the waiting worker ${session}`,
+          this.#ready(queue, readyBy)[0]?.id,
+          undefined,
+        )
   }
 
   #ready(queue: string, now: Millis): Job[] {
@@ -200,7 +226,11 @@ export class QueueModel {
 
   #expect(what: string, found: unknown, expected: unknown): void {
     const [is, should] = [JSON.stringify(found), JSON.stringify(expected)]
-    check(is === should, 'queue', () => `entry ${this.#index} at ${this.#now}: ${what}: ${is}, but the model says ${should}`)
+    check(
+      is === should,
+      'queue',
+      () => `entry ${this.#index} at ${this.#now}: ${what}: ${is}, but the model says ${should}`,
+    )
   }
 }
 

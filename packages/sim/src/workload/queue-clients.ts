@@ -59,7 +59,9 @@ export class QueueClients {
     this.#tasks.run(host, async () => {
       for (const name of QUEUES) {
         const queue = db.queue<Data>(name, OPTIONS)
-        const worker = queue.work(({ data, complete }) => complete(db.kv.txn().increment(`done/${data.number}`)), { concurrency: 32 })
+        const worker = queue.work(({ data, complete }) => complete(db.kv.txn().increment(`done/${data.number}`)), {
+          concurrency: 32,
+        })
         for (let waitedMs = 0; ; waitedMs += 200) {
           for await (const { id } of queue.dead({ timeout: boundMs })) await queue.retry(id, { timeout: boundMs })
           const counts = await queue.counts({ timeout: boundMs })
@@ -73,7 +75,11 @@ export class QueueClients {
       const values = await db.kv.getMany(keys, { timeout: boundMs })
       for (const [number, { isShared }] of this.#jobs.entries()) {
         const [made = '0', done = '0'] = values.slice(2 * number, 2 * number + 2)
-        check(done === made || (isShared && done === '0'), 'queue', () => `job ${number} was enqueued ${made} times, and completed ${done} times`)
+        check(
+          done === made || (isShared && done === '0'),
+          'queue',
+          () => `job ${number} was enqueued ${made} times, and completed ${done} times`,
+        )
       }
       await db.close()
     })
@@ -131,7 +137,11 @@ export class QueueClients {
     check(padding === known.padding, 'queue', () => `job ${number} has other data than was enqueued`)
     const start = ++known.starts
     await host.sleep(host.random.pick([0, 0, 20, 200, 200, 900]))
-    check(known.starts === start || job.signal.aborted, 'queue', () => `job ${number} runs twice, and no signal is aborted`)
+    check(
+      known.starts === start || job.signal.aborted,
+      'queue',
+      () => `job ${number} runs twice, and no signal is aborted`,
+    )
     if (job.signal.aborted) this.lost++
     // An attempt that has lost its job may well return early.
     if (job.signal.aborted && host.random.chance(0.5)) return

@@ -29,7 +29,9 @@ export function addQueue(program: Command): void {
     })
   queue
     .command('show')
-    .description("show a queue's counts and dead jobs, or one job with its data; exit code 3 when that job does not exist")
+    .description(
+      "show a queue's counts and dead jobs, or one job with its data; exit code 3 when that job does not exist",
+    )
     .argument('<queue>', QUEUE_HELP)
     .argument('[job]', 'the id of a job')
     .option('--limit <n>', 'list at most this many dead jobs', countOption(1), 100)
@@ -37,7 +39,9 @@ export function addQueue(program: Command): void {
     .action(async (name: string, id: string | undefined, { limit }: { limit: number }, command: Command) => {
       const settings = settingsFor(command)
       const isJson = settings.output === 'json'
-      await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => (id === undefined ? showQueue(db, name, limit, isJson) : showJob(db, name, id, isJson)))
+      await withDb(settings, DEFAULT_TIMEOUT_MS, (db) =>
+        id === undefined ? showQueue(db, name, limit, isJson) : showJob(db, name, id, isJson),
+      )
     })
   queue
     .command('retry')
@@ -49,7 +53,9 @@ export function addQueue(program: Command): void {
     .action(async (name: string, id: string | undefined, { all = false }: { all?: boolean }, command: Command) => {
       if (all === (id !== undefined)) command.error('error: give either the id of a job or --all')
       const settings = settingsFor(command)
-      const retried = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => (id === undefined ? retryAll(db, name) : Number(await db.queue(name).retry(id))))
+      const retried = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) =>
+        id === undefined ? retryAll(db, name) : Number(await db.queue(name).retry(id)),
+      )
       if (settings.output === 'json') printJson({ queue: name, id, retried })
       if (id !== undefined && retried === 0) throw notFound(name, 'dead job', id)
       if (settings.output === 'table') print(`retried ${retried} ${retried === 1 ? 'job' : 'jobs'}`)
@@ -59,7 +65,10 @@ export function addQueue(program: Command): void {
     .description('delete a job in any state; exit code 3 when it does not exist')
     .argument('<queue>', QUEUE_HELP)
     .argument('<job>', 'the id of the job')
-    .addHelpText('after', "\nA running job's signal is aborted, and it cannot be completed.\n\nExample:\n  coppice queue cancel mail welcome-7")
+    .addHelpText(
+      'after',
+      "\nA running job's signal is aborted, and it cannot be completed.\n\nExample:\n  coppice queue cancel mail welcome-7",
+    )
     .action(async (name: string, id: string, _flags, command: Command) => {
       const settings = settingsFor(command)
       const cancelled = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.queue(name).cancel(id))
@@ -75,9 +84,18 @@ async function showQueue(db: Db, name: string, limit: number, isJson: boolean): 
   const deadJobs: Omit<JobInfo<unknown>, 'data'>[] = []
   for await (const job of queue.deadWithoutData()) if (deadJobs.push(job) === limit) break
   if (isJson) return printJson({ name, ...counts, deadJobs })
-  print(Object.entries(counts).map(([state, count]) => `${count} ${state}`).join(', '))
+  print(
+    Object.entries(counts)
+      .map(([state, count]) => `${count} ${state}`)
+      .join(', '),
+  )
   if (deadJobs.length === 0) return
-  print(table(['dead job', 'attempts', 'error'], deadJobs.map(({ id, attempt, error = '' }) => [onOneLine(id), attempt, onOneLine(error)])))
+  print(
+    table(
+      ['dead job', 'attempts', 'error'],
+      deadJobs.map(({ id, attempt, error = '' }) => [onOneLine(id), attempt, onOneLine(error)]),
+    ),
+  )
   if (counts.dead > deadJobs.length) print(`… and ${counts.dead - deadJobs.length} more; raise --limit to see them`)
 }
 
@@ -86,7 +104,8 @@ async function showJob(db: Db, name: string, id: string, isJson: boolean): Promi
   if (job === undefined) throw notFound(name, 'job', id)
   if (isJson) return printJson({ queue: name, ...job })
   const { data, ...fields } = job
-  for (const [field, value] of Object.entries({ ...fields, data: JSON.stringify(data) })) print(`${field.padEnd(8)} ${onOneLine(String(value))}`)
+  for (const [field, value] of Object.entries({ ...fields, data: JSON.stringify(data) }))
+    print(`${field.padEnd(8)} ${onOneLine(String(value))}`)
 }
 
 /** Retries the jobs that are dead now. One that dies again joins the end of the list, and is left there. */

@@ -7,7 +7,19 @@ import { REPLICATION } from '../tuning.js'
 
 type Needs = Pick<
   Services,
-  'access' | 'counts' | 'disk' | 'lag' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step' | 'time'
+  | 'access'
+  | 'counts'
+  | 'disk'
+  | 'lag'
+  | 'log'
+  | 'options'
+  | 'recovered'
+  | 'role'
+  | 'rules'
+  | 'space'
+  | 'state'
+  | 'step'
+  | 'time'
 >
 
 export function statsOf(s: Needs, { lease, backup, replication, scrub, standby, watches }: Parts): ReplicaStats {
