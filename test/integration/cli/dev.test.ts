@@ -101,7 +101,7 @@ test('a process with the same pid and another start time is a different process'
 
 test('a restart through dev checks that the address in the environment belongs to its directory', async () => {
   const data = mkdtempSync(join(tmpdir(), 'coppice-restart-'))
-  const restart = (url: string) => restartByDev(settingsOf({ data }, { COPPICE_URL: url }, data))
+  const restart = (url: string) => restartByDev({ ...settingsOf({}, { COPPICE_URL: url }, data), data })
   expect(() => restart('coppice://127.0.0.1:7101')).toThrow(`there is no "coppice dev" cluster in ${data}`)
   const layout = await newLayout(OPTIONS)
   writeClusterFile(data, layout)

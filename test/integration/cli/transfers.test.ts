@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
 import type { Db } from '@coppice/vkv'
-import { recordsUnder } from '@coppice/vkv/internal'
+import { purgeHistory, recordsUnder } from '@coppice/vkv/internal'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../../unit/seeded-fast-check.js'
@@ -115,6 +115,13 @@ test('an export shows one index, whatever is written between its pages', async (
     await source.db.kv.txn().put('k/3499', 'new').put('k/9999', 'new').delete('k/3498').commit()
   }
   expect(seen).toEqual(keys.map((key) => `${key}=old`))
+})
+
+test('an export needs no history from before its start', async () => {
+  await source.db.kv.put('a', '1')
+  await source.db.kv.put('b', '2')
+  await purgeHistory(source.db)
+  expect(await source.kv('export', '-', '--prefix', 'a')).toMatchObject({ code: 0, out: '{"key":"a","value":"1"}\n' })
 })
 
 test('a large value comes back from the store and from a backup', async () => {

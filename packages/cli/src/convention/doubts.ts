@@ -20,7 +20,12 @@ export function addLiteralOption(command: Command): void {
 
 /** `line` is the reading of `args`. Throws a usage error. */
 export function refuseDoubts(line: Line, args: readonly string[]): void {
-  const doubt = programFlagIn(line, args) ?? patternIn(line) ?? prefixAsDirectoryIn(line) ?? subcommandIn(line)
+  const doubt =
+    programFlagIn(line, args) ??
+    repetitionIn(line) ??
+    patternIn(line) ??
+    prefixAsDirectoryIn(line) ??
+    subcommandIn(line)
   if (doubt !== undefined) throw new ExitError(EXIT.usage, doubt)
 }
 
@@ -36,6 +41,15 @@ function programFlagIn({ command, operands, options, unknownOptions }: Line, arg
   if (flag === undefined) return undefined
   const program = shellWord(name.text)
   return `${flag} may be meant for coppice or for ${program}; write the flags of coppice first, then -- ${program} with its arguments`
+}
+
+/** The last value of a repeated flag counts, so the command would do only a part of what it names. */
+function repetitionIn({ command, options }: Line): string | undefined {
+  const flag = pathOf(command).join(' ') === 'backup' ? '--group' : '--prefix'
+  // A flag with a parser collects its values.
+  const given = options.filter(({ option }) => option.long === flag && option.parseArg === undefined)
+  const isRepeated = new Set(given.map(({ value }) => value)).size > 1
+  return isRepeated ? `${flag} takes one value here; run the command once for each` : undefined
 }
 
 function patternIn({ command, operands, options }: Line): string | undefined {
