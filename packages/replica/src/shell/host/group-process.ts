@@ -2,7 +2,7 @@
 // servers. The first group creates them, and they end with it. Every group receives a `GroupProcess`.
 import { isRelocation, replicaFactsOf, usableConfigServers } from '@coppice/protocol'
 import type { Configuration, EventName, ListHistory, Millis, ServerAddress } from '@coppice/protocol'
-import type { Lookout } from '@coppice/monitoring'
+import type { Monitor } from '@coppice/monitoring'
 import { reachableAddress, ServerWire, SuccessorCheck, wsTransport } from '@coppice/runtime/server'
 import type { GroupOnWire, HostWire, LogFields, ServerLife } from '@coppice/runtime/server'
 import type { ReplicaOptions } from '../../core/options.js'
@@ -21,7 +21,7 @@ const REST_AFTER_MS = 10_000
 export interface GroupParts {
   readonly options: HostReplicaOptions
   readonly onWire: GroupOnWire<'replica'>
-  readonly lookout: Lookout
+  readonly monitor: Monitor
   readonly cluster: ClusterCheck
   readonly halt: ServerLife['halt']
   /** Passes the latest measurements to the group's core. */
@@ -155,7 +155,7 @@ class OwnedProcess implements GroupProcess {
     return {
       reached: this.reached!,
       machine: this.machine.forOthers,
-      lookout: this.#first.lookout,
+      monitor: this.#first.monitor,
       backupPace: this.backupPace,
       listHistory: () => this.listHistory,
       configServers: () => this.configServers,

@@ -1,6 +1,6 @@
 // The replica of one group in this process. It connects the store, the network, the core (core-runner.ts) and the HTTP
-// routes (group-lookout.ts), and starts and stops them in order.
-import type { HttpRefusal, Lookout } from '@coppice/monitoring'
+// routes (group-monitor.ts), and starts and stops them in order.
+import type { HttpRefusal, Monitor } from '@coppice/monitoring'
 import type { EventName, Millis } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
 import { ServerLife, VERSION } from '@coppice/runtime/server'
@@ -12,7 +12,7 @@ import type { ReplicaStorage } from '../store/storage.js'
 import { CallersAccess } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
 import { CoreRunner } from './core-runner.js'
-import { lookoutOf } from './group-lookout.js'
+import { monitorOf } from './group-monitor.js'
 import { processFor, type GroupProcess } from './group-process.js'
 import { internalDials } from './internal-dials.js'
 import { Leadership } from './leadership.js'
@@ -33,7 +33,7 @@ export class ReplicaHost implements LivingServer {
   readonly #commitTotals = () => this.#runner.core?.end.commits
   readonly #access = new CallersAccess()
   readonly #cluster: ClusterCheck
-  readonly #lookout: Lookout
+  readonly #monitor: Monitor
   readonly #leadership: Leadership
 
   constructor(options: HostReplicaOptions) {
@@ -45,7 +45,7 @@ export class ReplicaHost implements LivingServer {
     const dials = internalDials(options, configServers, () => this.#process.shared)
     this.store = store
     this.dataDir = options.dataDir
-    this.#lookout = lookoutOf(options, {
+    this.#monitor = monitorOf(options, {
       access: this.#access,
       dials,
       configServers,
@@ -55,14 +55,14 @@ export class ReplicaHost implements LivingServer {
       hasEnded: () => life.ended,
       warn,
     })
-    this.logger = this.#lookout.hearing(options.logger)
+    this.logger = this.#monitor.hearing(options.logger)
     this.#options = { ...options, logger: this.logger }
     this.#leadership = new Leadership(options.machine, { group, configServers, dial: dials.dialAsServer, warn })
     this.#cluster = new ClusterCheck(options.configServers, store.meta.configServers ?? [])
     this.#process = processFor({
       options: this.#options,
       onWire: this.#onWire(),
-      lookout: this.#lookout,
+      monitor: this.#monitor,
       cluster: this.#cluster,
       halt,
       event,
@@ -94,10 +94,10 @@ export class ReplicaHost implements LivingServer {
           this.#runner.onClient({ kind: 'client', connection, version, message }),
         onCaller: (connection, caller) => this.#runner.onCaller(connection, caller),
         onClientGone: (connection) => this.#runner.onClient({ kind: 'clientGone', connection }),
-        observe: this.#lookout.observe,
+        observe: this.#monitor.observe,
       },
       logger: this.#wireLogger(),
-      requests: this.#lookout.requests,
+      requests: this.#monitor.requests,
     }
   }
 
@@ -182,12 +182,12 @@ export class ReplicaHost implements LivingServer {
     await this.#leadership.end()
     await this.#access.end()
     await this.#process.wire.close()
-    this.#lookout.close()
+    this.#monitor.close()
     await this.#runner.settled()
   }
 
   #onHealthCheck(sleptMs: Millis): void {
-    this.#lookout.beat()
+    this.#monitor.beat()
     this.#access.onLeaseCount(this.#runner.core?.etcdLeases ?? 0)
     if (sleptMs > 0) this.#process.onStall(sleptMs)
   }

@@ -43,17 +43,14 @@ import { itself, configurationOf, type ObservedServer } from './observed-server.
 import { addressOf, lacksCertificate, passwordIn, refusalOf, shownBy } from './http/callers.js'
 import { LoginFailed, Users } from './http/users.js'
 
-/** @internal The server whose HTTP interface this is. */
-export type LookoutOptions = ObservedServer
-
 /** @internal The HTTP interface of one server, or of one group in a process that hosts several. */
-export class Lookout {
+export class Monitor {
   /** Handles an HTTP request that arrives at the server's port. */
   readonly requests: OnRequest
-  readonly #server: LookoutOptions
-  /** The Lookout of this process's first group. That instance owns the audit log and the client registry. */
-  readonly #first: Lookout
-  readonly #additionalGroups = new Set<Lookout>()
+  readonly #server: ObservedServer
+  /** The Monitor of this process's first group. That instance owns the audit log and the client registry. */
+  readonly #first: Monitor
+  readonly #additionalGroups = new Set<Monitor>()
   readonly #audit: AuditLog
   readonly #clients: ClientRegistry
   readonly #memory: Memory
@@ -66,8 +63,8 @@ export class Lookout {
   #logger: Logger | undefined
   #backupAtMs: number | undefined
 
-  /** For an additional group, `first` is the Lookout of the process's first group. */
-  constructor(server: LookoutOptions, first?: Lookout) {
+  /** For an additional group, `first` is the Monitor of the process's first group. */
+  constructor(server: ObservedServer, first?: Monitor) {
     this.#server = server
     this.#first = first ?? this
     if (first === undefined) {
@@ -160,7 +157,7 @@ export class Lookout {
     const memory = this.#memory
     const stats = statsRoute(() => this.#stats())
     const summary = summaryRoute(server, memory)
-    const additional = (): Lookout[] => [...this.#additionalGroups]
+    const additional = (): Monitor[] => [...this.#additionalGroups]
     const hosted = (): ObservedServer[] => [server, ...additional().map((each) => each.#server)]
     return new Map<string, Route>([
       ...LIVE_ROUTES,

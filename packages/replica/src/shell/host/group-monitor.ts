@@ -1,5 +1,5 @@
 // The HTTP interface of a replica: the figures for health checks and metrics, backups, and the routes of its state machine.
-import { Lookout, type OwnStats, type ReplicaVitals } from '@coppice/monitoring'
+import { Monitor, type OwnStats, type ReplicaVitals } from '@coppice/monitoring'
 import { Durations } from '@coppice/protocol'
 import { wsTransport, type CallerCredentials } from '@coppice/runtime/server'
 import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
@@ -15,7 +15,7 @@ import type { internalDials } from './internal-dials.js'
 import { readAs } from './read-as.js'
 import { whyNotReady } from './readiness.js'
 
-/** The replica as its routes see it. The process and the runner need the lookout, and so are built after it. */
+/** The replica as its routes see it. The process and the runner need the monitor, and so are built after it. */
 export interface ObservedReplica {
   readonly access: CallersAccess
   readonly dials: ReturnType<typeof internalDials>
@@ -27,7 +27,7 @@ export interface ObservedReplica {
   readonly warn: (message: string) => void
 }
 
-export function lookoutOf(options: HostReplicaOptions, replica: ObservedReplica): Lookout {
+export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica): Monitor {
   const { id, group, store, supervisor, routes, transport = wsTransport } = options
   const { access, process, runner } = replica
   const wire = () => process().wire
@@ -54,15 +54,15 @@ export function lookoutOf(options: HostReplicaOptions, replica: ObservedReplica)
       isUndone: (entriesAhead) => store.meta.isRolledBack === true && entriesAhead > MAX_FUTURE_ENTRIES,
       isStandby: () => store.meta.standby !== undefined,
       stats: () => core()?.stats,
-      entryAge: (index) => lookout.entryAge(index),
-      configuration: () => lookout.configuration(),
-      audit: (...entry) => lookout.recordCall(...entry),
+      entryAge: (index) => monitor.entryAge(index),
+      configuration: () => monitor.configuration(),
+      audit: (...entry) => monitor.recordCall(...entry),
       isCutOff: () => isCutOffBy(wire().links),
       isMemberInContact: () => core()?.isMemberInContact === true,
       visit: (who, onAnswer) => wire().visit(who, onAnswer),
       rightsOf: (who) => rightsAt(core(), who, wire().authMode),
     })
-  const lookout: Lookout = new Lookout(
+  const monitor: Monitor = new Monitor(
     {
       ...shared,
       role: 'replica',
@@ -92,9 +92,9 @@ export function lookoutOf(options: HostReplicaOptions, replica: ObservedReplica)
         ...(routes?.((who, query) => readAs(wire(), who, query), groupAccess()) ?? []),
       ]),
     },
-    options.sharedHost?.lookout,
+    options.sharedHost?.monitor,
   )
-  return lookout
+  return monitor
 }
 
 function statsOf({ access, runner }: ObservedReplica): OwnStats {
