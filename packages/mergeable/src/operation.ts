@@ -43,7 +43,7 @@ export interface MergeEdit<Key = string> {
     | { readonly delta: Delta; readonly value?: string | undefined; readonly patch?: undefined }
     | { readonly patch: string; readonly value?: undefined; readonly delta?: undefined }
   /** Merges only if the key has this version (0 if it is missing), and answers `changed` otherwise. */
-  readonly ifVersion?: number | undefined
+  readonly ifVersion?: number
   /**
    * Asks the store to return the history checksum (`stamp`) and the `cluster` id of the merged version, and upgrades
    * the group to vkv/7 if possible. If a `stamp` is given here, it must match the stamp of the version in `lca`;

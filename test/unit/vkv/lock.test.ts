@@ -243,7 +243,7 @@ test('withLock releases the lock and rethrows when its function throws', async (
 
 test.each([
   [{ ttl: 'ten' }, /ttl: "ten" is not a valid duration/],
-  [{ ttl: '10' }, /ttl of 10 ms/],
+  [{ ttl: '10ms' }, /ttl of 10 ms/],
   [{ ttl: 10 }, /ttl of 10 ms/],
   [{ wait: -1 }, /wait: -1 is not a valid duration/],
 ])('the lock options %j are refused', async (options, message) => {

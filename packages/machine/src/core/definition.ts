@@ -1,5 +1,5 @@
 // The parts of a machine definition, as its author writes them.
-import { positiveDuration, type Duration, type Millis } from '@coppice/protocol'
+import { parseStoredDuration, type Duration, type Millis } from '@coppice/protocol'
 import type { Context } from './context.js'
 import { stateError } from './data/data.js'
 import { checkSynchronous } from './run/promises.js'
@@ -111,8 +111,9 @@ export const titleOf = ({ name, version }: AnyDefinition): string => `${name}/${
 
 const DEFAULT_TIME_LIMIT_MS = 3_000
 
+/** A stored bundle may have a limit without a unit. */
 export const timeLimitOf = ({ timeLimit }: AnyDefinition): Millis =>
-  (timeLimit === undefined ? undefined : positiveDuration(timeLimit)) ?? DEFAULT_TIME_LIMIT_MS
+  parseStoredDuration(timeLimit ?? DEFAULT_TIME_LIMIT_MS) || DEFAULT_TIME_LIMIT_MS
 
 /** Returns `table[name]`, ignoring inherited properties such as `toString`. */
 export const namedIn = <T>(table: Readonly<Record<string, T>>, name: string): T | undefined =>

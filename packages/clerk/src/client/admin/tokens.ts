@@ -1,6 +1,7 @@
 // Manages the access tokens of a group (PROTOCOL 10). The client generates the secrets and sends only their hashes, so
 // no server can reveal a secret.
 import {
+  checkOptions,
   CoppiceError,
   listedScopesOf,
   MAX_TTL_MS,
@@ -23,7 +24,7 @@ export interface NewToken {
    */
   readonly scopes: readonly Scope[]
   /** The allowed prefixes of keys, locks and elections. Default: no restriction. */
-  readonly prefixes?: readonly string[] | undefined
+  readonly prefixes?: readonly string[]
   /** The token's lifetime. Default: it never expires. */
   readonly expiresIn?: Duration | undefined
   /** The number of times that a join secret may be used. Default: unlimited. */
@@ -76,6 +77,8 @@ export interface TokensPorts {
 
 const ID_CHARS = 'abcdefghijkmnpqrstuvwxyz23456789'
 const ID_LENGTH = 8
+const NEW_TOKEN = new Set(['id', 'scopes', 'prefixes', 'expiresIn', 'uses', 'secret'])
+const NARROWING = new Map([['prefixes', 'a list of prefixes']])
 
 /**
  * Manages the access tokens of a secured cluster. A rejected request fails with a CoppiceError that carries the
@@ -97,6 +100,7 @@ export class Tokens {
 
   /** Creates a token and its first secret. */
   async create(wanted: NewToken, options?: AdminCallOptions): Promise<TokenSecret> {
+    checkOptions(wanted, NEW_TOKEN, 'create', NARROWING)
     const { id = this.#newId(), scopes, prefixes = [], expiresIn, uses = null } = wanted
     const ttlMs = expiresIn === undefined ? null : ttlOf(expiresIn)
     const secret = reusable(wanted.secret) ?? this.#newSecret(scopes.includes('join') ? 'join-' : 'cop_')

@@ -73,7 +73,7 @@ Examples:
     )
     .action(async (name: string | undefined, flags: CreateFlags, command: Command) => {
       const settings = settingsFor(command)
-      const wanted = { id: name, scopes: flags.scope, prefixes: flags.prefix, expiresIn: flags.expires }
+      const wanted = { id: name, scopes: flags.scope, prefixes: flags.prefix ?? [], expiresIn: flags.expires }
       if (flags.certificate !== undefined) {
         const { createCertificateToken } = await import('../../security/certificate-token.js')
         return createCertificateToken(settings, wanted, flags.certificate)

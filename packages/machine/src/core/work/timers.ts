@@ -1,5 +1,5 @@
 // Commands that run later. Timers are part of the state.
-import { backoffMs, parseDuration, positiveDuration, type Duration, type Millis } from '@coppice/protocol'
+import { backoffMs, parseDuration, parseStoredDuration, type Duration, type Millis } from '@coppice/protocol'
 import type { LogRules } from '../replay/log-rules.js'
 import { copyOf } from '../data/copy.js'
 import { StateError, type Data } from '../data/data.js'
@@ -36,10 +36,12 @@ export class Timers {
   }
 
   set(id: string, delay: Duration, command: string, input: Data, repeats: boolean): string {
-    const { immediateDelays, hasRawInput } = this.#rules
-    const isPast = typeof delay === 'number' ? delay <= 0 : parseDuration(delay) === 0
+    const { immediateDelays, hasRawInput, records } = this.#rules
+    // Where replicas run the commands, a log may hold one that was accepted with a delay without a unit.
+    const delayMs = records === 'outcomes' ? parseDuration(delay) : parseStoredDuration(delay)
+    const isPast = typeof delay === 'number' ? delay <= 0 : delayMs === 0
     const isNow = immediateDelays === 'past' ? isPast : immediateDelays === 'zero' && delay === 0
-    const ms = isNow && !repeats ? 1 : positiveDuration(delay)
+    const ms = isNow && !repeats ? 1 : delayMs || undefined
     if (ms === undefined)
       throw formerly(
         new StateError(`${JSON.stringify(delay)} is not a valid delay: use milliseconds or a string such as '60s'`),

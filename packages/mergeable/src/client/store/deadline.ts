@@ -71,7 +71,7 @@ class CallEndedError extends Error {
 }
 
 function timeoutMsOf(timeout: unknown): number {
-  const [, amount, unit = 'ms'] = (typeof timeout === 'string' && /^\s*([\d.]+)\s*(ms|[smhd])?\s*$/.exec(timeout)) || []
+  const [, amount, unit = ''] = (typeof timeout === 'string' && /^\s*([\d.]+)\s*(ms|[smhd])\s*$/.exec(timeout)) || []
   const ms = typeof timeout === 'number' ? timeout : Number(amount) * UNIT_MS[unit]!
   if (ms > 0) return ms
   throw new CopiesError(

@@ -216,7 +216,7 @@ function editOf({ entry: { kind, type, state }, byValue }: Outgoing): MergeEdit 
     ...kind,
     lca: version === undefined ? { value: storedText(type, base.value) } : { version },
     lineage: { stamp },
-    ...(isExact && { ifVersion: base.version }),
+    ...(isExact && base.version !== undefined && { ifVersion: base.version }),
   }
   if (base.storedAs !== undefined) return { ...edit, migrates: true, incoming: { value: storedText(type, link.value) } }
   // Only a store that reports history checksums (`stamp`) is new enough to accept patches.

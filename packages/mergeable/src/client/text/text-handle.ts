@@ -5,7 +5,7 @@ import type { Direction, Reversal } from '../../editing/text-history.js'
 import type { Stamps } from '../../merge-type.js'
 import { checkedSplice, withSplices } from '../../text/run-editor.js'
 import { isLowSurrogate, type RunList } from '../../text/run-list.js'
-import { CopiesError } from '../copies-error.js'
+import { refuseOptions, CopiesError } from '../copies-error.js'
 import type { OwnChange, TextChange, TextSplice, TextTracker } from './text-tracker.js'
 
 /** Options of an edit of a shared text. */
@@ -58,7 +58,8 @@ export class TextHandle {
    * Applies several splices as one edit. Their indexes refer to the text before the edit, and they must not overlap.
    * Unlike a draft's `splice`, it never moves a splice to a grapheme boundary, so the result is what a string would give.
    */
-  edit(splices: readonly TextSplice[], { join = false }: TextEditOptions = {}): void {
+  edit(splices: readonly TextSplice[], { join = false, ...unknown }: TextEditOptions = {}): void {
+    refuseOptions(unknown)
     const list = this.#list
     if (!Array.isArray(splices)) throw invalid('edit: the splices must be an array of { at, length, text }')
     const ordered = (splices as readonly TextSplice[])

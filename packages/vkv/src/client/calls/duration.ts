@@ -6,7 +6,7 @@ export function durationMs(duration: Duration, what: string): number {
   const ms = parseDuration(duration)
   if (ms !== undefined) return ms
   throw new CoppiceError(
-    `${what}: ${JSON.stringify(duration)} is not a valid duration (use milliseconds, or '10s', '5m')`,
+    `${what}: ${JSON.stringify(duration)} is not a valid duration (use a number of milliseconds, or text with a unit: '10s', '5m')`,
     {
       code: 'INVALID_ARGUMENT',
       outcome: 'not-applied',

@@ -30,6 +30,7 @@ export const KNOWN = {
   span: new Set(SPAN),
   commit: new Set([...CALL, ...ONCE]),
   merge: new Set([...CALL, ...ONCE]),
+  edit: new Set(['key', 'type', 'typeVersion', 'accept', 'lca', 'incoming', 'ifVersion', 'lineage', 'migrates']),
   getMergeable: new Set([...READ, 'since', 'whole']),
   watch: new Set([...CALL, 'from', 'exact', 'consistency', 'withoutValues', 'onInvalid']),
   lock: new Set([...LOCK, 'owner', 'token', 'suspend']),

@@ -62,6 +62,7 @@ export class Leadership {
 
   /** Changes what observers read about this leader. */
   async proclaim(value: string, options?: Options): Promise<void> {
+    checkOptions(options, KNOWN.call, 'proclaim')
     return this.lock.say(textBytes(value, 'value of a leader', this.#ports.text), options)
   }
 

@@ -101,6 +101,7 @@ export class Registration<V, W = never> {
    * waits and fails like the `close` of its session.
    */
   async close(options?: Options): Promise<void> {
+    checkOptions(options, KNOWN.call, 'close')
     if (this.#closing.signal.aborted) return
     this.#closing.abort(undefined)
     this.#cancelDrain?.()
