@@ -115,7 +115,7 @@ test.each([
   ['close', 0],
   ['stay connected', 3_000],
 ])('a replica sends all gRPC clients away at once, and if they %s, it stops after %i ms', async (how, expectedMs) => {
-  const server = new GrpcServer({ access: { authMode: () => 'open', stats: () => ({ postponesExpiry: 1 }) } } as never)
+  const server = new GrpcServer({ access: { authMode: () => 'open' } } as never)
   const access = new CallersAccess()
   access.within({} as never, {} as never).beforeStop(() => server.drain())
   const began = Date.now()
@@ -125,27 +125,6 @@ test.each([
     const drain = () => (drainedAfterMs.push(Date.now() - began), how === 'close' && socket.emit('close'))
     server.accept({ socket, start: () => undefined, drain } as never)
   }
-  const [ended] = await Promise.all([access.drain(Infinity).then(() => Date.now()), vi.runAllTimersAsync()])
+  const [ended] = await Promise.all([access.drain().then(() => Date.now()), vi.runAllTimersAsync()])
   expect([drainedAfterMs, ended - began]).toEqual([Array(2_000).fill(0), expectedMs])
 })
-
-test.each([
-  ['close', 0],
-  ['stay connected', 3_000],
-])(
-  'a stopping replica sends all clients away at once, and if they %s, ends after %i ms',
-  async (reaction, expectedMs) => {
-    const server = new GrpcServer({ access: { authMode: () => 'open' } } as never)
-    const began = Date.now()
-    const drainedAfterMs: number[] = []
-    for (let i = 0; i < 2_000; i++) {
-      const socket = new Socket()
-      const drain = () => (drainedAfterMs.push(Date.now() - began), reaction === 'close' && socket.emit('close'))
-      server.accept({ socket, start: () => undefined, drain } as never)
-    }
-    const access = new CallersAccess()
-    access.within({} as never, {} as never).beforeStop(() => server.drain())
-    const [ended] = await Promise.all([access.drain().then(() => Date.now()), vi.runAllTimersAsync()])
-    expect([drainedAfterMs, ended - began]).toEqual([Array(2_000).fill(0), expectedMs])
-  },
-)

@@ -104,18 +104,25 @@ test('a backup is of the named group, and an unknown group is refused', async ()
   const plan = await planBackup(settings, { oneGroup: true, withCaKey: false })
   const fetchFrom = (from: string): Promise<unknown> => {
     const sources = new Map([['orders', { ...plan.sources.get('orders')!, addresses: [from] }]])
-    return fetchBackup(settings, { ...plan, sources }, () => targetAt(path), false, new AbortController().signal)
+    return fetchBackup(
+      settings,
+      { ...plan, sources },
+      () => targetAt(path),
+      () => undefined,
+      false,
+      new AbortController().signal,
+    )
   }
   expect(plan.sources.get('orders')?.addresses).toEqual([address])
   expect(await fetchFrom(address)).toMatchObject({ heads: [{ group: 'orders' }] })
   expect(await readBackupHead(backupAt(path))).toMatchObject({ group: 'orders', from: 'r1' })
-  // It knows nothing of groups, as an older version.
-  const older = createServer((_, response) => {
+  // A proxy that drops the query returns the wrong group.
+  const proxy = createServer((_, response) => {
     void fetch(`http://${address}/backup`).then(async (main) => response.end(Buffer.from(await main.arrayBuffer())))
   }).listen(0, '127.0.0.1')
-  await once(older, 'listening')
-  onCleanup(() => void older.close())
-  const { port } = older.address() as { port: number }
+  await once(proxy, 'listening')
+  onCleanup(() => void proxy.close())
+  const { port } = proxy.address() as { port: number }
   await expect(fetchFrom(`127.0.0.1:${port}`)).rejects.toThrow(
     'the replica returned group main, not orders; select the group with --group',
   )

@@ -91,12 +91,12 @@ const shop = defineMachine({
 
 test('timers that are due later fire in a simulation, and appear in its transcript', async () => {
   const reported: string[] = []
-  const run = (lasts: string) =>
+  const run = (duration: string) =>
     simulate(shop, {
       seeds: 1,
       faults: [],
       clients: 1,
-      lasts,
+      duration,
       workload: (calls) => calls.begin(),
       check: ({ hours }: Shift) => expect(hours).toBeLessThan(3),
       onProgress: (message) => reported.push(message),

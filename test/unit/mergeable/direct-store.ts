@@ -48,7 +48,7 @@ export class DirectStore {
           const problem = machine.validateOperation(operation, 0, operation.length)
           if (problem !== undefined) {
             const unsupported = machine.needsNewer(operation, 0, operation.length)
-            if (unsupported && this.canUpgrade) machine.use(machine.versionsFor(operation, 0, operation.length).at(-1)!)
+            if (unsupported && this.canUpgrade) machine.use(machine.versions.at(-1)!)
             throw new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported })
           }
           const reply = this.driven.force(operation)
