@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Generates the API reference (docs/api) from the docstrings in the packages' declarations. It shows each export
-// under the path by which users import it, and leaves out those that are tagged @internal or @deprecated.
+// under the path by which users import it, and leaves out those that are tagged @internal.
 //
 //   node scripts/api-docs.mjs            builds, then writes docs/api
 //   node scripts/api-docs.mjs --check    writes nothing
@@ -11,10 +11,10 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { basename, join, relative } from 'node:path'
 import { format, resolveConfig } from 'prettier'
 import { Declarations } from './api/declarations.mjs'
-import { codeOf, docOf, isDeprecated, isInternal, kindOf, referencesOf } from './api/describe.mjs'
-import { isPublic, publicPackages } from './package/entries.mjs'
-import { compile } from './prepack.mjs'
-import { root } from './setup.mjs'
+import { codeOf, docOf, isInternal, kindOf, referencesOf } from './api/describe.mjs'
+import { compile } from './package/compile.mjs'
+import { entryPoints, ownModules, workspaceDirs } from './package/entries.mjs'
+import { manifestOf, root } from './package/files.mjs'
 
 const OUT = join(root, 'docs', 'api')
 /** The packages that applications use, in the order of the overview. They document what they export from the others. */
@@ -27,22 +27,17 @@ const KINDS = [
   ['constant', 'Constants'],
 ]
 
-const allPackages = publicPackages().map((dir) => {
-  const { name, description, exports } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
-  const all = Object.entries(exports).flatMap(([path, entry]) =>
-    typeof entry === 'string'
-      ? []
-      : [{ specifier: name + path.slice(1), file: join(dir, entry.types), source: join(dir, entry['coppice-source']) }],
-  )
-  const entries = all.filter(({ specifier }) => isPublic({ name: specifier }))
-  return { name, description, page: `${basename(dir)}.md`, rank: MAIN_PACKAGES.indexOf(basename(dir)), entries, all }
-})
-const fileOf = new Map(allPackages.flatMap(({ all }) => all.map(({ specifier, file }) => [specifier, file])))
-const declarations = new Declarations((specifier) => fileOf.get(specifier))
+const modules = ownModules()
+const declarations = new Declarations((specifier) => modules.get(specifier)?.types)
 
-compile('-b', ...publicPackages())
-const documented = allPackages
-  .map((each) => ({ ...each, entries: each.entries.filter(({ file }) => currentExportsOf(file).length > 0) }))
+compile('-b', ...workspaceDirs())
+const documented = workspaceDirs()
+  .map((dir) => {
+    const { name, description } = manifestOf(dir)
+    const own = entryPoints().filter((entry) => entry.dir === dir)
+    const entries = own.map((entry) => ({ specifier: entry.name, file: entry.types, source: entry.source }))
+    return { name, description, page: `${basename(dir)}.md`, rank: MAIN_PACKAGES.indexOf(basename(dir)), entries }
+  })
   .filter(({ entries }) => entries.length > 0)
 const mainPackages = documented.filter(({ rank }) => rank >= 0).sort((a, b) => a.rank - b.rank)
 const otherPackages = documented.filter(({ rank }) => rank < 0)
@@ -64,7 +59,7 @@ function placesOfAll() {
     for (const own of [true, false]) {
       for (const { page, entries } of group) {
         for (const { specifier, file } of entries) {
-          for (const [name, found] of currentExportsOf(file)) {
+          for (const [name, found] of publicExportsOf(file)) {
             if (found === undefined) problems.push(`${specifier}: ${name} is declared nowhere`)
             else if (!places.has(keyOf(found)) && isOf(page, found.file) === own)
               places.set(keyOf(found), { page, specifier, name })
@@ -88,7 +83,7 @@ function placesOfAll() {
 
 /** The exports of an entry point, as a list for each title of KINDS. */
 function exportsByKind({ file }) {
-  const all = currentExportsOf(file).filter(([, found]) => found !== undefined)
+  const all = publicExportsOf(file).filter(([, found]) => found !== undefined)
   return KINDS.map(([kind, title]) => [title, all.filter(([, found]) => kindOf(found) === kind)])
 }
 
@@ -103,9 +98,9 @@ function importPathOf(specifier) {
   return specifier === '@coppice/vkv' ? 'coppice' : specifier.slice(1)
 }
 
-/** The exports of an entry point without the internal ones, and the deprecated ones, which the changelog lists. */
-function currentExportsOf(file) {
-  const isHidden = (found) => [isInternal, isDeprecated].some((is) => is(found, declarations.textOf(found.file)))
+/** The exports of an entry point without the internal ones. */
+function publicExportsOf(file) {
+  const isHidden = (found) => isInternal(found, declarations.textOf(found.file))
   return [...declarations.exportsOf(file)].filter(([, found]) => found === undefined || !isHidden(found))
 }
 
@@ -194,9 +189,6 @@ function overview() {
     '## Lower layers',
     'These are for administration from a program, and for hosting a state machine that implements the raw interface.',
     tableOf(otherPackages),
-    '## What is left out',
-    'Exports that are tagged `@internal` serve Coppice itself, and new programs should not use them. Deprecated names ' +
-      'still work, and the [changelog](../../CHANGELOG.md#renamed) lists their replacements.',
   ].join('\n\n')
 }
 

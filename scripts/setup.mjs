@@ -4,14 +4,15 @@
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { basename, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { nodeProblem } from '../bin/node-version.cjs'
 import { withBuildLock } from './package/build-lock.mjs'
-import { writeForwardingEntries, writeForwardingPackage } from './package/entries.mjs'
-import { isPacking } from './package/packing.mjs'
+import { writeForwardingPackage } from './package/entries.mjs'
+import { root } from './package/files.mjs'
 
-export const root = dirname(dirname(fileURLToPath(import.meta.url)))
+export { root }
+
 /** Makes npm leave out the dependencies of the root package. */
 const ONLY_WORKSPACES = '--workspaces'
 /** Files of an npm project. */
@@ -28,10 +29,7 @@ export async function setup() {
   await withBuildLock(async () => {
     await installTools()
     await build(root)
-    // Node resolves `coppice` through dist for files of the root package, and through node_modules for all others.
-    writeForwardingPackage(root)
-    // The entry points that a pack has written work in a clone too.
-    if (!isPacking()) writeForwardingEntries(join(root, 'dist'))
+    writeForwardingPackage()
   })
   // That module imports this one.
   const { makeCommand } = await import('./one-package.mjs')
@@ -82,8 +80,10 @@ export async function install(dir, ...more) {
   if (!needsInstall(files, more)) return
   // Under npm this is the path of npm's script. Otherwise the shell finds npm by name.
   const npm = process.env.npm_execpath
+  // After a complete install, only the packages that have changed are replaced.
+  const command = existsSync(files.installed) ? ['install', '--no-save'] : ['ci']
   // NODE_ENV=production would leave out the compiler, and `npm pack --dry-run` passes its flag on to this npm.
-  const args = ['ci', '--include=dev', '--no-dry-run', '--no-audit', '--no-fund', '--loglevel=error', ...more]
+  const args = [...command, '--include=dev', '--no-dry-run', '--no-audit', '--no-fund', '--loglevel=error', ...more]
   const what = dir === root ? 'installing packages' : `installing packages for ${basename(dir)}`
   if (npm !== undefined && npm.endsWith('.js')) await step(what, 'node', [npm, ...args], dir)
   else await step(what, 'npm', args, dir)

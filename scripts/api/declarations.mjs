@@ -1,7 +1,8 @@
 // Finds the exports of an entry point in the compiler's declaration files, each with the statements that declare it.
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { parseSync } from 'oxc-parser'
+import { parse } from '@babel/parser'
+import { isInternal, kindOf } from './describe.mjs'
 
 /**
  * Parses each declaration file once. `entryFile` returns the declaration file for a specifier such as
@@ -24,29 +25,46 @@ export class Declarations {
       const { named, stars } = this.#module(from)
       // An explicit export takes precedence over `export *`.
       for (const name of named.keys()) if (!names.has(name)) names.set(name, this.resolve(from, name))
-      for (const star of stars) visit(this.#file(from, star), seen)
+      for (const star of stars) visit(this.#file(from, star.source), seen)
     }
     visit(file, new Set())
     return names
   }
 
   /**
-   * Finds the declaration of `name` as exported by `file`: { file, name, nodes }. Returns undefined for a third-party
+   * The exports of a file that are not tagged @internal: the names of its `values`, and those that are only `types`. A
+   * class is only a type if it is exported as one.
+   */
+  publicExportsOf(file) {
+    const names = { values: [], types: [] }
+    for (const [name, found] of this.exportsOf(file)) {
+      if (found === undefined) throw new Error(`${file}: ${name} is declared nowhere`)
+      if (!isInternal(found, this.textOf(found.file)))
+        names[found.isTypeOnly || kindOf(found) === 'type' ? 'types' : 'values'].push(name)
+    }
+    return names
+  }
+
+  /**
+   * Finds the declaration of `name` as exported by `file`: { file, name, nodes, isTypeOnly }. Returns undefined for a third-party
    * package.
    */
   resolve(file, name) {
     const { named, stars } = this.#module(file)
     const own = named.get(name)
-    if (own?.source !== undefined) {
-      const source = this.#file(file, own.source)
-      return source === undefined ? undefined : this.resolve(source, own.name)
-    }
-    if (own !== undefined) return this.lookUp(file, own.name)
+    if (own?.source !== undefined) return this.#follow(file, own)
+    if (own !== undefined) return markedLike(own, this.lookUp(file, own.name))
     for (const star of stars) {
-      const found = this.resolve(this.#file(file, star), name)
+      const found = this.#follow(file, { ...star, name })
       if (found !== undefined) return found
     }
     return undefined
+  }
+
+  /** Resolves an import or a re-export of `file`. */
+  #follow(file, link) {
+    const source = this.#file(file, link.source)
+    return source === undefined ? undefined : markedLike(link, this.resolve(source, link.name))
   }
 
   /**
@@ -57,14 +75,17 @@ export class Declarations {
     const { local, imported } = this.#module(file)
     const nodes = local.get(name)
     if (nodes !== undefined) return { file, name, nodes }
-    const from = imported.get(name)
-    const source = from && this.#file(file, from.source)
-    return source === undefined ? undefined : this.resolve(source, from.name)
+    return imported.has(name) ? this.#follow(file, imported.get(name)) : undefined
   }
 
-  /** The source file from which a declaration file was generated. */
+  /** The path of the source file from which a declaration file was generated. */
+  sourceFileOf(file) {
+    return file.replace(/(.*[\\/])dist(?=[\\/])/, '$1src').replace(/\.d\.ts$/, '.ts')
+  }
+
+  /** The same file, parsed. */
   sourceOf(file) {
-    return this.#module(file.replace('/dist/', '/src/').replace(/\.d\.ts$/, '.ts'))
+    return this.#module(this.sourceFileOf(file))
   }
 
   /** The text of a file and its comments. */
@@ -84,11 +105,16 @@ export class Declarations {
   }
 }
 
+const markedLike = ({ isTypeOnly }, found) => (isTypeOnly && found !== undefined ? { ...found, isTypeOnly } : found)
+
 function readModule(file) {
   if (!existsSync(file)) throw new Error(`${file} is missing: build first`)
   const text = readFileSync(file, 'utf8')
-  const { program, comments, errors } = parseSync(file, text)
-  if (errors.length > 0) throw new Error(`${file}: ${errors[0].message}`)
+  const { program, comments } = parse(text, {
+    sourceType: 'module',
+    attachComment: false,
+    plugins: [['typescript', { dts: file.endsWith('.d.ts') }], 'explicitResourceManagement'],
+  })
   const module = { text, comments, local: new Map(), imported: new Map(), named: new Map(), stars: [] }
   // The compiler writes an inferred type of another module as `import("source").Name`.
   for (const [, source, name] of text.matchAll(/\bimport\("([^"]+)"\)\.(\w+)/g))
@@ -99,19 +125,27 @@ function readModule(file) {
 
 function readStatement(module, statement) {
   const { local, imported, named, stars } = module
+  const linkOf = (name, specifier = {}) => ({
+    name,
+    source: statement.source?.value,
+    isTypeOnly: [statement, specifier].some((node) => (node.importKind ?? node.exportKind) === 'type'),
+  })
   switch (statement.type) {
     case 'ImportDeclaration':
-      for (const s of statement.specifiers) {
-        imported.set(s.local.name, { source: statement.source.value, name: s.imported?.name ?? 'default' })
-      }
+      for (const s of statement.specifiers) imported.set(s.local.name, linkOf(s.imported?.name ?? 'default', s))
       return
     case 'ExportAllDeclaration':
-      stars.push(statement.source.value)
+      stars.push(linkOf())
       return
+    case 'ExportDefaultDeclaration': {
+      const { name, id } = statement.declaration
+      named.set('default', { name: name ?? id.name })
+      if (name === undefined) add(local, id.name, statement)
+      return
+    }
     case 'ExportNamedDeclaration':
-      for (const s of statement.specifiers)
-        named.set(s.exported.name, { name: s.local.name, source: statement.source?.value })
-      if (statement.declaration !== null) {
+      for (const s of statement.specifiers) named.set(s.exported.name, linkOf(s.local.name, s))
+      if (statement.declaration) {
         for (const name of namesOf(statement.declaration)) {
           named.set(name, { name })
           add(local, name, statement)

@@ -3,7 +3,9 @@
 
 /** `function`, `class`, `type` or `constant`. */
 export function kindOf({ nodes }) {
-  switch (declarationOf(nodes[0]).type) {
+  // A value may have the name of a type.
+  const value = nodes.find((node) => !TYPES.has(declarationOf(node).type))
+  switch (value && declarationOf(value).type) {
     case 'TSDeclareFunction':
     case 'FunctionDeclaration':
       return 'function'
@@ -21,12 +23,6 @@ export function isInternal(found, module) {
   return docOf(found, module)?.includes(INTERNAL) === true
 }
 const INTERNAL = '@internal'
-
-/** Whether the export's docstring marks it as deprecated. */
-export function isDeprecated(found, module) {
-  return docOf(found, module)?.includes(DEPRECATED) === true
-}
-const DEPRECATED = '@deprecated'
 
 /** The text of the docstring, or undefined if there is none. */
 export function docOf({ nodes }, { text, comments }) {
@@ -74,14 +70,13 @@ export function referencesOf({ nodes }, { text, comments }) {
     if (node === null || typeof node !== 'object') return
     if (Array.isArray(node)) return node.forEach(visit)
     if (isHidden(node, text, comments)) return
-    if (node.type === 'TSTypeParameter') bound.add(node.name.name ?? node.name)
+    if (node.type === 'TSTypeParameter') bound.add(node.name)
     if (node.type === 'TSTypeReference') names.add(leftmost(node.typeName))
     if (node.type === 'TSTypeQuery') names.add(leftmost(node.exprName))
     if (node.type === 'TSImportType' && node.qualifier) names.add(leftmost(node.qualifier))
-    if (node.type === 'TSClassImplements') return
-    if (node.type === 'TSInterfaceHeritage') names.add(leftmost(node.expression))
+    if (node.type === 'TSExpressionWithTypeArguments') names.add(leftmost(node.expression))
     if (node.type === 'ClassDeclaration' && node.superClass) names.add(leftmost(node.superClass))
-    for (const value of Object.values(node)) visit(value)
+    for (const [key, value] of Object.entries(node)) if (key !== 'implements' && key !== 'loc') visit(value)
   }
   nodes.forEach(visit)
   for (const name of bound) names.delete(name)
@@ -100,17 +95,17 @@ function leftmost(name) {
 // The comment that ends right before the node.
 function docBefore(node, text, comments) {
   const before = comments.findLast(({ end }) => end <= node.start)
-  const isDoc = before?.type === 'Block' && before.value.startsWith('*')
+  const isDoc = before?.type === 'CommentBlock' && before.value.startsWith('*')
   return isDoc && text.slice(before.end, node.start).trim() === '' ? before : undefined
 }
 
 function isHidden(member, text, comments) {
-  if (member.accessibility === 'private' || member.key?.type === 'PrivateIdentifier') return true
+  if (member.accessibility === 'private' || member.key?.type === 'PrivateName') return true
   const doc = member.key === undefined ? undefined : docBefore(member, text, comments)?.value
-  return doc !== undefined && (doc.includes(INTERNAL) || doc.includes(DEPRECATED))
+  return doc?.includes(INTERNAL) === true
 }
 
-// The node's text without its private, internal and deprecated members and their comments.
+// The node's text without its private and internal members and their comments.
 function visible(node, { text, comments }) {
   const members = declarationOf(node).body?.body ?? []
   let code = ''

@@ -1,106 +1,78 @@
-// Bundles the coppice command into one script, which evaluates each module when it is first needed. Node starts it in a
-// fraction of the time that it needs to resolve and link hundreds of modules. command-loader.cjs runs the script.
+// Bundles the coppice command into one script, which evaluates each module when it is first needed. command-loader.cjs
+// runs that script from V8's code cache, which Node has only for scripts.
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
-import { dirname, join, sep } from 'node:path'
-import { directImports, singleExports } from './direct-imports.mjs'
-import { writeIfChanged } from './entries.mjs'
-import { bundleWithNotices } from './notices.mjs'
-import { withOwnUrl } from './own-url.mjs'
+import { basename, join } from 'node:path'
+import { bundle, COMPACT, placeOf, withDistUrl } from './bundler.mjs'
+import { DIST, manifestOf, read, root, specifierOf } from './files.mjs'
+import { moduleParts } from './module-parts.mjs'
 
-/** The libraries that are bundled: small ones without native code. All others are loaded from node_modules. */
-const BUNDLED_LIBRARIES = /^(zod|commander|node-diff3)(\/|$)/
-/** A dynamic import of a library or of a user's file. A script cannot import by itself, so the loader does it. */
-const IMPORT_OUTSIDE = /\bawait import\((?!['"](?:\.|\/|[A-Za-z]:))/g
+const DIR = join(DIST, 'packages', 'cli')
+const SCRIPT = join(DIR, 'bundle', 'main.cjs')
+/** A dynamic import of a library or of a user's file. A script cannot import by itself, so its caller does. */
+const IMPORT_OUTSIDE = /\bawait import\((?!'(?:\.|@coppice\/))/g
+/** The modules that the index of the protocol imports for their effects. */
+const SIDE_EFFECTS = ['dispose', 'schema-messages']
+const OPTIONS = {
+  ...COMPACT,
+  // The command runs on Node, where the runtime's `#ws` is the library itself.
+  edit: (code) => code.replace("'#ws'", "'ws'"),
+  // These are small, and have no native code.
+  libraries: /^(zod|commander|node-diff3)(\/|$)/,
+}
 
-/** The files that determine the bundle, apart from the packages. */
-export const BUNDLER_FILES = [
-  'bundle-command.mjs',
-  'bundle-client.mjs',
-  'notices.mjs',
-  'own-url.mjs',
-  'direct-imports.mjs',
-  'command-loader.cjs',
-].map((name) => new URL(name, import.meta.url))
-
-/** `dir` is the command's package, in which all imports of our packages are relative paths. */
-export async function bundleCommand(dir) {
-  const outdir = join(dir, 'bundle')
-  const text = await bundle(join(dir, 'dist', 'run-process.js'), dir, outdir, {
-    format: 'cjs',
-    banner: { js: "(function (module, require, importOutside, bundleUrl) { 'use strict';" },
-    footer: { js: '})' },
-  })
+/** Returns the path and the content of each file of the command, and of `entry`, which is `coppice/cli`. */
+export async function bundleCommand(entry, modules, declarations) {
+  const contents = `${SIDE_EFFECTS.map((name) => `import './packages/protocol/src/base/${name}.ts'`).join('\n')}
+    export { runProcess } from './packages/cli/src/run-process.ts'
+    export const loadLibrary = () => require('${entry.name}')`
+  const [text] = (
+    await bundle({
+      ...OPTIONS,
+      inputs: new Map([[SCRIPT, { contents }]]),
+      edit: (code) => OPTIONS.edit(code).replace(IMPORT_OUTSIDE, 'await importOutside('),
+      plugins: [moduleParts(modules, declarations)],
+      format: 'cjs',
+    })
+  ).values()
+  // The function is the value of the script, and also the export of the file as a module.
+  const script = `(typeof module === 'undefined' ? {} : module).exports =
+(function (module, require, importOutside, scriptUrl) { 'use strict';
+${withDistUrl(text, SCRIPT, 'scriptUrl')}})`
   // esbuild escapes the characters of strings, but not those of regular expressions.
-  const code = text.replace(/[^\0-\x7f]/g, (char) => `\\u${hex(char)}`)
+  const code = script.replace(/[^\0-\x7f]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
   const hash = createHash('sha256').update(code).digest('hex').slice(0, 16)
-  writeIfChanged(join(outdir, 'main.cjs'), `// ${hash}\n${code}`)
-  writeIfChanged(join(dir, 'bin', 'package.json'), JSON.stringify({ type: 'commonjs' }))
-  writeIfChanged(join(dir, 'bin', 'coppice.js'), readFileSync(new URL('command-loader.cjs', import.meta.url), 'utf8'))
+  return new Map([
+    [SCRIPT, `// ${hash}\n${code}`],
+    [join(DIR, 'package.json'), JSON.stringify({ type: 'module', version: manifestOf(root).version })],
+    [join(DIR, 'bin', 'package.json'), JSON.stringify({ type: 'commonjs' })],
+    [join(DIR, 'bin', 'coppice.js'), read(new URL('command-loader.cjs', import.meta.url))],
+    ...libraryFiles(entry),
+  ])
+}
+
+/** `coppice/cli` uses the script too. With chunks for each of its commands, all other entry points would load more files. */
+function libraryFiles({ file, values }) {
+  const commonJs = `'use strict'
+const script = require.resolve('${specifierOf(file, SCRIPT)}')
+const loaded = {}
+require(script)(loaded, require, (name) => import(name), require('node:url').pathToFileURL(script))
+const library = loaded.exports.loadLibrary()
+${values.map((name) => `exports.${name} = library.${name}\n`).join('')}`
+  return [
+    [`${file}.cjs`, commonJs],
+    [`${file}.sync.cjs`, `module.exports = require('./${basename(file)}.cjs')\n`],
+    [`${file}.js`, `export { ${values.join(', ')} } from './${basename(file)}.cjs'\n`],
+  ]
 }
 
 /**
- * Replaces the programs of a machine's process and of its thread with bundles. A server starts both for each group, and
- * the process again after each call that exceeds a limit. `dir` is the machine's package.
+ * Like `bundleCommand`, for the programs that run a user's machine. A server starts them for each group, and the process
+ * again after each call that exceeds a limit, so each is one file with only the code that it needs.
  */
-export async function bundleMachinePrograms(dir) {
-  const outdir = join(dir, 'dist', 'shell', 'isolation')
-  const banner = { js: 'const bundleUrl = import.meta.url, importOutside = (name) => import(name);' }
-  for (const file of ['main.js', 'thread-main.js'].map((name) => join(outdir, name)))
-    writeIfChanged(file, await bundle(file, dir, outdir, { format: 'esm', banner }))
+export async function bundleMachinePrograms() {
+  const sources = ['main', 'describe-main', 'thread-main'].map((name) =>
+    join(root, 'packages/machine/src/shell/isolation', `${name}.ts`),
+  )
+  const outputs = await bundle({ ...OPTIONS, inputs: new Map(sources.map((source) => [placeOf(source), { source }])) })
+  return new Map([...outputs].map(([file, code]) => [file, withDistUrl(code, file, 'import.meta.url')]))
 }
-
-/** Returns the code of `entry`, a module of the package in `dir`, as one file for `outdir`. */
-function bundle(entry, dir, outdir, options) {
-  return bundleWithNotices({
-    ...options,
-    entryPoints: [entry],
-    absWorkingDir: dir,
-    platform: 'node',
-    target: 'node20',
-    // Less text is parsed sooner and takes less memory. Names stay, for stack traces.
-    minifyWhitespace: true,
-    lineLimit: 200,
-    legalComments: 'inline',
-    logLevel: 'error',
-    plugins: [singleExports, externalLibraries, oneLanguage, ownModules(dirname(dir), outdir)],
-  })
-}
-
-const hex = (char) => char.charCodeAt(0).toString(16).padStart(4, '0')
-
-const externalLibraries = {
-  name: 'external libraries',
-  setup({ onResolve }) {
-    // The command runs on Node, where the runtime's `#ws` is the library itself.
-    onResolve({ filter: /^#ws$/ }, () => ({ path: 'ws', external: true }))
-    onResolve({ filter: /^(?:[@a-z][^:]*|node:.*)$/ }, ({ path }) =>
-      BUNDLED_LIBRARIES.test(path) ? undefined : { path, external: true },
-    )
-  },
-}
-
-/** The command uses only English messages, so zod's other locales are left out. */
-const oneLanguage = {
-  name: 'one language',
-  setup({ onLoad }) {
-    onLoad({ filter: /[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({
-      contents: "export { default as en } from './en.js'",
-    }))
-  },
-}
-
-const ownModules = (packages, outdir) => ({
-  name: 'own modules',
-  setup({ onLoad }) {
-    const withDirectImports = directImports()
-    onLoad({ filter: /\.js$/, namespace: 'file' }, async ({ path }) => {
-      if (!path.startsWith(`${packages}${sep}`)) return undefined
-      const code = withDirectImports(readFileSync(path, 'utf8'), path)
-        // esbuild drops the unused parts of zod only if it is imported as a namespace.
-        .replace("import { z } from 'zod'", "import * as z from 'zod'")
-        .replace(IMPORT_OUTSIDE, 'await importOutside(')
-      return { contents: await withOwnUrl(code, path, outdir) }
-    })
-  },
-})

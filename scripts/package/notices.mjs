@@ -1,17 +1,9 @@
 // Generates the license notices of the libraries in a bundle, from esbuild's list of the bundle's inputs.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { manifestOf } from './entries.mjs'
+import { manifestOf } from './files.mjs'
 
 const LIBRARY_DIR = /^(?:.*\/)?node_modules\/(?:@[^/]+\/)?[^/]+/
-
-/** Builds one bundle in memory, and returns its code followed by the notices. `options` are those of esbuild. */
-export async function bundleWithNotices(options) {
-  // esbuild is loaded here, because nothing may be installed yet when this file is imported.
-  const { build } = await import('esbuild')
-  const { outputFiles, metafile } = await build({ ...options, bundle: true, write: false, metafile: true })
-  return outputFiles[0].text + noticesOf(Object.values(metafile.outputs)[0], options.absWorkingDir)
-}
 
 /** The notices for one output of a metafile, whose paths are relative to `workingDir`. */
 export function noticesOf({ inputs }, workingDir) {

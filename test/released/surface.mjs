@@ -1,6 +1,6 @@
 // Reads the documented surface of a build: the commands of its program, and the names in its API reference.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -32,19 +32,21 @@ export function documentedIn(directory) {
   })
 }
 
-/** The names, as `documentedIn` writes them, that the compiler does not find in the build at `root`. */
+/** The names, as `documentedIn` writes them, that the compiler does not find in the package that is built at `root`. */
 export function missingFrom(root, names) {
   const lines = names.map((each, i) => {
-    const [entry, kind, name] = each.split(' ')
+    const [workspace, kind, name] = each.split(' ')
+    const entry = workspace === '@coppice/vkv' ? 'coppice' : workspace.slice(1)
     if (kind === 'value') return `import * as entry${i} from '${entry}'; void entry${i}.${name}`
     if (kind === 'type') return `export type { ${name} as Name${i} } from '${entry}'`
     return `export type Name${i} = import('${entry}').${name}`
   })
   const project = mkdtempSync(join(tmpdir(), 'coppice-surface-'))
   try {
-    symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'), 'junction')
+    mkdirSync(join(project, 'node_modules'))
+    symlinkSync(root, join(project, 'node_modules/coppice'), 'junction')
     writeFileSync(join(project, 'surface.mts'), lines.join('\n'))
-    const compilerOptions = { module: 'nodenext', noEmit: true, skipLibCheck: true, types: ['node'] }
+    const compilerOptions = { module: 'nodenext', noEmit: true, skipLibCheck: true, types: [] }
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }))
     const tsc = [join(root, 'node_modules/typescript/bin/tsc'), '--pretty', 'false']
     const { status, stdout, stderr } = spawnSync(process.execPath, tsc, { cwd: project, encoding: 'utf8' })

@@ -1,6 +1,6 @@
 // Runs the stages of a tier, and adds their results to a report.
 import { spawn } from 'node:child_process'
-import { buildAdapters } from '../../scripts/pack-adapters.mjs'
+import { buildAdapters } from '../../scripts/build-adapters.mjs'
 import { root } from '../../scripts/setup.mjs'
 import { endOf } from '../kit/command.mjs'
 import { cpuSeconds, recordedCpuTimes } from './cpu-time.mjs'

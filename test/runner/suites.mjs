@@ -8,7 +8,7 @@
 // What they need is installed below adapters/, with a lock file of its own: `npm ci` stays as it is.
 import { basename, join, relative, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { buildAdapters } from '../../scripts/pack-adapters.mjs'
+import { buildAdapters } from '../../scripts/build-adapters.mjs'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
 import { root, setup } from '../../scripts/setup.mjs'
 import { ClusterUnderKills } from './suites/cluster-under-kills.mjs'

@@ -88,7 +88,7 @@ export type { ListLocksOptions } from './client/locks/list-locks.js'
 export type { LockInfo, SemaphoreInfo } from './client/locks/lock-info.js'
 export type { ReleaseOptions } from './client/locks/take-over.js'
 // The signatures of this entry point also name these types, so the declaration files of a user's package may.
-export type { ClosableClerk, HeldLock, Leadership, PortableDb, PortableSession }
+export type { ClosableClerk, HeldLock, Leadership, PortableDb, PortableJob, PortableQueue, PortableSession }
 export type { KeyLike } from './client/kv/kv-types.js'
 export type { TxnPart } from './client/kv/transactions/txn.js'
 export type { Taken } from './client/locks/held-lock.js'

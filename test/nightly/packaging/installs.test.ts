@@ -139,7 +139,7 @@ describe('in a clone', () => {
     const entry = await home.run(['-xzOf', basename(shared.tarball), 'package/dist/entries/embedded.js'], {
       command: 'tar',
     })
-    expect(entry.out).toContain("from '../packages/embedded/")
+    expect(entry.out).toContain('"../chunks/')
   })
 
   test('a pack whose files have changed meanwhile fails, and leaves no tarball', SLOW, async () => {

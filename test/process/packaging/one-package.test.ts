@@ -1,6 +1,6 @@
 // The package `coppice`, installed into an empty project as the README describes. It is used there in TypeScript, as
 // ECMAScript modules, as CommonJS and in bundles, and runs every program of the manual.
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { build } from 'esbuild'
@@ -111,24 +111,6 @@ test('the minified bundle for browsers stores and reads a key', async () => {
   expect(await project.run(['page.cjs'], { env: { COPPICE_URL: dev.url } })).toEqual(SAYS_HELLO)
 })
 
-test.each([
-  ['cli/bundle/main.cjs', ['commander', 'node-diff3', 'zod']],
-  ['vkv/dist/index.js', ['zod']],
-  ['vkv/dist/browser.js', ['zod']],
-])('the bundle %s has the licenses of its libraries', (file, libraries) => {
-  const read = (...path: string[]) => readFileSync(join(project.dir, 'node_modules', ...path), 'utf8')
-  const code = read('coppice/dist/packages', file)
-  for (const name of libraries)
-    expect(code.includes(read(name, name === 'node-diff3' ? 'LICENSE.md' : 'LICENSE').trim()), name).toBe(true)
-})
-
-test('the client is a few modules, and at most 350 KB in a page', async () => {
-  const stdin = { contents: "export * from 'coppice'", resolveDir: project.dir }
-  const options = { stdin, bundle: true, minify: true, format: 'esm', write: false, metafile: true } as const
-  expect((await build(options)).outputFiles[0]!.contents.length).toBeLessThan(350_000)
-  expect(Object.keys((await build({ ...options, platform: 'node' })).metafile.inputs).length).toBeLessThan(30)
-})
-
 test('the installed command hosts a user-defined machine and serves the dashboard', async () => {
   const command = join(project.dir, 'node_modules/coppice/bin/coppice.js')
   const config = ['--config', addresses().join(',')]
@@ -149,6 +131,18 @@ test('the installed command hosts a user-defined machine and serves the dashboar
   for (const file of ['', 'page/main.js', 'page/keys/key-list.js', 'page/uplot.js']) {
     const { status } = await fetch(`http://${addresses()[0]}/${file}`)
     expect({ file, status }).toEqual({ file, status: 200 })
+  }
+})
+
+test('the installed command starts its other programs', async () => {
+  const command = [join(project.dir, 'node_modules/coppice/bin/coppice.js'), '--config', addresses().join(',')]
+  for (const args of [
+    ['bench', 'put', '--seconds', '1', '--warmup', '0', '--keys', '10'],
+    ['lock', 'job', '--', process.execPath, '-e', '0'],
+    ['sim', '--runs', '2', '--workers', '2'],
+  ]) {
+    const ran = await project.run([...command, ...args])
+    expect(ran.code, `${args[0]}: ${ran.err}`).toBe(0)
   }
 })
 

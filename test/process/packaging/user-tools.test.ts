@@ -3,7 +3,7 @@
 import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { entriesOf, isPublic, publicPackages } from '../../../scripts/package/entries.mjs'
+import { entryPoints } from '../../../scripts/package/entries.mjs'
 import { ForeignProject } from '../support/foreign-project.js'
 import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST } from '../support/jest.js'
 import { platformNamed } from '../support/platforms.js'
@@ -14,8 +14,10 @@ import { unpackTodaysPackage } from '../support/unpacked-package.js'
 
 const project = new ForeignProject()
 const dist = join(project.dir, 'node_modules/coppice/dist')
-const entries = entriesOf(publicPackages())
-const specifierOf = ({ path }: { path: string }) => (path === 'index' ? 'coppice' : `coppice/${path}`)
+/** These types of the lower layers have members for Coppice's own parts, whose types are not exported. */
+const WITH_INTERNAL_PARTS = 'AdminClient Clerk ClerkLike ConfigNode ListenOptions RunOptions StartReplicaOptions'.split(
+  ' ',
+)
 /** As on Node before 20.19 and 22.12. */
 const AS_OLDER_NODE = '--no-experimental-require-module'
 
@@ -43,8 +45,7 @@ test('Node 22.12 requires the ECMAScript modules without a warning', { timeout: 
 })
 
 test('the CommonJS build has the exports of the other, and each recognizes the errors of the other', async () => {
-  // This entry point is the program of a worker thread.
-  const names = entries.map(specifierOf).filter((name: string) => !name.endsWith('/thread'))
+  const names = entryPoints().flatMap(({ specifier, isAdapter }) => (isAdapter ? [] : specifier))
   project.write(
     'copies.cjs',
     `const assert = require('node:assert/strict')
@@ -53,7 +54,6 @@ test('the CommonJS build has the exports of the other, and each recognizes the e
       for (const name of ${JSON.stringify(names)}) {
         const [required, imported] = [require(name), await import(name)]
         assert.deepEqual(Object.keys(required).sort(), Object.keys(imported), name)
-        if (!${JSON.stringify(entries.filter(isPublic).map(specifierOf))}.includes(name)) continue
         for (const [key, type] of Object.entries(required)) {
           if (!(type?.prototype instanceof Error)) continue
           assert.notEqual(type, imported[key])
@@ -70,33 +70,39 @@ test('the CommonJS build has the exports of the other, and each recognizes the e
     })()`,
   )
   const { code, out, err } = await project.run([AS_OLDER_NODE, 'copies.cjs'])
-  expect({ code, out }, err).toEqual({ code: 0, out: 'true,true,false\ntrue\n' })
-  // These classes are internal, or a deprecated name of such a class.
-  expect(new Set(err.trim().split('\n'))).toEqual(
-    new Set('BackupError DecodeError HistoryError HttpError InvariantError Refusal ValueNotLoaded'.split(' ')),
-  )
+  expect({ code, out, err }).toEqual({ code: 0, out: 'true,true,false\ntrue\n', err: '' })
 })
 
 test('the chunks that the CommonJS build loads late need no ECMAScript module either', async () => {
-  const chunks = readdirSync(join(dist, 'commonjs')).map((file) => join(dist, 'commonjs', file))
-  const late = chunks.flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/=> require\("\.\/([^"]+)"\)/g)])
+  const chunks = readdirSync(join(dist, 'chunks'))
+    .filter((file) => file.endsWith('.cjs'))
+    .map((file) => join(dist, 'chunks', file))
+  const late = chunks.flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/=>\s*require\(\s*"\.\/([^"]+)"/g)])
   expect(late.length).toBeGreaterThan(10)
   project.write(
     'late.cjs',
-    late.map(([, file]) => `require(${JSON.stringify(join(dist, 'commonjs', file!))})`).join('\n'),
+    late.map(([, file]) => `require(${JSON.stringify(join(dist, 'chunks', file!))})`).join('\n'),
   )
   expect(await project.run([AS_OLDER_NODE, 'late.cjs'])).toEqual({ code: 0, out: '', err: '' })
 })
 
-test('an older Node can require an adapter whose library has only ECMAScript modules', async () => {
-  project.write('node_modules/@verrou/core/package.json', '{ "type": "module", "exports": "./index.js" }')
-  project.write('node_modules/@verrou/core/index.js', 'export class E_LOCK_NOT_OWNED extends Error {}')
+test('a required adapter uses the CommonJS build of its library, and the client that the program requires', async () => {
+  const exports = { require: './index.cjs', default: './index.js' }
+  project.write('adapter/node_modules/keyv/package.json', JSON.stringify({ version: '5.6.0', type: 'module', exports }))
+  project.write('adapter/node_modules/keyv/index.js', `throw new Error('the other build of the library was loaded')`)
+  project.write('adapter/node_modules/keyv/index.cjs', 'module.exports = class Keyv {}')
+  cpSync(join(dist, '..'), join(project.dir, 'adapter/node_modules/coppice'), { recursive: true })
   project.write(
-    'adapter.cjs',
-    `const required = require('coppice/verrou')
-    import('coppice/verrou').then((imported) => setImmediate(() => console.log(required.coppiceStore === imported.coppiceStore, typeof imported.coppiceStore)))`,
+    'adapter/main.cjs',
+    `const { KeyvCoppice } = require('coppice/keyv')
+    try {
+      new KeyvCoppice('coppice://127.0.0.1:1', { misspelt: true })
+    } catch (error) {
+      console.log(error.constructor === require('coppice').CoppiceError)
+    }`,
   )
-  expect(await project.run([AS_OLDER_NODE, 'adapter.cjs'])).toEqual({ code: 0, out: 'true function\n', err: '' })
+  for (const flags of [[], [AS_OLDER_NODE]])
+    expect(await project.run([...flags, 'adapter/main.cjs'])).toEqual({ code: 0, out: 'true\n', err: '' })
 })
 
 test('a required cluster and client work with an imported state machine and imported working copies', async () => {
@@ -122,8 +128,9 @@ test('a required cluster and client work with an imported state machine and impo
   expect(await project.run([AS_OLDER_NODE, 'mixed.cjs'])).toEqual({ code: 0, out: '1\n2\n', err: '' })
 })
 
-test('the signatures of all public entry points name only types that a user can import', () => {
-  expect(unexportedTypes(dist)).toEqual([])
+test('the signatures of the API for applications name only types that a user can import', () => {
+  const users = unexportedTypes(dist).map((line) => /: (\w+) names/.exec(line)![1])
+  expect([...new Set(users)].sort()).toEqual(WITH_INTERNAL_PARTS)
 })
 
 test.each(['mts', 'cts'])('the declarations of a shared .%s module keep the types that it infers', async (ending) => {
@@ -145,7 +152,7 @@ test.each(['mts', 'cts'])('the declarations of a shared .%s module keep the type
     [ending],
   )
   const declared = `shared.d.${ending}`
-  expect(readFileSync(join(project.dir, 'out', declared), 'utf8')).not.toMatch(/\bany\b|packages\//)
+  expect(readFileSync(join(project.dir, 'out', declared), 'utf8')).not.toMatch(/\bany\b|dist\//)
   const calls = ['connect', 'lock', 'permits', 'lead', 'session', 'clerk', 'clock']
   const misspelt = calls.map((name) => `// @ts-expect-error\nvoid shared.${name}().then((each) => each.relese())`)
   project.write(

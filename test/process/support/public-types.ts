@@ -4,7 +4,8 @@ import { readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { Declarations } from '../../../scripts/api/declarations.mjs'
 import { isInternal, referencesOf } from '../../../scripts/api/describe.mjs'
-import { adapterDirs, entriesOf, isPublic, publicPackages } from '../../../scripts/package/entries.mjs'
+import { entryPoints } from '../../../scripts/package/entries.mjs'
+import { DIST } from '../../../scripts/package/files.mjs'
 
 interface Declared {
   readonly file: string
@@ -26,8 +27,7 @@ export function unexportedTypes(dist: string): string[] {
   const declarations = new Declarations(() => undefined)
   const exportsOf = (file: string): Declared[] => [...declarations.exportsOf(file).values()].filter(Boolean)
   const isForUsers = (each: Declared): boolean => !isInternal(each, declarations.textOf(each.file))
-  const entries = entriesOf([...publicPackages(), ...adapterDirs()]).filter(isPublic)
-  const files = entries.map(({ path }: { path: string }) => join(dist, `${path}.d.ts`))
+  const files = entryPoints().map(({ file }) => join(dist, `${relative(DIST, file)}.d.ts`))
   return files.flatMap((entry: string) => {
     const loaded = loadedBy(entry)
     const exported = new Set(

@@ -1,12 +1,12 @@
 // The load generator's adapter for Coppice. The adapter uses the public API, as an application would.
-import type * as Vkv from '@coppice/vkv'
+import { connect, type Db, type DbOptions } from '@coppice/vkv'
 import type { Dataset } from './dataset.js'
 import type { Store } from './store.js'
 
 export interface CoppiceOptions {
   /** Config servers. */
   readonly addresses: readonly string[]
-  readonly connect: Pick<Vkv.DbOptions, 'group' | 'token' | 'ca' | 'timeout' | 'maxInFlight' | 'zone'>
+  readonly connect: Pick<DbOptions, 'group' | 'token' | 'ca' | 'timeout' | 'maxInFlight' | 'zone'>
   /**
    * Zones that are assigned to the connections round-robin. If there are none, all connections use the zone in
    * `connect`.
@@ -17,21 +17,21 @@ export interface CoppiceOptions {
 }
 
 export async function openStore(
-  { addresses, connect: options, zones = [], sdk = '@coppice/vkv' }: CoppiceOptions,
+  { addresses, connect: options, zones = [], sdk }: CoppiceOptions,
   dataset: Dataset,
   clerk: number,
 ): Promise<Store> {
-  const { connect } = (await import(sdk)) as typeof Vkv
+  const library = sdk === undefined ? { connect } : ((await import(sdk)) as { connect: typeof connect })
   const zoned = zones.length === 0 ? options : { ...options, zone: zones[clerk % zones.length] }
-  return new CoppiceStore(await connect(addresses, zoned), dataset)
+  return new CoppiceStore(await library.connect(addresses, zoned), dataset)
 }
 
 class CoppiceStore implements Store {
-  readonly #db: Vkv.Db
-  readonly #kv: Vkv.Db['kv']['bytes']
+  readonly #db: Db
+  readonly #kv: Db['kv']['bytes']
   readonly #dataset: Dataset
 
-  constructor(db: Vkv.Db, dataset: Dataset) {
+  constructor(db: Db, dataset: Dataset) {
     this.#db = db
     this.#kv = db.kv.bytes
     this.#dataset = dataset

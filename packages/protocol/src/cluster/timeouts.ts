@@ -20,7 +20,8 @@ export const timeoutBoundsSchema = z.strictObject({
  * The zod schema of a change of timeouts.
  * @internal
  */
-export const timeoutsChangeSchema = z.extend(timeoutBoundsSchema, {
+export const timeoutsChangeSchema = z.strictObject({
+  ...timeoutBoundsSchema.shape,
   failMs: z.optional(ms),
   reset: z.optional(z.boolean()),
 })

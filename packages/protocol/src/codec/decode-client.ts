@@ -43,8 +43,12 @@ import { HAS_SERVER_HALF, wrongDirection } from './directions.js'
 
 // Each schema accepts the messages of both directions. The receiver's protocol core rejects a message that was sent in
 // the wrong direction.
-const WITH_CONFIG = z.discriminatedUnion('kind', [clientToConfigSchema, configToClientSchema])
-const WITH_REPLICA = z.discriminatedUnion('kind', [clientToReplicaControlSchema, replicaToClientControlSchema])
+const WITH_CONFIG = HAS_SERVER_HALF
+  ? z.discriminatedUnion('kind', [clientToConfigSchema, configToClientSchema])
+  : configToClientSchema
+const WITH_REPLICA = HAS_SERVER_HALF
+  ? z.discriminatedUnion('kind', [clientToReplicaControlSchema, replicaToClientControlSchema])
+  : replicaToClientControlSchema
 
 /**
  * Like `decodeMessage`, for the links that have a client at one end.

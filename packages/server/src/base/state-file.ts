@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { replaceFile } from '@coppice/runtime/internal/files'
 import * as z from 'zod'
+import { $ZodError } from 'zod/v4/core'
 import { ExitError, EXIT } from './exit.js'
 
 /** Returns undefined if the file does not exist. Throws if it is invalid. */
@@ -17,7 +18,7 @@ export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.i
   try {
     return schema.parse(JSON.parse(text))
   } catch (error) {
-    const why = error instanceof z.core.$ZodError ? z.prettifyError(error) : (error as Error).message
+    const why = error instanceof $ZodError ? z.prettifyError(error) : (error as Error).message
     throw new ExitError(EXIT.error, `${path} is damaged: ${why}`)
   }
 }

@@ -2,8 +2,6 @@
 // warn about a mismatched peer dependency, and another major version of the library may silently change what it expects
 // from a store.
 import { existsSync, readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
 import { CoppiceError } from '@coppice/protocol'
 
 /**
@@ -34,8 +32,11 @@ function isIn(entry: string, version: string): boolean {
 
 function installedVersion(library: string, from: string | undefined): string | undefined {
   if (from === undefined || !from.startsWith('file:') || !from.includes('/node_modules/')) return undefined
-  // Many libraries do not export their package.json, so it cannot be resolved by name.
-  const files = (createRequire(from).resolve.paths(library) ?? []).map((dir) => join(dir, library, 'package.json'))
-  const file = files.find((each) => existsSync(each))
+  // Many libraries do not export their package.json, and webpack removes `createRequire`, so this searches as Node does.
+  const parts = from.split('/')
+  const dirs = parts.map((_, i) => parts.slice(0, -i - 1).join('/')).filter((dir) => dir.length >= 'file://'.length)
+  const file = dirs
+    .map((dir) => new URL(`${dir}/node_modules/${library}/package.json`))
+    .find((each) => existsSync(each))
   return file === undefined ? undefined : (JSON.parse(readFileSync(file, 'utf8')) as { version?: string }).version
 }

@@ -1,0 +1,155 @@
+// What the packed package contains: its public names and no others, in few files and few bytes.
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { build } from 'esbuild'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Declarations } from '../../../scripts/api/declarations.mjs'
+import { adapterDirs, entryPoints, ownModules, workspaceDirs } from '../../../scripts/package/entries.mjs'
+import { filesIn, manifestOf } from '../../../scripts/package/files.mjs'
+import { ForeignProject } from '../support/foreign-project.js'
+import { INSTALL_MS, packed } from '../support/tarball.js'
+import { unpackTodaysPackage } from '../support/unpacked-package.js'
+
+const MAX_TARBALL_BYTES = 4_500_000
+const MAX_FILES_OF_ENTRY = 30
+const MAX_BROWSER_BYTES = 350_000
+
+const project = new ForeignProject()
+const installed = join(project.dir, 'node_modules/coppice')
+const entries = entryPoints()
+/** The adapters cannot be loaded without their libraries. */
+const loadable = entries.filter(({ isAdapter }) => !isAdapter)
+const read = (file: string) => readFileSync(file, 'utf8')
+
+beforeAll(() => unpackTodaysPackage(project.dir), INSTALL_MS)
+afterAll(() => project.remove())
+
+async function printedBy(program: string): Promise<unknown> {
+  project.write('program.mjs', program)
+  const { out, err } = await project.run(['program.mjs'])
+  expect(err).toBe('')
+  return JSON.parse(out)
+}
+
+/** The files of the package and the libraries that an import of `specifier` loads, or a `require` of it. */
+async function loadedBy(specifier: string, how: 'import' | 'require'): Promise<{ own: string[]; libraries: string[] }> {
+  const { metafile } = await build({
+    stdin: {
+      contents: how === 'import' ? `import '${specifier}'` : `require('${specifier}')`,
+      resolveDir: project.dir,
+    },
+    absWorkingDir: project.dir,
+    external: Object.keys({ ...manifestOf(installed).dependencies, ...manifestOf(installed).peerDependencies }),
+    ...{ bundle: true, platform: 'node', conditions: [], write: false, metafile: true, logLevel: 'silent' },
+  })
+  const own = new Set(['<stdin>'])
+  const libraries: string[] = []
+  for (const file of own)
+    for (const { path, kind, external } of metafile.inputs[file]!.imports) {
+      // A chunk that CommonJS loads late is required in a callback.
+      const isLate = kind === 'dynamic-import' || (file !== '<stdin>' && isRequiredLate(file, path))
+      if (isLate) continue
+      if (external) libraries.push(path)
+      else own.add(path)
+    }
+  return { own: [...own].slice(1), libraries }
+}
+
+const isRequiredLate = (file: string, chunk: string): boolean =>
+  new RegExp(`=>\\s*require\\(\\s*"[./a-z]*${chunk.split('/').at(-1)}"`).test(read(join(project.dir, file)))
+
+test('the tarball is small', async () => {
+  expect(statSync((await packed()).tarball).size).toBeLessThan(MAX_TARBALL_BYTES)
+})
+
+test.each(['import', 'require'] as const)('no entry point loads more than 30 of our files by %s', async (how) => {
+  for (const { specifier } of entries) {
+    const { own } = await loadedBy(specifier, how)
+    expect(own.length, specifier).toBeGreaterThan(0)
+    expect(own.length, specifier).toBeLessThanOrEqual(MAX_FILES_OF_ENTRY)
+  }
+})
+
+test('a client loads no server code', async () => {
+  const { own, libraries } = await loadedBy('coppice', 'import')
+  expect([...new Set(libraries)].filter((name) => !name.startsWith('node:'))).toEqual(['#ws'])
+  const hasServer = (files: readonly string[]) =>
+    files.some((file) => /\b(ReplicaNode|ConfigNode|KvMachine)\b/.test(read(join(project.dir, file))))
+  expect([hasServer(own), hasServer((await loadedBy('coppice/embedded', 'import')).own)]).toEqual([false, true])
+})
+
+test('the client for browsers is small', async () => {
+  const stdin = { contents: "export * from 'coppice'", resolveDir: project.dir }
+  const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false })
+  expect(outputFiles[0]!.contents.length).toBeLessThanOrEqual(MAX_BROWSER_BYTES)
+})
+
+test('the command evaluates neither the client nor a server before it needs one', async () => {
+  const libraries = await printedBy(`import { createRequire } from 'node:module'
+    const require = createRequire(import.meta.url)
+    process.argv.push('version')
+    process.stdout.write = () => true
+    process.on('exit', () => require('node:fs').writeSync(1, JSON.stringify(Object.keys(require.cache))))
+    require('./node_modules/coppice/bin/coppice.js')`)
+  expect((libraries as string[]).filter((file) => !file.startsWith(installed))).toEqual([])
+})
+
+test('each entry point exports the names of the API reference under their own names, and no others', async () => {
+  const modules = ownModules()
+  const declarations = new Declarations((specifier: string) => modules.get(specifier)?.types)
+  const specifiers = loadable.map(({ specifier }) => specifier)
+  const exported =
+    await printedBy(`const all = await Promise.all(${JSON.stringify(specifiers)}.map((name) => import(name)))
+    const nameOf = ([key, value]) => (/^class\\b/.test(typeof value === 'function' ? value : '') ? value.name : key)
+    console.log(JSON.stringify(all.map((module) => Object.entries(module).map(nameOf))))`)
+  expect(exported).toEqual(loadable.map(({ types }) => declarations.publicExportsOf(types).values.sort()))
+  expect((exported as string[][])[0]).toContain('connect')
+  expect((exported as string[][]).flat()).not.toContain('checkConnectOptions')
+})
+
+test('nothing else can be imported', async () => {
+  const others = [...ownModules().keys()].filter((name) => !entries.some((entry) => entry.name === name))
+  const specifiers = [...others.map((name) => name.slice(1)), 'coppice/vkv', 'coppice/dist/entries/index.js']
+  expect(specifiers).toContain('coppice/protocol/internal/helpers')
+  const codes = await printedBy(`const codeOf = (name) => import(name).then(() => name, (error) => error.code)
+    console.log(JSON.stringify(await Promise.all(${JSON.stringify(specifiers)}.map(codeOf))))`)
+  expect(new Set(codes as string[])).toEqual(new Set(['ERR_PACKAGE_PATH_NOT_EXPORTED']))
+
+  const lines = ['checkConnectOptions', 'type AsyncContext'].map(
+    (name, i) => `// @ts-expect-error\nexport { ${name} } from 'coppice/clerk${i === 0 ? '' : '/core'}'`,
+  )
+  for (const ending of ['mts', 'cts']) project.write(`hidden/internal.${ending}`, lines.join('\n'))
+  await project.compile('hidden.json', { module: 'nodenext', noEmit: true, skipLibCheck: true }, ['hidden'])
+})
+
+test('every entry point compiles in both module formats without the types of Node', async () => {
+  const all = loadable.map(({ specifier }, i) => `export * as e${i} from '${specifier}'`).join('\n')
+  for (const ending of ['mts', 'cts']) project.write(`everything/all.${ending}`, all)
+  await project.compile('everything.json', { module: 'node16', noEmit: true }, ['everything'])
+})
+
+test('the peers have the ranges that the adapters and the workspaces are tested with', () => {
+  const ranges = [...workspaceDirs(), ...adapterDirs()].map((dir) => manifestOf(dir).peerDependencies)
+  expect(manifestOf(installed).peerDependencies).toEqual(Object.assign({}, ...ranges))
+})
+
+test('every bundle has the licenses of its libraries, and no path of the clone', async () => {
+  const { clone } = await packed()
+  const bundled = new Set<string>()
+  for (const file of filesIn(join(installed, 'dist'))) {
+    const code = read(file)
+    expect(code.includes(clone), file).toBe(false)
+    for (const [, name] of code.matchAll(/This file includes parts of (\S+)/g)) {
+      bundled.add(name!)
+      const dir = join(project.dir, 'node_modules', name!)
+      const license = read(
+        join(
+          dir,
+          readdirSync(dir).find((each) => /^license/i.test(each))!,
+        ),
+      )
+      expect(code.includes(license.trim()), `${name} in ${relative(installed, file)}`).toBe(true)
+    }
+  }
+  expect([...bundled]).toEqual(expect.arrayContaining(['commander', 'node-diff3', 'zod']))
+})
