@@ -38,17 +38,21 @@ async function digest(kv: Kv): Promise<void> {
   if (claim.ok) console.log(`digest ${second}`)
 }
 
-await using server = createServer((_request, response) => {
-  report().then(
-    (made) => response.end(JSON.stringify(made)),
-    (error: unknown) => response.writeHead(503).end(String(error)),
+const server = createServer(async (_request, response) => {
+  const [status, body] = await db.waitUntil(report()).then(
+    (made) => [200, JSON.stringify(made)] as const,
+    (error: unknown) => [503, String(error)] as const,
   )
+  // A busy client would otherwise keep a closing server open.
+  response.writeHead(status, server.listening ? {} : { connection: 'close' }).end(body)
 }).listen(0, '127.0.0.1')
 await once(server, 'listening')
 
 const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
 await instances.register(address, { url: `http://${address}`, since: new Date() })
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => db.drain())
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.once(signal, () => Promise.all([db.waitUntil(once(server.close(), 'close')), db.drain()]))
+}
 console.log(`listening on ${address}`)
 
 // One instance leads at a time. The loop outlasts an outage, and ends with the drain.

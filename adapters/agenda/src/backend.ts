@@ -25,7 +25,7 @@ export class CoppiceBackend implements AgendaBackend {
     const { db, close } = openOrUse(source, options)
     this.#close = close
     this.ownsConnection = db !== source
-    this.repository = new CoppiceJobs(db.kv, prefix)
+    this.repository = new CoppiceJobs(db, prefix)
     this.notificationChannel = new CoppiceNotifications(db.kv.prefix(prefix))
   }
 

@@ -13,7 +13,7 @@ import {
   type JobsResult,
   type RemoveJobsOptions,
 } from 'agenda'
-import { CoppiceError, type Kv } from '@coppice/vkv'
+import { CoppiceError, type Db } from '@coppice/vkv'
 import { filterOf, isEmpty, passes, type Filter } from './filters.js'
 import { JobTable, type Change } from './job-table.js'
 import { isBy, isSet, type Job } from './records.js'
@@ -24,10 +24,12 @@ import { matches } from './unique-index.js'
 const CONNECT_RETRY_MS = 250
 
 export class CoppiceJobs implements JobRepository {
+  readonly #db: Db
   readonly #table: JobTable
 
-  constructor(kv: Kv, prefix: string) {
-    this.#table = new JobTable(kv, prefix)
+  constructor(db: Db, prefix: string) {
+    this.#db = db
+    this.#table = new JobTable(db.kv, prefix)
   }
 
   /**
@@ -127,14 +129,22 @@ export class CoppiceJobs implements JobRepository {
     if (job._id === undefined) return undefined
     return this.#table.change(job._id, (present) => {
       const isSame = present.name === job.name && Number(present.nextRunAt ?? 0) === Number(job.nextRunAt ?? 0)
-      if (!isSame || isSet(present.lockedAt) || present.disabled === true) return undefined
+      if (!isSame || isSet(present.lockedAt) || present.disabled === true || this.#isDraining) return undefined
       return { ...present, lockedAt: new Date(), ...modifiedBy(options) }
     })
   }
 
-  /** Unlocks a job, unless it has no next run time. Such a job is running and must stay locked. */
+  /**
+   * Unlocks a job, unless it has no next run time. Such a job is running and must stay locked. Agenda does not handle a
+   * rejection of this call, which would end the process. A lock that cannot be removed ends with its `lockLifetime`.
+   */
   async unlockJob({ _id }: JobParameters): Promise<void> {
-    if (_id !== undefined) await this.#table.change(_id, (job) => (isSet(job.nextRunAt) ? unlocked(job) : undefined))
+    if (_id === undefined) return
+    await this.#table
+      .change(_id, (job) => (isSet(job.nextRunAt) ? unlocked(job) : undefined))
+      .catch((error: unknown) =>
+        process.emitWarning(`Agenda's job ${_id} stays locked: ${String(error)}`, 'CoppiceWarning'),
+      )
   }
 
   async unlockJobs(ids: (JobId | string)[]): Promise<void> {
@@ -142,18 +152,24 @@ export class CoppiceJobs implements JobRepository {
   }
 
   /** Locks and returns a job that is due by `nextScanAt`, or whose lock is from `lockDeadline` or earlier. */
-  getNextJobToRun(
+  async getNextJobToRun(
     name: string,
     nextScanAt: Date,
     lockDeadline: Date,
     now: Date | undefined,
     options: JobRepositoryOptions | undefined,
   ): Promise<JobParameters | undefined> {
+    if (this.#isDraining) return undefined
     return this.#table.takeFirst(name, nextScanAt, lockDeadline, (job) => {
       const isFree = isSet(job.lockedAt) ? isBy(job.lockedAt, lockDeadline) : isBy(job.nextRunAt, nextScanAt)
-      if (!isFree || job.disabled === true) return undefined
+      if (!isFree || job.disabled === true || this.#isDraining) return undefined
       return { ...job, lockedAt: now ?? new Date(), ...modifiedBy(options) }
     })
+  }
+
+  /** No job is locked during a drain, because the connection would be closed in the middle of it. */
+  get #isDraining(): boolean {
+    return this.#db.state === 'draining'
   }
 
   async #saveKnown(given: JobParameters<unknown>, id: JobId): Promise<JobParameters<unknown>> {

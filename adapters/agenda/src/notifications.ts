@@ -1,6 +1,7 @@
 // Notifications between Agenda's processes. Each message is written to the same key, and every process watches that
 // key, so it receives each message once and in order.
-import type { Kv } from '@coppice/vkv'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CoppiceError, isPermanent, type Kv } from '@coppice/vkv'
 import { BaseNotificationChannel, type JobNotification, type JobStateNotification } from 'agenda'
 
 type Message = { readonly job: JobNotification } | { readonly state: JobStateNotification }
@@ -9,6 +10,7 @@ type Message = { readonly job: JobNotification } | { readonly state: JobStateNot
 const CHANNEL = 'said'
 /** Messages expire soon, because a process that starts later has no use for them. */
 const TTL = '1m'
+const RESTART_MS = 250
 const DATES = new Set(['nextRunAt', 'timestamp', 'retryAt', 'lastRunAt', 'lastFinishedAt'])
 
 export class CoppiceNotifications extends BaseNotificationChannel {
@@ -18,6 +20,11 @@ export class CoppiceNotifications extends BaseNotificationChannel {
   constructor(kv: Kv) {
     super()
     this.#kv = kv
+    // Agenda does not listen to its channel's errors, and an `error` event without a listener ends the process.
+    this.on('error', (error) => {
+      if (this.listenerCount('error') === 1)
+        process.emitWarning(`Agenda's notifications: ${String(error)}`, 'CoppiceWarning')
+    })
   }
 
   async connect(): Promise<void> {
@@ -33,13 +40,11 @@ export class CoppiceNotifications extends BaseNotificationChannel {
       this.setState('error')
       throw error
     }
-    this.clearReconnect()
     this.setState('connected')
-    void this.#receive(watch, stop)
+    void this.#follow(watch, stop.signal)
   }
 
   async disconnect(): Promise<void> {
-    this.clearReconnect()
     this.#stop?.abort()
     this.#stop = undefined
     this.handlers.clear()
@@ -60,21 +65,28 @@ export class CoppiceNotifications extends BaseNotificationChannel {
     await this.#kv.put(CHANNEL, JSON.stringify(message), { ttl: TTL })
   }
 
-  async #receive(watch: ReturnType<Kv['watch']>, stop: AbortController): Promise<void> {
-    try {
-      for await (const event of watch) {
-        if (event.type !== 'put') continue
-        const message = JSON.parse(event.value, (name, value: unknown) =>
-          DATES.has(name) && typeof value === 'string' ? new Date(value) : value,
-        ) as Message
-        void ('job' in message ? this.notifyHandlers(message.job) : this.notifyStateHandlers(message.state))
+  /** Restarts the watch through an outage of any length. Messages are lost meanwhile, but no job: Agenda also polls. */
+  async #follow(first: ReturnType<Kv['watch']>, signal: AbortSignal): Promise<void> {
+    for (let watch = first; ; watch = this.#kv.watch(CHANNEL, { exact: true, signal, failFast: false })) {
+      try {
+        for await (const event of watch) if (event.type === 'put') this.#receive(event.value)
+        return
+      } catch (error) {
+        if (signal.aborted || (error instanceof CoppiceError && error.code === 'CLOSED')) return
+        if (!(error instanceof CoppiceError && error.retryable)) this.emit('error', error)
+        if (isPermanent(error)) {
+          this.#stop = undefined
+          return this.setState('error')
+        }
       }
-    } catch (error) {
-      if (stop.signal.aborted) return
-      // Messages are lost until the watch has been restarted. No job is lost, because Agenda also polls.
-      this.#stop = undefined
-      this.emit('error', error)
-      this.scheduleReconnect()
+      await sleep(RESTART_MS)
     }
+  }
+
+  #receive(text: string): void {
+    const message = JSON.parse(text, (name, value: unknown) =>
+      DATES.has(name) && typeof value === 'string' ? new Date(value) : value,
+    ) as Message
+    void ('job' in message ? this.notifyHandlers(message.job) : this.notifyStateHandlers(message.state))
   }
 }

@@ -10,7 +10,7 @@
 import { createHash } from 'node:crypto'
 import { datefields, type JobId, type JobParameters } from 'agenda'
 import type { Codec } from '@coppice/vkv'
-import { isHashedKey, storedKey } from '@coppice/vkv/adapter'
+import { isHashedKey, storedKey, parseStoredJson } from '@coppice/vkv/adapter'
 
 /** A job that has been saved. */
 export type Job = JobParameters<unknown> & { readonly _id: JobId }
@@ -95,7 +95,7 @@ export class Keys {
 export const jobCodec: Codec<Job> = {
   encode: (job) => new TextEncoder().encode(JSON.stringify(job)),
   decode: (bytes) => {
-    const job = JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>
+    const job = parseStoredJson(bytes) as Record<string, unknown>
     for (const field of datefields) if (typeof job[field] === 'string') job[field] = new Date(job[field])
     return job as unknown as Job
   },

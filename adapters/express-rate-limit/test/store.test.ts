@@ -57,6 +57,18 @@ describe('express-rate-limit: the contract of stores', () => {
     expect((await store.get('ada')).resetTime).toBeInstanceOf(Date)
   })
 
+  test('concurrent decrements all count, and stop at zero', async () => {
+    const store = storeOf()
+    const skipped = async () => {
+      for (let i = 0; i < 10; i++) await store.increment('ada').then(() => store.decrement('ada'))
+    }
+    await store.increment('ada')
+    await Promise.all(Array.from({ length: 16 }, skipped))
+    expect((await store.get('ada')).totalHits).toBe(1)
+    await Promise.all([1, 2, 3].map(() => store.decrement('ada')))
+    expect((await store.get('ada')).totalHits).toBe(0)
+  })
+
   test('resetKey forgets one client, resetAll every one', async () => {
     const store = storeOf()
     for (const key of ['ada', 'grace', 'joan']) await store.increment(key)

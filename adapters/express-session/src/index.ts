@@ -1,6 +1,6 @@
 // @coppice/express-session: a session store. The KV store expires each session together with its cookie.
 import { openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
-import { AdapterStore, hasExpired, requireLibrary, storedTtl } from '@coppice/vkv/adapter'
+import { AdapterStore, hasExpired, parseStoredJson, requireLibrary, storedTtl } from '@coppice/vkv/adapter'
 import session, { type SessionData } from 'express-session'
 
 /** The options of the store, in addition to those of `connect`. */
@@ -23,6 +23,8 @@ export class CoppiceStore extends session.Store {
   readonly #close: () => Promise<void>
   readonly #ttlMs: number
   readonly #disableTouch: boolean
+  /** The settings with which the cookie of each request's session was loaded. */
+  readonly #loaded = new WeakMap<object, string>()
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `close` leaves open. */
   constructor(
@@ -49,6 +51,14 @@ export class CoppiceStore extends session.Store {
     withCallback(async () => this.#store.set(sid, JSON.stringify(data), this.#ttlMsOf(data)), callback)
   }
 
+  override createSession(
+    ...args: Parameters<session.Store['createSession']>
+  ): ReturnType<session.Store['createSession']> {
+    const created = super.createSession(...args)
+    this.#loaded.set(created.cookie, settingsOf(created.cookie))
+    return created
+  }
+
   /** Extends the session. A deleted session stays deleted, and data that other requests have saved is kept. */
   override touch(sid: string, data: SessionData, callback?: Callback): void {
     withCallback(async () => {
@@ -57,7 +67,11 @@ export class CoppiceStore extends session.Store {
       const [key, ttlMs] = [store.key(sid), this.#ttlMsOf(data)]
       const touched = (bytes: Uint8Array) =>
         store.wrap(sid, JSON.stringify({ ...parse(store.unwrap(key, bytes).value), cookie: data.cookie }))
+      // express-session does not save a session of which only the cookie has changed, as for "remember me".
+      const loaded = this.#loaded.get(data.cookie)
       if (hasExpired(ttlMs)) await store.delete(sid)
+      else if (loaded === undefined || loaded === settingsOf(data.cookie))
+        await store.kv.expire(key, storedTtl(ttlMs) ?? null)
       else await store.kv.update(key, (bytes) => bytes && touched(bytes), { ttl: storedTtl(ttlMs) })
     }, callback)
   }
@@ -97,8 +111,13 @@ export class CoppiceStore extends session.Store {
   }
 }
 
+/** The attributes of a cookie, except its expiry date, which every request moves. */
+function settingsOf({ originalMaxAge, path, domain, httpOnly, secure, sameSite }: session.Cookie): string {
+  return [originalMaxAge, path, domain, httpOnly, secure, sameSite].join('\n')
+}
+
 function parse(bytes: Uint8Array): SessionData {
-  return JSON.parse(new TextDecoder().decode(bytes)) as SessionData
+  return parseStoredJson(bytes) as SessionData
 }
 
 /** An exception of the callback itself is not passed to the callback again; it is an unhandled rejection. */

@@ -58,8 +58,7 @@ describe('differential', () => {
     onTestFinished(() => client.close())
     const prefix = fresh()
     const subjects = { ours: new CoppiceStore(db, { prefix }), reference: new RedisStore({ client, prefix }) }
-    // On touch, connect-redis leaves the stored cookie as it was, while MemoryStore updates it.
-    const operations = operationsOf(COOKIES, ({ cookie: _cookie, ...data }) => data)
+    const operations = operationsOf(COOKIES, (found) => found)
     const remaining = async (store) =>
       store === subjects.ours ? ((await db.kv.getEntry(`${prefix}a`))?.ttlMs ?? -2) : client.pTTL(`${prefix}a`)
     const ttl = [() => [], async (store) => inHours(Math.min(await remaining(store), 9 * YEAR_MS))]
@@ -69,7 +68,8 @@ describe('differential', () => {
   test.each(SEEDS)('the store agrees with MemoryStore for seed %i', async (seed) => {
     const subjects = { ours: new CoppiceStore(db, { prefix: fresh() }), reference: new session.MemoryStore() }
     const all = [() => [], async (store) => new Map(Object.entries(await call(store, 'all')))]
-    const operations = operationsOf([...COOKIES, { maxAge: Infinity }], (found) => found)
+    // On touch, MemoryStore rewrites the stored cookie, while connect-redis leaves it as it was.
+    const { touch: _touch, ...operations } = operationsOf([...COOKIES, { maxAge: Infinity }], (found) => found)
     await expectSameResults(subjects, { ...operations, all }, seed)
   })
 

@@ -56,7 +56,17 @@ describe('express-session: the contract of stores', () => {
     await set('a', withCookie(1_000_000, { n: 1 }))
     await touch('a', withCookie(9_000_000, { n: 'old' }))
     expect(await ttlMs('a')).toBeGreaterThan(1_000_000)
-    expect(await get('a')).toMatchObject({ n: 1, cookie: { originalMaxAge: 9_000_000 } })
+    expect(await get('a')).toMatchObject({ n: 1, cookie: { originalMaxAge: 1_000_000 } })
+  })
+
+  test('touch saves a cookie that the request has changed, and no other data', async () => {
+    const { store, get, set, touch } = storeOf()
+    await set('a', withCookie(1_000_000, { n: 1 }))
+    const loaded = store.createSession({ sessionID: 'a' }, await get('a'))
+    await set('a', withCookie(1_000_000, { n: 2 }))
+    loaded.cookie.maxAge = 9_000_000
+    await touch('a', loaded)
+    expect(await get('a')).toMatchObject({ n: 2, cookie: { originalMaxAge: loaded.cookie.originalMaxAge } })
   })
 
   test('touch does not bring back what was destroyed', async () => {

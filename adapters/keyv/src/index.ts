@@ -85,8 +85,10 @@ export class KeyvCoppice extends EventEmitter {
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    const [value] = await this.getMany<Value>([key])
-    return value
+    const layout = this.#layout
+    if (layout.former(key) !== undefined) return (await this.getMany<Value>([key]))[0]
+    const value = await this.#store.get(layout.stored(key))
+    return value && (textOf(value) as Value)
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {

@@ -32,6 +32,8 @@ import { PendingWrites } from './writes.js'
 
 type RunnableConfig = Parameters<BaseCheckpointSaver['getTuple']>[0]
 
+type History = BaseCheckpointSaver['getDeltaChannelHistory']
+
 /** The options of the checkpointer, in addition to those of `connect`. */
 export interface CoppiceSaverOptions extends DbOptions {
   /** The prefix of the checkpointer's keys. Default `langgraph/`. */
@@ -46,6 +48,9 @@ interface CheckpointData {
 
 /** A placeholder that is longer than the id of a checkpoint, which is a UUID. */
 const LONG_ID = 'x'.repeat(128)
+
+/** `list` loads this many checkpoints at a time. Their reads share round trips. */
+const LIST_BATCH = 100
 
 /** Stores LangGraph's checkpoints in a Coppice cluster: `graph.compile({ checkpointer: new CoppiceSaver(url) })`. */
 export class CoppiceSaver extends BaseCheckpointSaver {
@@ -71,16 +76,22 @@ export class CoppiceSaver extends BaseCheckpointSaver {
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     const place = placeOf(config)
     if (place === undefined) return undefined
-    this.#fence.read(place)
+    this.#fence.read(config, place)
     const asked = getCheckpointId(config)
     const head = await this.#head(place)
+    if (head !== undefined) this.#fence.foundHead(config, place, head.id)
     if (asked === '') {
-      if (head === undefined) this.#fence.foundEmpty(place)
+      if (head === undefined) this.#fence.foundEmpty(config, place)
       return head && this.#load(place, head.id)
     }
     const found = await this.#load(place, asked)
-    if (found !== undefined && head?.id !== asked) this.#fence.allowReplay(place, asked)
+    if (head?.id !== asked) this.#fence.allowReplay(config, place, asked)
     return found
+  }
+
+  /** A run reads the ancestors of its checkpoint here, which must not count as the start of a replay. */
+  override getDeltaChannelHistory(...[options]: Parameters<History>): ReturnType<History> {
+    return super.getDeltaChannelHistory({ ...options, config: { configurable: { ...options.config.configurable } } })
   }
 
   async *list(config: RunnableConfig, options: CheckpointListOptions = {}): AsyncGenerator<CheckpointTuple> {
@@ -93,14 +104,16 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     const replayed = subgraph?.ns === '' ? undefined : subgraph
     let left = options.limit ?? Infinity
     if (left <= 0) return
-    for await (const { id, ...place } of this.#candidates(config, options.before)) {
-      const tuple = await this.#load(place, id, matches)
-      if (tuple === undefined) continue
-      if (replayed !== undefined) this.#fence.allowReplay(replayed, id)
-      yield tuple
-      if (--left <= 0) return
+    if (replayed !== undefined) this.#fence.read(config, replayed)
+    for await (const batch of inBatches(this.#candidates(config, options.before), Math.min(left, LIST_BATCH))) {
+      for (const tuple of await Promise.all(batch.map(({ id, ...place }) => this.#load(place, id, matches)))) {
+        if (tuple === undefined) continue
+        if (replayed !== undefined) this.#fence.allowReplay(config, replayed, getCheckpointId(tuple.config))
+        yield tuple
+        if (--left <= 0) return
+      }
     }
-    if (replayed !== undefined) this.#fence.allowReplay(replayed, undefined)
+    if (replayed !== undefined) this.#fence.allowReplay(config, replayed, undefined)
   }
 
   /** Fails with CONFLICT, and writes nothing, if another worker has continued the thread in the meantime. */
@@ -111,19 +124,19 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     newVersions?: ChannelVersions,
   ): Promise<RunnableConfig> {
     const place = requirePlace(config)
-    this.#fence.checkSubgraphs(place)
+    this.#fence.checkSubgraphs(config, place)
     const { id } = checkpoint
     const parent = getCheckpointId(config) || undefined
     const records = await this.#recordsOf(place, parent, copyCheckpoint(checkpoint), metadata, newVersions)
     const store = this.#store
     // Record the write before the commit, because a parallel call of the same subgraph may see the new head before the
     // reply arrives here.
-    this.#fence.wrote(place, id)
+    this.#fence.wrote(config, place, id)
     for (;;) {
       const head = await this.#head(place)
       const continues = head === undefined || head.id === parent || head.id === id
       // A fork is always allowed, because it is LangGraph's explicit way to branch.
-      if (!continues && metadata.source !== 'fork' && !this.#fence.mayBranch(place, parent, head.id)) {
+      if (!continues && metadata.source !== 'fork' && !this.#fence.mayBranch(config, place, parent, head.id)) {
         const conflict = overtaken(place, head.id, parent)
         this.#fence.rejected(place, conflict)
         throw conflict
@@ -137,17 +150,22 @@ export class CoppiceSaver extends BaseCheckpointSaver {
       if (!(await txn.commit()).ok) continue
       // Checkpoint ids come from clocks. If this host's clock is slow, the new checkpoint does not become the head, but
       // the run must still be able to continue from it.
-      if (newest !== id) this.#fence.allowReplay(place, id)
+      if (newest !== id) this.#fence.allowReplay(config, place, id)
       return configOf(place, id)
     }
   }
 
   async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ''): Promise<void> {
     const place = requirePlace(config)
-    this.#fence.checkSubgraphs(place)
+    this.#fence.checkSubgraphs(config, place)
     const id = getCheckpointId(config)
     if (id === '') throw new Error('Missing "checkpoint_id" in "configurable"')
-    await this.#writes.put(place, id, taskId, taskPath, writes)
+    // A delta channel is rebuilt from the writes of its ancestors, so those of a rejected run would join the thread.
+    const check = async (): Promise<void> => {
+      const head = await this.#head(place)
+      if (head !== undefined && this.#fence.isOvertaken(config, place, head.id)) throw overtaken(place, head.id, id)
+    }
+    await this.#writes.put(place, id, { task: taskId, path: taskPath, writes }, check)
   }
 
   async deleteThread(threadId: string): Promise<void> {
@@ -261,6 +279,16 @@ export class CoppiceSaver extends BaseCheckpointSaver {
   #deserialize({ type, data }: Stored<unknown>): Promise<unknown> {
     return this.serde.loadsTyped(type, data) as Promise<unknown>
   }
+}
+
+async function* inBatches<T>(items: AsyncIterable<T>, size: number): AsyncGenerator<T[]> {
+  let batch: T[] = []
+  for await (const item of items) {
+    if (batch.push(item) < size) continue
+    yield batch
+    batch = []
+  }
+  yield batch
 }
 
 interface Configurable {

@@ -18,6 +18,12 @@ const MAX_UNPACKED_WRITES = 8_000
 
 type Write = readonly [index: number, channel: string, value: unknown]
 
+interface TaskWrites {
+  readonly task: string
+  readonly path: string
+  readonly writes: readonly PendingWrite[]
+}
+
 export class PendingWrites {
   readonly #store: AdapterStore
   readonly #serde: () => SerializerProtocol
@@ -27,8 +33,11 @@ export class PendingWrites {
     this.#serde = serde
   }
 
-  /** Stores all writes of a task or none, because LangGraph regards a task with any write as finished. */
-  async put(place: Place, id: string, task: string, path: string, writes: readonly PendingWrite[]): Promise<void> {
+  /**
+   * Stores all writes of a task or none, because LangGraph regards a task with any write as finished. `check` runs first,
+   * and rejects if the writes must not be stored.
+   */
+  async put(place: Place, id: string, { task, path, writes }: TaskWrites, check: () => Promise<void>): Promise<void> {
     const store = this.#store
     const record = async ([index, channel, value]: Write, more?: { isPacked: true }) => {
       const name = keys.write(place, id, task, index)
@@ -48,7 +57,7 @@ export class PendingWrites {
           ],
     )
     for (;;) {
-      const present = await store.kv.getMany(records.map(({ key }) => key))
+      const [present] = await Promise.all([store.kv.getMany(records.map(({ key }) => key)), check()])
       const txn = store.kv.txn().dynamic()
       for (const [i, { index, key, value }] of records.entries()) {
         // A special write replaces an earlier one. Of ordinary writes, the first one is kept.

@@ -1,6 +1,7 @@
 // LangGraph's own suite for checkpointers, and our tests of concurrent workers with real graphs.
+import { AsyncResource } from 'node:async_hooks'
 import { deltaChannelHistoryTests, specTest } from '@langchain/langgraph-checkpoint-validation'
-import { Annotation, END, interrupt, START, StateGraph } from '@langchain/langgraph'
+import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from '@langchain/langgraph'
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test } from 'vitest'
 import { CoppiceSaver } from '@coppice/langgraph'
@@ -68,6 +69,41 @@ describe('@coppice/langgraph', () => {
       expect(history.map(({ parent }) => parent)).toEqual([...history.slice(1).map(({ id }) => id), undefined])
     },
   )
+
+  test.each(['plain', 'delta'])('reading older checkpoints lets no other run branch (%s channel)', async (kind) => {
+    const joined = (all, more) => [...all, ...more]
+    const said =
+      kind === 'plain'
+        ? Annotation({ reducer: joined, default: () => [] })
+        : () => new DeltaChannel((state, writes) => writes.reduce(joined, state ?? []))
+    const config = { ...thread('t'), durability: 'sync' }
+    async function answer(state) {
+      if (state.said.at(-1) !== 'slow') return { said: ['answer'] }
+      // Another request runs the same thread, and a page then shows all its states.
+      await outside(async () => {
+        await graph.invoke({ said: ['fast'] }, config)
+        for await (const past of graph.getStateHistory(config)) await graph.getState(past.config)
+      })
+      return { said: ['late answer'] }
+    }
+    const outside = AsyncResource.bind((work) => work())
+    const builder = new StateGraph(Annotation.Root({ said })).addNode('answer', answer).addEdge(START, 'answer')
+    const graph = builder.compile({ checkpointer: saverOf() })
+    await expect(graph.invoke({ said: ['slow'] }, config)).rejects.toMatchObject({ code: 'CONFLICT' })
+    expect((await graph.getState(config)).values.said).toEqual(['slow', 'fast', 'answer'])
+  })
+
+  test('the only run is accepted, whichever checkpoint it starts from', async () => {
+    const graph = graphOf(saverOf(), 'x')
+    await graph.invoke({ said: ['one'] }, thread('t'))
+    const ids = [...(await historyOf(graph, thread('t'))).map(({ id }) => id), '1ef00000-0000-6000-8000-000000000000']
+    for (const durability of ['sync', 'async', 'exit']) {
+      for (const checkpoint_id of ids) {
+        const config = { configurable: { thread_id: 't', checkpoint_id }, durability, metadata: { user: 'ada' } }
+        expect((await graph.invoke({ said: ['two'] }, config)).said.slice(-3)).toEqual(['two', 'x 1', 'x 2'])
+      }
+    }
+  })
 
   test('of two workers on a new thread, one is refused', async () => {
     const prefix = 'new/'

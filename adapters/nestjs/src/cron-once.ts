@@ -4,6 +4,7 @@ import { CoppiceError, type Db } from '@coppice/vkv'
 import { Inject, Injectable, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common'
 import { DiscoveryService } from '@nestjs/core'
 import cron, { type ScheduledTask, type TaskOptions } from 'node-cron'
+import { running } from './running.js'
 import { COPPICE } from './tokens.js'
 
 /** The options of a node-cron task. `name` identifies the job across processes; the default is `Class.method`. */
@@ -41,16 +42,23 @@ export class CronOnceJobs implements OnApplicationBootstrap, OnModuleDestroy {
 
   onApplicationBootstrap(): void {
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
-    const instances = new Set(
-      wrappers.map(({ instance }) => instance as unknown).filter((one) => one instanceof Object),
-    )
+    const instances = new Set<unknown>()
+    for (const wrapper of wrappers) {
+      const instance: unknown = wrapper.instance
+      if (!(instance instanceof Object) || jobsOf(instance).length === 0) continue
+      // Nest keeps only a placeholder for such a provider, and never runs its constructor.
+      if (wrapper.isTransient || !wrapper.isDependencyTreeStatic()) throw notSingleton(instance)
+      instances.add(instance)
+    }
+    const db = this.#db
     for (const instance of instances as Set<Record<string | symbol, () => unknown>>) {
       for (const { method, expression, options } of jobsOf(instance)) {
         // An application without jobs works with any version of node-cron.
-        this.#coordinator ??= coordinatorOf(this.#db)
+        this.#coordinator ??= coordinatorOf(db)
         const name = options.name ?? `${instance.constructor.name}.${String(method)}`
         const distributed = { ...options, name, distributed: true, runCoordinator: this.#coordinator }
-        this.#tasks.push(cron.schedule(expression, () => instance[method]!(), distributed))
+        const run = () => db.waitUntil(running(db, () => instance[method]!()))
+        this.#tasks.push(cron.schedule(expression, run, distributed))
       }
     }
   }
@@ -68,10 +76,17 @@ function coordinatorOf(db: Db): CoppiceRunCoordinator {
   throw new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
 }
 
-/** The jobs of the instance's class and of its base classes. */
+function notSingleton({ constructor }: object): CoppiceError {
+  const message =
+    `@CronOnce cannot run a method of ${constructor.name}, because that provider is transient or request-scoped, or depends ` +
+    'on a request-scoped one. Move the job to a singleton provider, and get the others from ModuleRef.resolve.'
+  return new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+}
+
+/** The jobs of the instance's class and of its base classes. The schedule of a subclass replaces that of its base. */
 function jobsOf(instance: object): Job[] {
   const jobs: Job[] = []
   for (let of: unknown = Object.getPrototypeOf(instance); of instanceof Object; of = Object.getPrototypeOf(of))
-    jobs.push(...(jobsByClass.get(of) ?? []))
+    jobs.push(...(jobsByClass.get(of) ?? []).filter(({ method }) => !jobs.some((job) => job.method === method)))
   return jobs
 }

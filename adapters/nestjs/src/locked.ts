@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Db, Lock, LockOptions } from '@coppice/vkv'
 import { storedKey } from '@coppice/vkv/adapter'
 import { Inject } from '@nestjs/common'
+import { running } from './running.js'
 import { COPPICE } from './tokens.js'
 
 /** The options of `db.withLock`. */
@@ -23,8 +24,14 @@ export function Locked(name: string | ((...args: never[]) => string | number), o
     const work = descriptor.value!
     async function underLock(this: { readonly [DB]: Db }, ...args: never[]): Promise<unknown> {
       const lockName = storedKey(typeof name === 'string' ? name : name(...args))
-      return this[DB].withLock(lockName, options, (lock) => held.run(lock, () => work.apply(this, args)))
+      const db = this[DB]
+      const run = (lock: Lock) => running(db, () => held.run(lock, () => work.apply(this, args)))
+      const call = db.withLock(lockName, options, run)
+      // As in a drain, a wait for the lock is part of the work unless it has no end.
+      return options.wait === Infinity ? call : running(db, () => call)
     }
+    // Swagger, the throttler and Nest's logs identify a handler by its name.
+    Object.defineProperties(underLock, { name: { value: work.name }, length: { value: work.length } })
     // Keep the metadata that other decorators have attached to the method.
     for (const key of Reflect.getMetadataKeys(work) as unknown[])
       Reflect.defineMetadata(key, Reflect.getMetadata(key, work), underLock)

@@ -1,4 +1,4 @@
-// The Nest module. It opens one connection for the whole application and closes it on shutdown.
+// The Nest module. It opens one connection for the whole application and drains it on shutdown.
 import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
 import { requireLibrary } from '@coppice/vkv/adapter'
 import {
@@ -11,6 +11,7 @@ import {
 } from '@nestjs/common'
 import { DiscoveryModule } from '@nestjs/core'
 import { CronOnceJobs } from './cron-once.js'
+import { runningEnded } from './running.js'
 import { COPPICE } from './tokens.js'
 
 /** The options of the module, in addition to those of `connect`. */
@@ -61,8 +62,9 @@ export class CoppiceModule implements OnApplicationShutdown {
     }
   }
 
-  /** This is Nest's last shutdown hook, so the earlier ones can still use the connection. */
-  onApplicationShutdown(): Promise<void> {
-    return this.#connection.close()
+  /** This is Nest's last shutdown hook, so the earlier ones and all HTTP requests can still use the connection. */
+  async onApplicationShutdown(): Promise<void> {
+    const { db, close } = this.#connection
+    await Promise.all([runningEnded(db), close()])
   }
 }

@@ -1,6 +1,7 @@
 // Tests the module in real Nest applications. Nest publishes no suite for modules.
 import 'reflect-metadata'
-import { Injectable, Module, SetMetadata } from '@nestjs/common'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Inject, Injectable, Module, Scope, SetMetadata } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, describe, expect, test, vi } from 'vitest'
@@ -11,7 +12,7 @@ afterAll(() => db.close())
 
 function appOf(provider, imports = [CoppiceModule.forRoot({ url: db })]) {
   class App {}
-  Module({ imports, providers: [provider] })(App)
+  Module({ imports, providers: [provider].flat() })(App)
   return NestFactory.createApplicationContext(App, { logger: false, abortOnError: false })
 }
 
@@ -55,13 +56,61 @@ describe('@coppice/nestjs', () => {
     await Promise.all(apps.map((app) => app.close()))
   })
 
-  test('Locked keeps the metadata of the decorators below it', () => {
+  test('Locked keeps the name of its method, and the metadata of the decorators below it', () => {
     class Orders {
       @Locked('orders')
       @SetMetadata('route', '/orders')
       async list() {}
     }
     expect(Reflect.getMetadata('route', Orders.prototype.list)).toBe('/orders')
+    expect(Orders.prototype.list.name).toBe('list')
+  })
+
+  test.each(['its own connection', 'an open Db'])('a shutdown waits for running methods, with %s', async (kind) => {
+    const [begun, ended] = [new Set<string>(), new Set<string>()]
+    const work = async (name: string, store: Db) => {
+      begun.add(name)
+      await vi.waitFor(() => expect(begun.has('shutdown')).toBe(true), { timeout: 50_000 })
+      await sleep(1_200)
+      await store.withLock(`${kind}/inner`, (lock) => lock.kv.put(`${kind}/${name}`, 'done'))
+      ended.add(name)
+    }
+    @Injectable()
+    class Reports {
+      constructor(@InjectCoppice() readonly store: Db) {}
+      @Locked(kind)
+      locked() {
+        return work('locked', this.store)
+      }
+      @CronOnce('* * * * * *', { name: kind })
+      cron() {
+        return work('cron', this.store)
+      }
+    }
+    const app = await appOf(Reports, [CoppiceModule.forRoot(kind === 'an open Db' ? { url: db } : {})])
+    const locked = app.get(Reports).locked()
+    await vi.waitFor(() => expect(begun.size).toBe(2), { timeout: 50_000 })
+    begun.add('shutdown')
+    await app.close()
+    expect([...ended].sort()).toEqual(['cron', 'locked'])
+    await locked
+    await db.withLock(kind, ({ taken }) => expect(taken).toBe('free'))
+  })
+
+  test.each([
+    ['request-scoped', Scope.REQUEST, Scope.DEFAULT],
+    ['transient', Scope.TRANSIENT, Scope.DEFAULT],
+    ['request-scoped by a dependency', Scope.DEFAULT, Scope.REQUEST],
+  ])('CronOnce refuses a provider that is %s', async (_, own, ofDependency) => {
+    @Injectable({ scope: ofDependency })
+    class Tenant {}
+    @Injectable({ scope: own })
+    class Reports {
+      constructor(@Inject(Tenant) readonly tenant: Tenant) {}
+      @CronOnce('* * * * * *')
+      write() {}
+    }
+    await expect(appOf([Tenant, Reports])).rejects.toThrow('@CronOnce cannot run a method of Reports')
   })
 
   test('CronOnce runs each tick once across three applications, and none after they close', async () => {

@@ -6,6 +6,7 @@ export { ToldChanges, type Told, type ToldOptions } from './client/change-iterat
 export { INSPECT, summaryOf, type ClientSummary } from './client/summary.js'
 export { drainOf, endOfLateLoop, Loop, WorkCount, type AsyncContext } from './client/drain.js'
 export type { CallKind } from './client/api.js'
+export { withoutStackTrace } from './client/calls/failures.js'
 export { unlessUnreachable } from './client/calls/fail-fast.js'
 export { Observable } from './client/observable.js'
 export { WriteSlot } from './client/writes/write-slot.js'

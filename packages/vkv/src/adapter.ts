@@ -4,4 +4,5 @@
 export { AdapterStore, type AdapterChange, type AdapterEntry } from './shell/adapter/adapter-store.js'
 export { isHashedKey, storedKey } from './shell/adapter/stored-key.js'
 export { requireLibrary } from './shell/adapter/require-library.js'
+export { parseStoredJson } from './shell/adapter/stored-json.js'
 export { hasExpired, storedTtl } from './shell/adapter/stored-ttl.js'

@@ -247,8 +247,8 @@ function dbOf(clerk: ClosableClerk, url: ClusterUrl | undefined, options: DbOpti
 export type DbSource = Db | ClusterUrl
 
 /**
- * Returns `source` if it is a `Db`, and otherwise opens a `Db` for the URL. The returned `close` closes the `Db` only
- * if this function has opened it.
+ * Returns `source` if it is a `Db`, and otherwise opens a `Db` for the URL. The returned `close` drains the `Db`, so
+ * that pending calls end first, but only if this function has opened it.
  */
 export function openOrUse(
   source?: DbSource,
@@ -263,7 +263,7 @@ export function openOrUse(
     return { db: source, close: () => Promise.resolve() }
   }
   const db = open(source, options)
-  return { db, close: () => db.close() }
+  return { db, close: () => db.drain() }
 }
 
 const NODE_PORTS: KvPorts = {

@@ -40,11 +40,16 @@ export function failure(call: Call, code: ErrorCode, message: string, details: F
  * than the whole call.
  */
 export function failureWithoutStackTrace(...args: Parameters<typeof failure>): CoppiceError {
+  return withoutStackTrace(() => failure(...args))
+}
+
+/** @internal Creates an error without a stack trace, which is most of an error's cost. */
+export function withoutStackTrace(create: () => CoppiceError): CoppiceError {
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit')
   // Unlike an assignment, `Reflect.set` does not throw if the program has frozen the built-in objects.
   Reflect.set(Error, 'stackTraceLimit', 0)
   try {
-    return failure(...args)
+    return create()
   } finally {
     Reflect.set(Error, 'stackTraceLimit', limit)
   }

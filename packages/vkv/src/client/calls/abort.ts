@@ -33,6 +33,33 @@ class PlainSignal implements AbortSignalLike {
   }
 }
 
+/** Creates its signal on first use. Most holders never look at theirs, and a native one is expensive. */
+export class LazyAbort implements AbortHandle {
+  isAborted = false
+  readonly #create: () => AbortHandle
+  #handle: AbortHandle | undefined
+  #reason: unknown
+
+  constructor(create: () => AbortHandle) {
+    this.#create = create
+  }
+
+  get signal(): AbortSignalLike {
+    if (this.#handle === undefined) {
+      this.#handle = this.#create()
+      if (this.isAborted) this.#handle.abort(this.#reason)
+    }
+    return this.#handle.signal
+  }
+
+  abort(reason: unknown): void {
+    if (this.isAborted) return
+    this.isAborted = true
+    this.#reason = reason
+    this.#handle?.abort(reason)
+  }
+}
+
 /**
  * Creates a minimal abort controller. `look` is called whenever the signal's `aborted` is read, and may abort the
  * signal at that moment.

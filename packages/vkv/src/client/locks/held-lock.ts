@@ -10,7 +10,7 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
+import { observed, drainOf, withoutStackTrace, type ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease, encodeRenew } from '../../core/wire/operations/lock-operations.js'
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { decodeDone } from '../../core/wire/replies/replies.js'
@@ -146,6 +146,11 @@ export class HeldLock {
   handOut(suspend: boolean | undefined): boolean {
     this.#isKept = suspend === true
     return this.#hold.handOut(suspend ?? this.#ports.suspend ?? false)
+  }
+
+  /** @internal See `Hold.signalState`. */
+  get signalState(): { readonly isAborted: boolean } {
+    return this.#hold.signalState
   }
 
   /** @internal Declares that the caller will release the lock, whatever its signal says. */
@@ -288,7 +293,7 @@ export class HeldLock {
     if (!this.#releasedInTime) return this.abandon(options)
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    const end = (): void => this.#lose('it was released')
+    const end = (): void => this.#end(withoutStackTrace(() => lost(what, 'it was released')))
     await this.#hold.giveUp(end, budget, what, (call) =>
       observed(
         this.#clerk,

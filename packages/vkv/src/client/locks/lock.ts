@@ -144,10 +144,12 @@ class Attempt {
   async run(): Promise<HeldLock> {
     let entered = false
     try {
-      // The first attempt uses no session, because acquiring a free lock needs none. A call that has a turn holds up
-      // the later calls during such an attempt, so only the first call of a burst makes one.
+      // The first attempt uses no session, because acquiring a free lock needs none. While other calls are waiting, that
+      // attempt is likely to be a wasted request. A call that has a turn holds up the later calls during such an attempt, so
+      // only the first call of a burst makes one.
       const { turn } = this.#holding
-      const queuesAtOnce = turn !== undefined && this.#waitMs > 0 && (turn.hasWaited || this.#waiting.isOpen)
+      const queuesAtOnce =
+        this.#waitMs > 0 && (turn === undefined ? this.#waiting.isInUse : turn.hasWaited || this.#waiting.isOpen)
       const first = queuesAtOnce ? undefined : await this.#try(() => Promise.resolve(0))
       if (first !== undefined) return first
       if (this.#waitMs === 0) throw this.#busy()
@@ -292,13 +294,13 @@ export async function withLock<T>(
     () => acquireLock(clerk, ports, name, options),
   )
   lock.keep()
-  const { signal } = lock
+  const { signalState } = lock
   let wasInterrupted = false
   try {
     return await drainOf(clerk).run(() => work(lock))
   } catch (error) {
     // The lock may have resumed after a suspension that left the work incomplete.
-    wasInterrupted = signal.aborted && lock.valid
+    wasInterrupted = lock.valid && signalState.isAborted
     throw error
   } finally {
     // Ignore a failed release. The work has already ended, and the only consequence is that other clients wait for the

@@ -3,14 +3,14 @@ import { Deadline, whenAborted, type AbortSignalLike } from '@coppice/protocol'
 import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import { compareBytes } from '../../core/table/compare-bytes.js'
 import { MAX_GUARDS } from '../../core/wire/operation-parts.js'
-import { plainAbort } from '../calls/abort.js'
+import { LazyAbort, plainAbort } from '../calls/abort.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { textKv, type Kv } from '../kv/kv.js'
 import type { KvPorts } from '../ports.js'
 import { checkFunction, invalid, kindOf, nameBytes, nameText } from '../values/codecs.js'
 import { admitted, giveBackUnused } from './admission.js'
 import { lockRequest, requestLock, type HeldLock, type LockOptions } from './lock.js'
-import { waitBudget, waitMsOf } from './wait-rules.js'
+import { hasCode, waitBudget, waitMsOf } from './wait-rules.js'
 
 /** Options of `withLocks`. `wait` and `timeout` apply to all locks together. */
 export type LocksOptions = Omit<LockOptions, 'token' | 'suspend'>
@@ -38,9 +38,7 @@ export async function acquireLocks(
   options: LocksOptions,
   onLocked?: (count: number) => Promise<void>,
 ): Promise<HeldLock[]> {
-  const sorted = names
-    .map((name, place) => ({ name: nameBytes(name, 'lock name', ports.text), place }))
-    .sort((a, b) => byBytes(a.name, b.name))
+  const given = names.map((name) => nameBytes(name, 'lock name', ports.text))
   const budget = waitBudget(clerk, ports, options)
   const waitMs = waitMsOf(options)
   const waiting = waitMs === undefined ? undefined : new Deadline(clerk.clock, waitMs)
@@ -48,26 +46,48 @@ export async function acquireLocks(
     const rest = { ...options, ...budget.rest('lock'), suspend: false }
     return waiting === undefined ? rest : { ...rest, timeout: options.timeout, wait: waiting.leftMs }
   }
+  const distinct = given.toSorted(byBytes).filter((name, i, all) => i === 0 || byBytes(name, all[i - 1]!) !== 0)
   for (;;) {
-    const held: HeldLock[] = []
-    const byPlace: HeldLock[] = []
+    const isOneByOne = onLocked !== undefined || distinct.length === 1
+    const held = isOneByOne ? [] : await takeFree(clerk, ports, distinct, optionsOfNext())
     try {
-      for (const { name, place } of sorted) {
-        if (held.length === 0 || byBytes(name, held.at(-1)!.name) !== 0) {
-          const next = optionsOfNext()
-          held.push(await requestLock(clerk, ports, lockRequest(clerk, ports, name, next), next))
-          await onLocked?.(held.length)
-        }
-        byPlace[place] = held.at(-1)!
+      for (const name of distinct.slice(held.length)) {
+        const next = optionsOfNext()
+        held.push(await requestLock(clerk, ports, lockRequest(clerk, ports, name, next), next))
+        await onLocked?.(held.length)
       }
     } catch (error) {
       giveBackUnused(held)
       throw error
     }
-    if (held.every(({ valid }) => valid)) return byPlace
+    if (held.every(({ valid }) => valid))
+      return given.map((name) => held.find((lock) => byBytes(lock.name, name) === 0)!)
     // A lock was lost during the wait for a later one. Taking it again now would break the order.
     giveBackUnused(held)
   }
+}
+
+/**
+ * Asks for all the locks in one round trip, without waiting. Keeps only those before the first busy one, so that no lock is
+ * held during the wait for an earlier one.
+ */
+async function takeFree(
+  clerk: ClerkLike,
+  ports: KvPorts,
+  names: readonly Uint8Array[],
+  options: LockOptions,
+): Promise<HeldLock[]> {
+  const once = { ...options, wait: 0 }
+  const requests = names.map((name) => lockRequest(clerk, ports, name, once))
+  const results = await Promise.allSettled(requests.map((request) => requestLock(clerk, ports, request, once)))
+  const locks = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
+  const failed = results.find((result) => result.status === 'rejected')
+  if (failed === undefined) return locks
+  // The caller asks again for a lock that has failed, unless its call has no time left.
+  const isOver = !waitMsOf(options) && hasCode(failed.reason, 'TIMEOUT', 'UNAVAILABLE')
+  giveBackUnused(locks.splice(isOver ? 0 : results.indexOf(failed)))
+  if (isOver) throw failed.reason
+  return locks
 }
 
 /** Runs `work` while holding all the locks, and releases them whatever happens. */
@@ -88,11 +108,25 @@ export async function withLocks<T>(
     admitted(clerk, 'withLocks', options, () => acquireLocks(clerk, ports, names, options)),
   )
   const distinct = [...new Set(locks)]
-  const abort = (ports.newAbort ?? plainAbort)(() => distinct.forEach((lock) => void lock.valid))
-  for (const { signal } of distinct) whenAborted(signal, () => abort.abort(signal.reason))
+  const abort = new LazyAbort(() => {
+    const all = (ports.newAbort ?? plainAbort)(() => distinct.forEach((lock) => void lock.valid))
+    for (const { signal } of distinct) {
+      if (signal.aborted) all.abort(signal.reason)
+      else whenAborted(signal, () => all.abort(signal.reason))
+    }
+    return all
+  })
   const kv = textKv(clerk, ports).guarded(distinct.map(({ guard }) => guard))
   try {
-    return await drainOf(clerk).run(() => work({ signal: abort.signal, kv, locks }))
+    return await drainOf(clerk).run(() =>
+      work({
+        get signal() {
+          return abort.signal
+        },
+        kv,
+        locks,
+      }),
+    )
   } finally {
     // The loss of one lock may have interrupted the work under all of them. A lock that cannot be given up expires.
     const isIntact = distinct.every(({ valid }) => valid)

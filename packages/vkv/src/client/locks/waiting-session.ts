@@ -49,6 +49,11 @@ export class WaitingSession {
     return this.#session?.signal.aborted === false
   }
 
+  /** Whether the session is open, and some call waits under it. */
+  get isInUse(): boolean {
+    return this.#users > 0 && this.isOpen
+  }
+
   enter(): void {
     this.#users++
     this.#cancelLinger()

@@ -28,7 +28,9 @@ export function transact<K, V, W, T>(
   budget: Budget,
 ): Promise<T> {
   const { clerk } = part
-  return drainOf(clerk).run(async () => {
+  const drain = drainOf(clerk)
+  drain.admit('transact')
+  return drain.run(async () => {
     for (let lost = 1; ; lost++) {
       const startedAt = clerk.clock.now()
       const done = await new Attempt(ports, clerk, budget).run(async (attempt) => f(new Transaction(attempt, part)))

@@ -1,0 +1,62 @@
+// The cost of locks, counted in requests, round trips and signals.
+import type { Db } from '@coppice/vkv'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { start, untilWaiters } from '../embedded/start.js'
+
+/** No renewal is due within a test. */
+const HOUR = { ttl: '1h' }
+const nothing = (): void => undefined
+
+/** Counts the writes of `work`. Those that are in flight together make one round trip. */
+async function costOf(db: Db, work: () => Promise<unknown>) {
+  const submit = db.clerk.submit.bind(db.clerk)
+  const cost = { requests: 0, roundTrips: 0 }
+  let inFlight = 0
+  const spy = vi.spyOn(db.clerk, 'submit').mockImplementation((operation, options) => {
+    if (options?.periodic === true) return submit(operation, options)
+    cost.requests++
+    if (inFlight++ === 0) cost.roundTrips++
+    return submit(operation, options).finally(() => inFlight--)
+  })
+  await work().finally(() => spy.mockRestore())
+  return cost
+}
+
+test('withLocks takes free locks in one round trip, and releases them in another', async () => {
+  const { db } = await start()
+  expect(await costOf(db, () => db.withLocks([...'abcdefgh'], HOUR, nothing))).toEqual({ requests: 16, roundTrips: 2 })
+})
+
+test('withLocks holds no later lock while it waits for an earlier one', async () => {
+  const { db, other } = await start()
+  const busy = await other.lock('b')
+  const work = db.withLocks(['c', 'b', 'a'], { wait: Infinity }, ({ locks }) => locks.map(({ taken }) => taken))
+  await untilWaiters(other, 'b', 1)
+  expect((await other.locks({ prefix: 'c' }).next()).done).toBe(true)
+  await busy.release()
+  expect(await work).toEqual(['free', 'free', 'free'])
+})
+
+test('a handover costs three requests: to queue, to confirm and to release', async () => {
+  const { db, other } = await start()
+  const busy = await other.lock('a')
+  const first = db.lock('a', { wait: Infinity })
+  await untilWaiters(other, 'a', 1)
+  const { requests } = await costOf(db, async () => {
+    const waiters = Array.from({ length: 10 }, () => db.withLock('a', { ...HOUR, wait: Infinity }, nothing))
+    await untilWaiters(other, 'a', 11)
+    await busy.release()
+    await Promise.all([(await first).release(), ...waiters])
+  })
+  expect(requests).toBe(2 + 10 * 3)
+})
+
+test('a lock creates its signal only for a holder that looks at it, and a release captures no stack', async () => {
+  const { db } = await start()
+  const aborts = vi.spyOn(AbortController.prototype, 'abort')
+  onTestFinished(() => aborts.mockRestore())
+  const [lock, locks] = [await db.withLock('a', (held) => held), await db.withLocks(['a', 'b'], (held) => held)]
+  expect(aborts).not.toHaveBeenCalled()
+  expect([lock.signal.aborted, locks.signal.aborted]).toEqual([true, true])
+  expect(lock.signal.reason).toMatchObject({ code: 'LOCK_LOST', stack: expect.not.stringContaining('\n') })
+})
