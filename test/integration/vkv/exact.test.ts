@@ -272,3 +272,28 @@ test('the option exact can only be true', () => {
   expect(() => kv.typed(z.string(), { exact: true })).not.toThrow()
   expect(() => kv.typed(z.string(), { exact: false as never })).toThrow('exact cannot be false; remove the option')
 })
+
+test('dates in a schema of zod take one parse, and a codec always gives the stored form', async () => {
+  const { world, kv } = setUp()
+  const schema = z.object({ visits: z.array(z.object({ at: z.date().optional(), note: z.string() })) })
+  const value = { visits: [{ at: new Date(5), note: new Date(7).toISOString() }, { note: '' }] }
+  await world.run(kv.json().put('k', value))
+  const safeParse = vi.fn(schema.safeParse)
+  expect(await world.run(kv.typed({ _zod: schema._zod, parse: schema.parse, safeParse } as never).get('k'))).toEqual(
+    value,
+  )
+  expect(safeParse).toHaveBeenCalledTimes(1)
+
+  // This codec also decodes its own output, so only the stored text shows whether it was used.
+  const escaped = z.codec(z.string(), z.string(), { decode: decodeURIComponent, encode: encodeURIComponent })
+  const wrappers = [
+    z.object({ a: escaped.optional() }),
+    z.object({}).catchall(escaped),
+    z.record(z.string(), z.union([z.null(), escaped])),
+    z.lazy(() => z.object({ a: escaped })),
+  ]
+  for (const wrapper of wrappers) {
+    await world.run(kv.typed<unknown>(wrapper).put('k', { a: 'a b' }))
+    expect(await world.run(kv.get('k'))).toBe('{"a":"a%20b"}')
+  }
+})

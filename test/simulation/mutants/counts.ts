@@ -1,4 +1,4 @@
-// Mutants of increments and of writes that keep a ttl.
+// Mutants of increments, of writes that keep or set a ttl, and of `transact`.
 import type { Mutant } from '@coppice/sim/internal/kit'
 
 const SCENARIO = 'numbers-are-added-to'
@@ -41,6 +41,27 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
         replace: 'if (ttlMs === KEPT_TTL) ttlMs = 0;',
       },
     ],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'expire removes the ttl',
+    rule: 'PROTOCOL 9 ttl',
+    edits: [{ file: 'vkv/dist/core/native/apply-expire.js', find: 'w.length, op.ttlMs,', replace: 'w.length, 0,' }],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'transact reads keys that are newer than its snapshot',
+    rule: 'PROTOCOL 9 transactions',
+    edits: [{ file: 'vkv/dist/client/kv/reads/read-many.js', find: 'if (!isCertain)', replace: 'if (false)' }],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'transact does not check the keys that it has read',
+    rule: 'PROTOCOL 9 transactions',
+    edits: [{ file: 'vkv/dist/client/kv/transactions/transact.js', find: 'of this.#seen.values()', replace: 'of []' }],
     scenario: SCENARIO,
     seeds: 2,
   },

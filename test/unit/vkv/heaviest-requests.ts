@@ -83,6 +83,7 @@ function* nativeReads(at: number): Batches {
   yield queries('range', repeated(kv.encodeRange({ ...page, table: kv.TABLE_KEYS, ttls: true }), 8))
   yield queries('count', repeated(kv.encodeCount(kv.TABLE_KEYS, {})))
   yield operations('increment', repeated(wire.encodeIncrement(bytes('hot'), 1, HOUR_MS)))
+  yield operations('expire', repeated(wire.encodeExpire(bytes('hot'), HOUR_MS)))
   yield queries('indexAgo', repeated(wire.encodeIndexAgo(1), 64))
   yield queries('getAt', repeated(wire.encodePastOfKey(wire.QUERY_GET_AT, bytes('hot'), at), 128))
   yield queries('history', repeated(wire.encodePastOfKey(wire.QUERY_VERSIONS, bytes('hot'), 0), 64))

@@ -144,3 +144,19 @@ test('getMany reads more keys than one request holds at one index', async () => 
   const values = await world.run(kv.getMany(keys))
   expect([values.length, values[0], values.at(-1)]).toEqual([keys.length, '2', '2'])
 })
+
+test('only the committed run of transact adds and cancels jobs', async () => {
+  const { world, db, kv, other } = setUp()
+  const queue = db.queue<number>('mail')
+  await world.run(queue.enqueue(0, { id: 'old' }))
+  let runs = 0
+  const done = kv.transact(async (t) => {
+    await t.get('a')
+    t.enqueue(queue, ++runs, { id: `run ${runs}` })
+    if (runs === 1) await other.put('a', '1')
+    else t.cancel(queue, 'old')
+  })
+  await world.run(done)
+  const jobs = await world.run(Promise.all(['old', 'run 1', 'run 2'].map((id) => queue.get(id))))
+  expect(jobs.map((job) => job?.data)).toEqual([undefined, undefined, 2])
+})

@@ -2,8 +2,8 @@
 // until it is answered. At the end, every number must equal the sum of the answered increments, plus at most the
 // increments with an unknown outcome. A counter with a ttl must expire on time however often it is incremented. The
 // counter must also keep its expiry when a put overwrites it, and take the one that `expire` gives it; oracle/expiry.ts
-// checks this at each entry.
-import { Db } from '@coppice/vkv/core'
+// checks this at each entry. The processes also move units between keys with `transact`, and check every state that it shows.
+import { Db, DELETE, type Transaction } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
 import { check } from '../kernel/violation.js'
 import { outcomeOf } from './calls.js'
@@ -11,6 +11,8 @@ import type { ClientTasks } from './client-tasks.js'
 
 const CLIENTS = 3
 const NUMBERS = ['sum/a', 'sum/b']
+/** `transact` moves units between these keys, so their sum is always 0. A key with 0 is deleted. */
+const SHARES = ['share/a', 'share/b', 'share/c']
 const TIMEOUT_MS = 4_000
 
 interface Sum {
@@ -40,7 +42,8 @@ export class CountClients {
       this.#tasks.run(host, async () => {
         while (!this.#tasks.stopping) {
           if (host.random.chance(0.7)) await this.#add(db, host)
-          else await this.#countForAWhile(db, host)
+          else if (host.random.chance(0.5)) await this.#countForAWhile(db, host)
+          else await this.#move(db, host)
           await host.sleep(host.random.exponential(50))
         }
         await db.close()
@@ -92,6 +95,19 @@ export class CountClients {
     } catch (error) {
       outcomeOf(error)
     }
+  }
+
+  async #move(db: Db, host: ClientHost): Promise<void> {
+    const [from, to] = [host.random.pick(SHARES), host.random.pick(SHARES)]
+    const move = async (t: Transaction<string, number>): Promise<void> => {
+      const shares: number[] = []
+      for (const key of SHARES) shares.push((await t.get(key)) ?? 0)
+      const sum = shares.reduce((total, share) => total + share)
+      check(sum === 0, 'I6', () => `a transaction has read the shares ${shares.join(', ')}, which never existed`)
+      await t.update(from, (share = 0) => share - 1 || DELETE)
+      await t.update(to, (share = 0) => share + 1 || DELETE)
+    }
+    await db.kv.json<number>().transact(move, { timeout: TIMEOUT_MS }).catch(outcomeOf)
   }
 
   /** The final check after the healing. */

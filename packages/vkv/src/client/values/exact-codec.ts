@@ -12,6 +12,7 @@ import { editedJson } from './json-edit.js'
 import { differenceOf, differencesOf } from './same-value.js'
 import { inputOf, parseData, parserOf, type Schema, type StandardSchema } from './schema.js'
 import { hasPart, withAddedFields } from './value-paths.js'
+import { shortcutsOf, type Shortcuts } from './zod-shortcuts.js'
 
 const CHANGED =
   'it would not read back as it was given; normalize the value first, for example by parsing it, and convert types and units with z.codec'
@@ -23,11 +24,19 @@ const OVERRIDDEN =
 
 export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextPort): Codec<T> & Comparing {
   const parse = parserOf(schema)
-  const read = (json: string): T => parseData(parse, readJson(json))
+  // A recursive schema may be incomplete until its first use.
+  let shortcuts: Shortcuts | undefined
+  const inputFor = (value: unknown): ReturnType<typeof inputOf> =>
+    (shortcuts ??= shortcutsOf(schema)).mayConvert ? inputOf(schema, value) : { input: value, encoding: 'complete' }
+  const read = (json: string): T => {
+    const { revive } = (shortcuts ??= shortcutsOf(schema))
+    const data = readJson(json)
+    return parseData(parse, revive === undefined ? data : revive(data))
+  }
   const decode = (bytes: Uint8Array): T => read(jsonTextOf(bytes, text))
 
   const encode = (value: T): Uint8Array => {
-    const { input, encoding } = inputOf(schema, value)
+    const { input, encoding } = inputFor(value)
     const json = jsonOf(input)
     const first = read(json)
     const differences = differencesOf(value, first)
@@ -36,7 +45,7 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
     const isCodecSkipped = encoding === 'incomplete' && differenceOf(value, first, { added: true }) !== undefined
     const whole = isCodecSkipped ? withAddedFields(value, first) : first
     checkGivenFields(value, whole)
-    const completed = jsonOf(inputOf(schema, whole).input)
+    const completed = jsonOf(inputFor(whole).input)
     let second: T
     try {
       second = read(completed)
@@ -55,7 +64,7 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
   }
 
   const edit: NonNullable<Comparing['edit']> = (stored, present) => {
-    const before = jsonOf(inputOf(schema, present).input)
+    const before = jsonOf(inputFor(present).input)
     return (encoded, value) => {
       const edited = editedJson(stored, before, encoded, text)
       const affected = sameBytes(edited, encoded) ? undefined : differenceOf(value, decode(edited))
@@ -69,7 +78,7 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
     decode,
     edit,
     means: (stored, given) => !differenceOf(decode(stored), decode(given)),
-    encodesBytes: (value) => inputOf(schema, value).input !== value,
+    encodesBytes: (value) => inputFor(value).input !== value,
   }
 }
 

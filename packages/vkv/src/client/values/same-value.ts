@@ -29,17 +29,13 @@ const WHOLE: readonly ValuePath[] = [[]]
 export function differencesOf(a: unknown, b: unknown, tolerated: Tolerated = {}): readonly ValuePath[] {
   if (a === b || Object.is(a, b)) return NONE
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return WHOLE
+  if (Array.isArray(a) && Array.isArray(b)) return elementDifferences(a, b, tolerated)
   if (isPlain(a) && isPlain(b)) return fieldDifferences(a, b, tolerated)
+  if (a instanceof Date && b instanceof Date) return Object.is(a.getTime(), b.getTime()) ? NONE : WHOLE
   if (Object.prototype.toString.call(a) !== Object.prototype.toString.call(b)) return WHOLE
-  const paths: ValuePath[] = []
-  if (Symbol.iterator in a && Symbol.iterator in b) {
-    const [left, right] = [[...(a as Iterable<unknown>)], [...(b as Iterable<unknown>)]]
-    if (left.length !== right.length) return WHOLE
-    for (let i = 0; i < left.length; i++)
-      for (const path of differencesOf(left[i], right[i], tolerated)) paths.push([i, ...path])
-    return paths
-  }
-  // Instances such as dates and URLs keep their state outside their fields.
+  if (Symbol.iterator in a && Symbol.iterator in b)
+    return elementDifferences([...(a as Iterable<unknown>)], [...(b as Iterable<unknown>)], tolerated)
+  // Instances such as URLs keep their state outside their fields.
   for (const method of ['toJSON', 'toString']) {
     const [left, right] = [(a as Fields)[method], (b as Fields)[method]]
     if (typeof left !== 'function' || left !== right) continue
@@ -55,13 +51,24 @@ const isPlain = (value: object): boolean =>
   value.toString === Object.prototype.toString &&
   !('toJSON' in value || Symbol.iterator in value)
 
+function elementDifferences(a: readonly unknown[], b: readonly unknown[], tolerated: Tolerated): readonly ValuePath[] {
+  if (a.length !== b.length) return WHOLE
+  const paths: ValuePath[] = []
+  for (let i = 0; i < a.length; i++) {
+    if (a[i] !== b[i]) for (const path of differencesOf(a[i], b[i], tolerated)) paths.push([i, ...path])
+  }
+  return paths
+}
+
 function fieldDifferences(a: object, b: object, tolerated: Tolerated): readonly ValuePath[] {
   const paths: ValuePath[] = []
-  const names = Object.keys(a)
-  for (const name of Object.keys(b)) if (!Object.prototype.propertyIsEnumerable.call(a, name)) names.push(name)
+  const [names, others] = [Object.keys(a), Object.keys(b)]
+  // Usually both have the same fields in the same order, which are then known to be their own.
+  const isAlike = names.length === others.length && names.every((name, i) => name === others[i])
+  if (!isAlike) for (const name of others) if (!Object.prototype.propertyIsEnumerable.call(a, name)) names.push(name)
   for (const name of names) {
-    const left = fieldOf(a, name)
-    const right = fieldOf(b, name)
+    const left = isAlike ? (a as Fields)[name] : fieldOf(a, name)
+    const right = isAlike ? (b as Fields)[name] : fieldOf(b, name)
     if (left === right || (tolerated.added === true && left === undefined)) continue
     if (tolerated.dropped === true && !(name in b)) continue
     for (const path of differencesOf(left, right, tolerated)) paths.push([name, ...path])

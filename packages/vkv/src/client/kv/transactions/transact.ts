@@ -8,6 +8,7 @@ import type { Budget } from '../../calls/budget.js'
 import { pauseAfterConflict } from '../../calls/contention.js'
 import { checkOptions, KNOWN } from '../../calls/known-options.js'
 import type { KvPorts } from '../../ports.js'
+import type { JobOptions, QueuePart } from '../../queues/job-steps.js'
 import { byteName } from '../../values/byte-name.js'
 import { changed, type Change } from '../../values/change.js'
 import { bytesCodec, checkFunction, invalid, kindOf, shown } from '../../values/codecs.js'
@@ -98,6 +99,20 @@ export class Transaction<K = string, V = string, W = never> {
   /** Adds to the key's number like `kv.increment`. This reads nothing, so other writes of the key cause no new run. */
   increment(key: K | KeyLike, by?: number, options?: Pick<IncrementOptions, 'ttl'>): void {
     this.#attempt.increment(this.#view.key(key), by, options)
+  }
+
+  /** Adds a job to the queue when the transaction commits. A job with the same id is replaced. */
+  enqueue<T, Input = never>(
+    queue: { readonly part: QueuePart<T, Input> },
+    data: NoInfer<T | Input>,
+    options?: JobOptions,
+  ): void {
+    this.#attempt.steps.enqueue(queue, data, options)
+  }
+
+  /** Deletes the queue's job with this id when the transaction commits. A missing job is no error. */
+  cancel<T, Input = never>(queue: { readonly part: QueuePart<T, Input> }, id: string): void {
+    this.#attempt.steps.cancel(queue, id)
   }
 }
 

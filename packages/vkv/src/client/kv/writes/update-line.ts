@@ -3,7 +3,7 @@
 // compare-and-swap on the value from which it was computed. The queue then waits for the replies, which gives other
 // clients a chance to write the key. Rejected updates are computed again, ahead of updates that arrived later, and after
 // a pause if other clients keep winning.
-import type { Index, Millis } from '@coppice/protocol'
+import { MAX_IDEMPOTENCY_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { byteName } from '../../values/byte-name.js'
 
@@ -103,7 +103,10 @@ export class UpdateLine {
    */
   firstUnder(idempotencyKey: string | Uint8Array | undefined, place: Place): Promise<void> | undefined {
     if (idempotencyKey === undefined) return undefined
-    const name = idempotencyKey instanceof Uint8Array ? byteName(idempotencyKey) : idempotencyKey
+    const name =
+      idempotencyKey instanceof Uint8Array
+        ? byteName(idempotencyKey.subarray(0, MAX_IDEMPOTENCY_KEY_BYTES + 1))
+        : idempotencyKey
     const firsts = (this.#firsts ??= new Map<string, Promise<void>>())
     if (firsts.has(name)) return firsts.get(name)
     const over = new Promise<void>((resolve) => {

@@ -31,8 +31,7 @@ export async function putMany<K, V>(
       throw invalid(`putMany: each entry must be { key, value }, not ${kindOf(entry)}`)
     // Reject unknown options, because ignoring a misspelt `ttl` would create a permanent key.
     checkOptions(entry, KNOWN.entry, 'putMany')
-    const { key, value, ttl, session } = entry
-    txn.put(key, value, { ttl, session })
+    txn.putEntry(entry)
   }
   const { version, next } = await txn.commit(options)
   return { version, next }

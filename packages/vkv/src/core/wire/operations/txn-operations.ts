@@ -157,7 +157,9 @@ export interface TxnOperation {
 }
 
 export function encodeTxn({ guards, comparisons, success, failure }: TxnOperation): Uint8Array {
-  const w = new Writer(64 + 32 * (guards.length + comparisons.length + success.length + failure.length))
+  let size = 64 + 32 * (guards.length + comparisons.length + failure.length)
+  for (const step of success) size += 24 + step.key.length + ('value' in step ? step.value.length : 0)
+  const w = new Writer(size)
   w.u8(success.some(hasTtl) || failure.some(hasTtl) ? OP_TXN_TIMED : OP_TXN)
   w.u8(guards.length)
   for (const guard of guards) writeGuard(w, guard)
