@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { runCleanScenario } from './clean-run.js'
 import { MUTANT_SCENARIOS } from './scenarios/index.js'
 import { OLD_ROLLBACK_SCENARIOS } from './scenarios/old-rollbacks.js'
+import { THIN_SPARE } from './scenarios/thin-spare.js'
 
 /** Runs a scenario, whose events must match these patterns in order. An event is a line: server, name, values of its fields. */
 async function expectSituation({ plan, play }: Scenario, seed: number, patterns: readonly RegExp[]): Promise<void> {
@@ -71,9 +72,12 @@ test.each([
   ],
   [2_553, 'a backup holds up all writes for over a second', [/machineBlocks backup \d{4}/]],
   [2_586, 'a spare on a thin link copies the state', [/r7 sick spare .*bandwidth/, /r7 transferBegun/]],
-  [2_952, 'a member is replaced while a spare has a thin link', [/sick spare .*bandwidth/, JOIN]],
 ])('with seed %i, latency recovers and no healthy member is removed when %s', async (seed, _, situation) => {
   await expectSituation(randomSickness(seed), seed, situation)
+})
+
+test('latency recovers when a member is replaced while a spare has a thin link', async () => {
+  await expectSituation(THIN_SPARE, 1, [JOIN])
 })
 
 test.each([

@@ -59,7 +59,7 @@ export class Registers {
   accepted(store: StoreId, accepted: Accepted): ConfigState | undefined {
     const { ballot, version, value } = accepted
     this.#heldByStore.set(store, Math.max(version, this.#heldByStore.get(store) ?? 0))
-    // A server that is joining or has left may run an older release than the voters. Its copy counts for nothing.
+    // The copy of a server that is joining or has left counts for nothing.
     if (!value.configServers.some((voter) => voter.storeId === store)) return undefined
     const key = `${ballot.round}/${ballot.node}/${version}`
     const text = this.#textOf(value)
