@@ -121,14 +121,12 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'P3, P6',
     edits: [
       {
-        file: `${CORE}/leadership.js`,
-        find: 'this.#proposerByGroup.set(first.group, proposer);',
-        replace: `this.#proposerByGroup.set(first.group, proposer);
-        proposer.inFlight = undefined;
-        proposer.chosen = first;
-        proposer.begin = () => undefined;
-        proposer.holders = new Set(electorate.servers.map((s) => s.storeId));
-        this.#maybeAddController(first.group);`,
+        file: `${CORE}/register/proposer.js`,
+        find: 'this.#propose(this.#first, () => { });',
+        replace: `this.chosen = this.#first;
+        this.#holders = new Set(this.#host.electorate.servers.map((s) => s.storeId));
+        this.#host.onChosen(this.#first);
+        this.#pump();`,
       },
     ],
     scenario: 'next-leader-changes-servers-at-once',

@@ -37,14 +37,19 @@ export const CLIENT_SCENARIOS: readonly Scenario[] = [
       await checkFree(next)
     }
   }),
-  scripted('updates-of-several-clients', async (s) => {
-    const dbs = ['a', 'b', 'c'].map((name) => open(s, name))
-    const add = (n: string | undefined): string => String(Number(n ?? '0') + 1)
-    const updates = dbs.flatMap((db) => Array.from({ length: 20 }, () => db.kv.update('sum', add)))
-    await Promise.all(updates)
-    const sum = await dbs[0]!.kv.get('sum')
-    check(sum === String(updates.length), 'I6', () => `${updates.length} updates were done, and the sum is ${sum}`)
-  }),
+  scripted(
+    'updates-of-several-clients',
+    async (s) => {
+      const dbs = ['a', 'b', 'c'].map((name) => open(s, name))
+      const add = (n: string | undefined): string => String(Number(n ?? '0') + 1)
+      const updates = dbs.flatMap((db) => Array.from({ length: 20 }, () => db.kv.update('sum', add)))
+      await Promise.all(updates)
+      const sum = await dbs[0]!.kv.get('sum')
+      check(sum === String(updates.length), 'I6', () => `${updates.length} updates were done, and the sum is ${sum}`)
+    },
+    // An update needs a later version of the store, to which a group switches under this plan.
+    { counts: true },
+  ),
   // A client has one session open, and requests another before, during or after the graceful close of its connection.
   scripted('connection-closes-with-a-session', async (s) => {
     const next = open(s, 'next')

@@ -40,6 +40,7 @@ export const STANDBY_SCENARIOS: readonly Scenario[] = [
       const client = s.client('writer')
       // The members compact their logs meanwhile, so only a replica that has followed needs no snapshot.
       await client.puts('k', 100)
+      await s.until(() => hasCaughtUp(s, standby))
       second.crash()
       const crashedAt = s.c.kernel.now
       await client.puts('k', 1)
