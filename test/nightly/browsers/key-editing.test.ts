@@ -106,8 +106,8 @@ describe.skipIf(BROWSER === undefined)('the key browser with a token for one pre
     await db.kv.put('team/taken', 'theirs')
     const page = await visit('new-key/team/')
     await page.fill('#key-new-name', 'team/taken')
-    await page.fill('#key-value', 'mine')
-    await click(page, 'Save')
+    await save(page, 'mine', 'already exists')
+    await click(page, 'Compare with the existing value')
     await shows(page, 'key-theirs', 'theirs')
     await shows(page, 'key-note', 'already exists')
     await click(page, 'Replace it with my value')
@@ -194,6 +194,12 @@ describe.skipIf(BROWSER === undefined)('the key browser with a token for one pre
     await shows(page, 'dead-jobs', 'No job is dead')
     expect((await page.request.get(`${origin}/page/queues/dead?queue=private`)).status()).toBe(403)
     expect((await page.request.get(`${origin}/page/queues/dead`)).status()).toBe(400)
+  })
+
+  test('says that a group may be unknown, because no member verifies the token for it', async () => {
+    const page = await visit('keys')
+    await page.goto(`${origin}/?group=odrers`)
+    expect(await page.innerText('body')).toContain('the group odrers is unknown')
   })
 
   test('shows who waits for a lock, as the command does', async () => {

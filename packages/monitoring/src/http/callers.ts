@@ -80,6 +80,8 @@ export async function refusalOf(who: CallerCredentials, server: ObservedServer):
   if (answer.kind === 'denied') return { status: 401, words: answer.message }
   // An empty `version` marks the placeholder status that is returned when no member can currently verify the token. An
   // empty id would not identify this case, because a config server includes its id even in the placeholder.
-  if (answer.kind === 'statusAnswer' && answer.status.version === '') return { status: 503, words: answer.status.note }
-  return undefined
+  if (answer.kind !== 'statusAnswer' || answer.status.version !== '') return undefined
+  // Only a group's members can verify its tokens, and a caller without a valid token must not learn which groups exist.
+  const doubt = who.group === server.group ? '' : `; or the group ${who.group} is unknown`
+  return { status: 503, words: answer.status.note + doubt }
 }

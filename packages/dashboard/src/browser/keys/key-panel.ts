@@ -33,6 +33,7 @@ const remove = onClick('key-delete', () => {
   const action = { action: 'delete', key: open.key, ifVersion: (open.theirs ?? open.shown!).version } as const
   if (confirm(`Delete ${labelOf(open.key)}?`)) void apply(action)
 })
+const compare = onClick('key-compare', compareWithTaken)
 onClick('key-yield', () => load(undefined))
 onClick('key-older', () => {
   open.versions *= 4
@@ -138,16 +139,19 @@ async function create(): Promise<void> {
   const refusal = whyUnreadable(key)
   if (refusal !== undefined) return showOutcome(new Error(refusal))
   const outcome = await put(0, key)
-  if (open !== created || location.hash !== linkTo('new-key', created.key)) return
-  const link = linkTo('key', key)
-  if (typeof outcome !== 'string') {
-    if (!(outcome instanceof RequestError && outcome.status === CONFLICT) || opened.has(link)) return
-    // The key exists, so the value becomes an edit of it, and the viewer chooses between the two.
-    const shown = { version: 0, value: '', size: 0 }
-    opened.set(link, { key, shown, draft: { ...created.draft, isEdited: true }, versions: HISTORY_PAGE })
-    opened.delete(linkTo('new-key', created.key))
-  }
-  location.replace(link)
+  if (outcome instanceof RequestError && outcome.status === CONFLICT) created.taken = key
+  showState()
+  if (typeof outcome === 'string' && location.hash === linkTo('new-key', created.key)) location.replace(linkTo('key', key))
+}
+
+/** Makes the value of a new key an edit of the key that has its name, so that the viewer can choose between the two. */
+function compareWithTaken(): void {
+  const key = open.taken!
+  if (opened.get(linkTo('key', key))?.draft.isEdited && !confirm(`Discard your other edit of ${labelOf(key)}?`)) return
+  const shown = { version: 0, value: '', size: 0 }
+  opened.delete(linkTo('new-key', open.key))
+  opened.set(linkTo('key', key), { key, shown, draft: { ...open.draft, isEdited: true }, versions: HISTORY_PAGE })
+  location.replace(linkTo('key', key))
 }
 
 function restore(version: number): void {
@@ -191,6 +195,7 @@ function showState(): void {
   enable(save, maySave && theirs === undefined)
   enable(overwrite, maySave)
   for (const each of [reset, remove, byId<HTMLButtonElement>('key-yield')]) enable(each, !isChanging)
+  compare.hidden = name === undefined || isChanging || open.taken !== nameIn(name, key)
   newName.readOnly = isChanging
   reset.hidden = !draft.isEdited && earlier === undefined
   say(reset, draft.isEdited ? 'Discard edit' : 'Show current value')

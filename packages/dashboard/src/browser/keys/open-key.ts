@@ -10,6 +10,8 @@ export interface OpenKey {
   readonly key: string
   /** The typed name of a key that is being created. */
   newName?: string
+  /** The name that was last refused for this new key, because a key has it already. */
+  taken?: string
   draft: Draft
   head?: KeyAnswers['head']
   /** The value in the editor, before any edit. */
