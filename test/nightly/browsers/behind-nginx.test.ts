@@ -171,7 +171,9 @@ describe.skipIf(BROWSER === undefined || NGINX === undefined)('the dashboard beh
     await click(page, 'Locks and sessions')
     await expect
       .poll(() => page.locator('#locks tbody tr').allInnerTexts())
-      .toEqual([expect.stringMatching(/^exports\s+semaphore, 3 of 3 in use\s+worker-1 .*weight 2.*worker-2 .*\s1: \S+$/s)])
+      .toEqual([
+        expect.stringMatching(/^exports\s+semaphore, 3 of 3 in use\s+worker-1 .*weight 2.*worker-2 .*\s1: \S+$/s),
+      ])
     await click(page, `Revoke permit ${revoked.token} of exports`)
     await waiting
     await shows(page, 'locks', 'worker-3')

@@ -85,6 +85,20 @@ describe.skipIf(BROWSER === undefined)('the key browser with a token for one pre
     }
   })
 
+  test('keeps a saved value and its notice when a member answers with the version before it', async () => {
+    const { version } = await db.kv.put('team/lagging', 'old')
+    const page = await visit('key/team/lagging')
+    await edits(page, 'old')
+    await page.route(/keys\/change/, async (change) => {
+      const response = await change.fetch()
+      await page.route(/query=head/, (head) => head.fulfill({ json: { version, session: null } }), { times: 1 })
+      await change.fulfill({ response })
+    })
+    await save(page, 'new', 'Saved')
+    await shows(page, 'key-history', 'Restore')
+    expect(await page.innerText('#key-done')).toContain('Saved')
+  })
+
   test('calls an expiry an expiry, and creates the key again', async () => {
     const session = await db.session()
     await db.kv.put('team/brief', 'old', { session })

@@ -14,6 +14,8 @@ import { bestFormat, labelOf, nameIn, render } from '../base/value-text.js'
 const HISTORY_PAGE = 10
 /** A purge or a compaction removes versions without changing the key, so the history is read again after this many ms. */
 const HISTORY_MS = 3_000
+/** For this many ms after a change, a member may answer without it, such as a primary that has just been replaced. */
+const LAG_MS = 5_000
 const CONFLICT = 409
 
 const panel = byId('key-panel')
@@ -25,6 +27,7 @@ const opened = new Map<string, OpenKey>()
 let open: OpenKey
 /** Set while `done` reports a change: its key, and the key's version after that change, once it has been read. */
 let reported: { readonly key: string; version?: number } | undefined
+let lastChange: { readonly key: string; readonly replaced: number; readonly at: number } | undefined
 
 const save = onClick('key-save', () => void (open.newName === undefined ? put(open.shown!.version) : create()))
 const overwrite = onClick('key-overwrite', () => void put(open.theirs!.version))
@@ -55,10 +58,12 @@ const refresh = poller(byId('key-problem'), 1_000, async (current) => {
   const { key, earlier, versions } = open
   if (open.newName !== undefined || open.isChanging === true || whyUnreadable(key) !== undefined) return
   const head = await current(ask('head', { key }))
+  if (predatesChange(key, head.version)) return
   open.head = head
   if (reported?.key === key && (reported.version ??= head.version) !== head.version) showOutcome('')
   if (!open.draft.isEdited && open.shown?.version !== (earlier ?? head.version)) {
     const shown = await current(ask('value', { key, ...(earlier && { version: String(earlier) }) }))
+    if (earlier === undefined && predatesChange(key, shown.version)) return
     if (!open.draft.isEdited) {
       open.shown = shown
       open.draft = draftOf(shown.value, may('write') && isWhole(shown) && earlier === undefined, open.draft)
@@ -78,6 +83,12 @@ const refresh = poller(byId('key-problem'), 1_000, async (current) => {
   }
   showHistory(open, { view, restore })
 })
+
+/** Whether a member has answered with the key as it was before the viewer's last change. */
+function predatesChange(key: string, version: number): boolean {
+  if (lastChange?.key !== key || performance.now() - lastChange.at > LAG_MS) return false
+  return version === 0 ? lastChange.replaced === 0 : version <= lastChange.replaced
+}
 
 function showOutcome(outcome: string | Error): void {
   reported = undefined
@@ -141,7 +152,8 @@ async function create(): Promise<void> {
   const outcome = await put(0, key)
   if (outcome instanceof RequestError && outcome.status === CONFLICT) created.taken = key
   showState()
-  if (typeof outcome === 'string' && location.hash === linkTo('new-key', created.key)) location.replace(linkTo('key', key))
+  if (typeof outcome === 'string' && location.hash === linkTo('new-key', created.key))
+    location.replace(linkTo('key', key))
 }
 
 /** Makes the value of a new key an edit of the key that has its name, so that the viewer can choose between the two. */
@@ -180,6 +192,7 @@ async function apply(action: KeyAction): Promise<string | Error> {
     reported = { key: action.key }
     changed.draft.isEdited = false
     Object.assign(changed, { earlier: undefined, shown: undefined, theirs: undefined })
+    lastChange = { key: action.key, replaced: action.ifVersion, at: performance.now() }
   } else changed.draft = draft
   editor.show(open.draft)
   refresh()
