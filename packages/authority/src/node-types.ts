@@ -3,5 +3,3 @@
 
 /** @ts-ignore */
 export type { webcrypto, X509Certificate } from 'node:crypto'
-/** @ts-ignore */
-export type { IncomingMessage, ServerResponse } from 'node:http'

@@ -48,8 +48,8 @@ export class ClerkUpkeep implements Task {
 
   get wakeAt(): Millis {
     const s = this.#s
-    // No more entries enter the log in this epoch. The next primary will check the sessions.
-    if (!s.role.leading || !s.role.running || s.role.draining || s.due.isBehind) return Infinity
+    // If no more entries enter the log in this epoch, the next primary will check the sessions.
+    if (!this.#proposer.mayPropose || s.due.isBehind) return Infinity
     return Math.max(this.#checkedAt, this.#proposer.since.at) + s.role.params.clerkTtlMs / 3
   }
 
