@@ -219,9 +219,9 @@ export class Monitor {
 
   /** Whether a caller of an additional group has a token with the scope admin in the group `main`. */
   async #isClusterAdmin(who: CallerCredentials): Promise<boolean> {
-    const { group, tokens, door } = this.#first.#server
+    const { group, tokens, authMode } = this.#first.#server
     if (this.#first === this || group !== DEFAULT_GROUP || tokens === undefined || who.token === '') return false
-    return door() === 'closed' && (await tokens.refusalOf({ ...who, group })) === undefined
+    return authMode() === 'closed' && (await tokens.refusalOf({ ...who, group })) === undefined
   }
 
   /** Authorises a request, runs its route and audits the outcome. */
@@ -244,8 +244,9 @@ export class Monitor {
     }
     try {
       if (route.for === 'readers') {
-        if (!asker.byOwnName && server.door() !== 'closed') throw new HttpError(403, unknownHost(request.headers.host))
-        if (server.door() === 'closed' && !isServer(who)) {
+        if (!asker.byOwnName && server.authMode() !== 'closed')
+          throw new HttpError(403, unknownHost(request.headers.host))
+        if (server.authMode() === 'closed' && !isServer(who)) {
           if (lacksCertificate(request, who)) throw new HttpError(401, NEEDS_CERTIFICATE)
           const login = passwordIn(request)
           if (login !== undefined)
@@ -255,7 +256,7 @@ export class Monitor {
         actsAsServer = refusal !== undefined && route.isForClusterAdmin === true && (await this.#isClusterAdmin(who))
         if (refusal !== undefined && !actsAsServer) throw new HttpError(refusal.status, refusal.words)
         asker.authenticated?.()
-        if (server.door() === 'closed' && !isServer(who))
+        if (server.authMode() === 'closed' && !isServer(who))
           this.#clients.visit({ group: who.group, actor: actorOf(who, from), trusts: null })
       }
       if (route.isPageAction === true) requireOwnPage(exchange)

@@ -153,7 +153,7 @@ export class ServerQueries {
   async #security(address: string, { lacking = 0 }: ProcessStatus): Promise<Details> {
     const { settings, ca, isAuthenticated } = this.#parts
     const { trust } = this.way
-    const [door, certificate] = await Promise.all([
+    const [authMode, certificate] = await Promise.all([
       authModeAt(address, ca === undefined ? undefined : { ca }, settings),
       // A certificate cannot be seen through a relay or a proxy.
       trust &&
@@ -162,7 +162,7 @@ export class ServerQueries {
         ),
     ])
     return {
-      authMode: door === null ? undefined : authModeNameOf(door),
+      authMode: authMode === null ? undefined : authModeNameOf(authMode),
       // The server counts this command's own connection too.
       lacking: Math.max(lacking - (isAuthenticated ? 0 : 1), 0),
       certificate,

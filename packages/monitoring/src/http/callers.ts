@@ -73,7 +73,7 @@ export function askingFor(who: CallerCredentials): Record<string, string> {
 
 /** Why the caller may not read this server's status; undefined when it may. */
 export async function refusalOf(who: CallerCredentials, server: ObservedServer): Promise<HttpRefusal | undefined> {
-  if (server.door() !== 'closed') return undefined
+  if (server.authMode() !== 'closed') return undefined
   if (!isServer(who) && who.token === '') return { status: 401, words: NO_TOKEN }
   const answer = await server.ask(who, { kind: 'status', requestId: 1 })
   // Every valid token may read the status, so this one is unknown, revoked or expired.

@@ -27,7 +27,7 @@ export function auditRoute(server: ObservedServer, log: AuditLog): Route {
   return {
     for: 'readers',
     answer: async ({ response, who, url: { searchParams } }) => {
-      if (server.door() === 'closed' && !isServer(who))
+      if (server.authMode() === 'closed' && !isServer(who))
         return sendText(response, 'the audit log can be read only on a host of the cluster, with --data', 403)
       const since = Number(searchParams.get('since') ?? 0)
       const limit = Number(searchParams.get('limit') ?? DEFAULT_LIMIT)
@@ -43,7 +43,7 @@ export function clientsRoute(server: ObservedServer, registry: ClientRegistry, u
   return {
     for: 'readers',
     answer: async ({ response, who }) => {
-      if (server.door() === 'closed' && identityOf(who).kind === 'user') await users.requireRoot(who)
+      if (server.authMode() === 'closed' && identityOf(who).kind === 'user') await users.requireRoot(who)
       sendJson(response, registry.known)
     },
   }

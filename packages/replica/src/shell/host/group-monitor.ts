@@ -76,7 +76,7 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica)
         refusalOf,
       },
       clusterId: () => store.meta.clusterId,
-      door: shared.authMode,
+      authMode: shared.authMode,
       figures: () => statsOf(replica),
       foreignMetrics: () => access.metrics(),
       certificate: () => wire().certificate,
