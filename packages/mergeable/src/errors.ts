@@ -35,8 +35,8 @@ export function recognizeAllCopies(type: abstract new (...args: never[]) => Erro
 const isOfThisCopy = (type: object, value: unknown): boolean => Function.prototype[Symbol.hasInstance].call(type, value)
 
 /**
- * Whether this copy of the package has made the error. Replicas evaluate merges with this test, because they must give
- * the same replies as those of earlier releases, which recognize no other copy.
+ * Whether this copy of the package has made the error. Replicas evaluate merges with this test, because stored log
+ * entries must replay with the replies that they had when no other copy was recognized.
  * @internal
  */
 export const isOwnMergeError = (error: unknown): error is MergeError => isOfThisCopy(MergeError, error)

@@ -22,9 +22,9 @@ export interface GroupState {
   readonly rules: LogRules
 }
 
-/** The reason to reject a request that needs `LogRules.managesWork`. */
+/** The reason to reject a request in an old log format. A group keeps one only until a poisoned entry has been skipped. */
 export const NEEDS_NEWER_FORMAT =
-  'idempotency keys, and cancelling or retrying pending work, need every member to run Coppice 0.4.0 or later'
+  'this call needs the present log format, to which the group switches once no stored entry blocks it'
 
 /** Returns the reason to reject a request, or undefined if it is valid. */
 export function validate(
@@ -79,8 +79,7 @@ function validateCall(
   const known = kind === 'command' ? namedIn(definition.commands, name) : namedIn(definition.queries ?? {}, name)
   if (known === undefined) return `machine ${titleOf(definition)} has no ${kind} ${JSON.stringify(name.slice(0, 100))}`
   const isSupported = form === 'marked' ? rules.records === 'outcomes' : form === 'parsed' || rules.hasRawInput
-  if (!isSupported && kind === 'command')
-    return `${name}: a schema that changes the type of its input needs every member to run the current version of Coppice`
+  if (!isSupported && kind === 'command') return NEEDS_NEWER_FORMAT
   if (form === 'marked' && !isMarkedInput(input)) return `${name}: the marks of its input are malformed`
   const marked = form === 'marked' ? (input as unknown as MarkedInput) : undefined
   const scope: GuardScope = { name, rules, hasCreatedPromise: false }

@@ -1,6 +1,5 @@
 // Applies the `timeout` and the `signal` of one call to all of its phases: waiting for earlier calls, connecting, saving,
-// running `onConflict`, and each request to the store. The package cannot use the `Deadline` of @coppice/protocol: pages
-// written for earlier releases load it with an import map that names no other package of Coppice.
+// running `onConflict`, and each request to the store. Its failures are CopiesErrors.
 import { CopiesError, refuseOptions } from '../copies-error.js'
 import type { CallOptions, CallSignal } from './merge-store.js'
 import type { CopyPorts } from '../ports.js'
