@@ -262,3 +262,9 @@ describe('an update', () => {
     await expect(updated(view, '{"fullName":"Ada"}', () => ({ name: 'Ida' }))).rejects.toMatchObject({ path: ['name'] })
   })
 })
+
+test('a merge refuses an integer that it would round', async () => {
+  const { world, kv } = setUp()
+  const edit = { key: 'k', type: 'set', lca: { version: 0 }, incoming: { value: '[1234567890123456789]' } }
+  expect(await world.run(kv.merge([edit]))).toMatchObject([{ conflict: { code: 'INVALID_VALUE', path: [0] } }])
+})

@@ -154,9 +154,7 @@ export async function boundsAgo(
   options: ReadOptions,
 ): Promise<IndexBounds> {
   const { r } = await askPast(clerk, encodeIndexAgo(ms), budget, options, `${ms / 1_000} s ago`)
-  const earliest = r.u53()
-  const next = (): Index => (r.at < r.end ? r.u53() : earliest)
-  return { earliest, latest: next() }
+  return { earliest: r.u53(), latest: r.u53() }
 }
 
 /** The upper bound of each clerk's last warning, so that polling does not repeat it. */

@@ -44,7 +44,7 @@ export const RANGE_REVERSE = 2
 export const RANGE_BEHIND_START = 4
 /** Include each key's remaining TTL. Valid only for the table of keys, and not for historical ranges. */
 export const RANGE_TTL = 8
-/** With RANGE_KEYS_ONLY, each value's size takes its place, as a u32. Servers before wire version 15 refuse this flag. */
+/** With RANGE_KEYS_ONLY, each value's size takes its place, as a u32. */
 export const RANGE_SIZES = 16
 /** The flags that are valid for every range, including historical ones. */
 export const KNOWN_RANGE_FLAGS = RANGE_KEYS_ONLY | RANGE_REVERSE | RANGE_BEHIND_START | RANGE_SIZES
