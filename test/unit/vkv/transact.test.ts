@@ -160,3 +160,15 @@ test('only the committed run of transact adds and cancels jobs', async () => {
   const jobs = await world.run(Promise.all(['old', 'run 1', 'run 2'].map((id) => queue.get(id))))
   expect(jobs.map((job) => job?.data)).toEqual([undefined, undefined, 2])
 })
+
+test('without a key history, writes of other keys do not make transact run again', async () => {
+  const { world, db, kv, other } = setUp(1, 0)
+  const read = db.clerk.readAnswer.bind(db.clerk)
+  vi.spyOn(db.clerk, 'readAnswer').mockImplementation(async (query, options) => {
+    await other.increment('unrelated')
+    return read(query, options)
+  })
+  const f = vi.fn(async (t: Transaction) => t.put('c', (await Promise.all([t.get('a'), t.get('b')])).join()))
+  await world.run(kv.transact(f))
+  expect([f.mock.calls.length, await world.run(kv.get('c'))]).toEqual([1, ','])
+})

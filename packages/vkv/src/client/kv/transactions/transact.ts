@@ -1,6 +1,6 @@
 // Runs a function as an optimistic transaction. It reads one snapshot of the store, and its writes are committed on the
 // condition that every key that it has read still has the same version. Otherwise the function runs again.
-import { CompactedError } from '@coppice/protocol'
+import { CompactedError, CoppiceError } from '@coppice/protocol'
 import { drainOf, type ClerkLike } from '@coppice/clerk/core'
 import type { Guard } from '../../../core/wire/operation-parts.js'
 import type { Found } from '../../../core/wire/replies/replies.js'
@@ -15,7 +15,7 @@ import { bytesCodec, checkFunction, invalid, kindOf, shown } from '../../values/
 import { ownEncoding } from '../../values/filled-defaults.js'
 import { View } from '../../values/view.js'
 import type { IncrementOptions, KeyLike, LifetimeOptions } from '../kv-types.js'
-import { Snapshot } from '../reads/read-many.js'
+import { readMany, Snapshot } from '../reads/read-many.js'
 import { keepingByDefault } from '../writes/write-options.js'
 import { Txn, type TxnPart } from './txn.js'
 
@@ -130,7 +130,9 @@ export class Attempt {
   readonly #pending = new Map<string, Pending>()
   #hasSteps = false
   #hasEnded = false
-  /** Set if a read has failed because the key history does not reach back to the snapshot. */
+  /** Once the key history has failed to reach back to the snapshot, the reads run in turn. This is the last of them. */
+  #rereading: Promise<void> | undefined
+  /** Set if such a read has found that an earlier one is out of date. */
   #isOutdated = false
 
   constructor(ports: KvPorts, clerk: ClerkLike, budget: Budget) {
@@ -178,13 +180,7 @@ export class Attempt {
     this.#checkRunning()
     const own = keys.map((key) => this.#pendingOf(key))
     const unseen = keys.filter((key, i) => own[i] === undefined && !this.#seen.has(byteName(key)))
-    try {
-      const { entries } = unseen.length === 0 ? { entries: [] } : await this.#snapshot.read(unseen)
-      unseen.forEach((key, i) => this.#seen.set(byteName(key), { key, found: entries[i] }))
-    } catch (error) {
-      this.#isOutdated ||= error instanceof CompactedError
-      throw error
-    }
+    if (unseen.length > 0) await this.#fetch(unseen)
     return keys.map((key, i) => (own[i] ?? this.#seen.get(byteName(key))!.found)?.value)
   }
 
@@ -210,6 +206,33 @@ export class Attempt {
   increment(key: Uint8Array, by: number | undefined, options: Pick<IncrementOptions, 'ttl'> | undefined): void {
     this.steps.increment(key, by, options)
     this.#pending.set(byteName(key), 'incremented')
+  }
+
+  async #fetch(keys: readonly Uint8Array[]): Promise<void> {
+    if (this.#rereading === undefined) {
+      const read = await this.#snapshot.read(keys).catch((error: unknown) => {
+        if (!(error instanceof CompactedError)) throw error
+      })
+      // A concurrent read may have left the snapshot meanwhile.
+      if (read !== undefined && this.#rereading === undefined) return this.#note(keys, read.entries)
+    }
+    const reread = () => this.#reread(keys)
+    return (this.#rereading = this.#rereading?.then(reread) ?? reread())
+  }
+
+  /** Reads new keys at one index with all earlier ones. If those are unchanged, the function has seen only that state. */
+  async #reread(keys: readonly Uint8Array[]): Promise<void> {
+    const seen = [...this.#seen.values()]
+    const { entries } = await readMany(this.#part.clerk, [...seen.map(({ key }) => key), ...keys], this.#budget)
+    if (seen.every(({ found }, i) => found?.version === entries[i]?.version))
+      return this.#note(keys, entries.slice(seen.length))
+    this.#isOutdated = true
+    const message = 'transact: a key has changed since it was read, so the function runs again'
+    throw new CoppiceError(message, { code: 'CONFLICT', outcome: 'not-applied' })
+  }
+
+  #note(keys: readonly Uint8Array[], entries: readonly (Found | undefined)[]): void {
+    keys.forEach((key, i) => this.#seen.set(byteName(key), { key, found: entries[i] }))
   }
 
   #pendingOf(key: Uint8Array): Exclude<Pending, 'incremented'> | undefined {
