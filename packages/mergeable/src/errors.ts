@@ -25,6 +25,8 @@ export type Path = readonly (string | number)[]
 export function recognizeAllCopies(type: abstract new (...args: never[]) => Error, name: string): void {
   const mark = Symbol.for(`@coppice/mergeable: ${name}`)
   Object.defineProperty(type.prototype, mark, { value: true })
+  // A bundler may have renamed the class, and Node prints that name.
+  Object.defineProperty(type, 'name', { value: name })
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: object, value: unknown): boolean {
       return this === type ? mark in Object(value) : isOfThisCopy(this, value)

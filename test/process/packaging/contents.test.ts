@@ -1,12 +1,12 @@
 // What the packed package contains: its public names and no others, in few files and few bytes.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Declarations } from '../../../scripts/api/declarations.mjs'
 import { adapterDirs, entryPoints, ownModules, workspaceDirs } from '../../../scripts/package/entries.mjs'
 import { filesIn, manifestOf } from '../../../scripts/package/files.mjs'
-import { ForeignProject } from '../support/foreign-project.js'
+import { ForeignProject, REPOSITORY } from '../support/foreign-project.js'
 import { INSTALL_MS, packed } from '../support/tarball.js'
 import { unpackTodaysPackage } from '../support/unpacked-package.js'
 
@@ -31,51 +31,47 @@ async function printedBy(program: string): Promise<unknown> {
   return JSON.parse(out)
 }
 
-/** The files of the package and the libraries that an import of `specifier` loads, or a `require` of it. */
-async function loadedBy(specifier: string, how: 'import' | 'require'): Promise<{ own: string[]; libraries: string[] }> {
-  const { metafile } = await build({
-    stdin: {
-      contents: how === 'import' ? `import '${specifier}'` : `require('${specifier}')`,
-      resolveDir: project.dir,
-    },
-    absWorkingDir: project.dir,
-    external: Object.keys({ ...manifestOf(installed).dependencies, ...manifestOf(installed).peerDependencies }),
-    ...{ bundle: true, platform: 'node', conditions: [], write: false, metafile: true, logLevel: 'silent' },
-  })
-  const own = new Set(['<stdin>'])
-  const libraries: string[] = []
-  for (const file of own)
-    for (const { path, kind, external } of metafile.inputs[file]!.imports) {
-      // A chunk that CommonJS loads late is required in a callback.
-      const isLate = kind === 'dynamic-import' || (file !== '<stdin>' && isRequiredLate(file, path))
-      if (isLate) continue
-      if (external) libraries.push(path)
-      else own.add(path)
-    }
-  return { own: [...own].slice(1), libraries }
+/** Matches what a built file loads at once. A chunk that CommonJS loads late is required in a callback. */
+const LOADS = {
+  '.js': /(?:\bimport|[\s}]from)\s*["']([\w@#./:-]+)["']/g,
+  '.cjs': /(?<!=>\s*)\brequire\(\s*["']([\w@#./:-]+)["']/g,
 }
 
-const isRequiredLate = (file: string, chunk: string): boolean =>
-  new RegExp(`=>\\s*require\\(\\s*"[./a-z]*${chunk.split('/').at(-1)}"`).test(read(join(project.dir, file)))
+/** The files of the package and the libraries that an entry point loads in one format. */
+function loadedBy(specifier: string, ending: keyof typeof LOADS): { own: string[]; libraries: string[] } {
+  const { file } = entries.find((each) => each.specifier === specifier)!
+  const own = new Set([join(installed, relative(REPOSITORY, file)) + ending])
+  const libraries = new Set<string>()
+  for (const each of own)
+    for (const [, path] of read(each).matchAll(LOADS[ending])) {
+      if (path!.startsWith('.')) own.add(join(dirname(each), path!))
+      else libraries.add(path!)
+    }
+  return { own: [...own], libraries: [...libraries] }
+}
 
 test('the tarball is small', async () => {
   expect(statSync((await packed()).tarball).size).toBeLessThan(MAX_TARBALL_BYTES)
 })
 
-test.each(['import', 'require'] as const)('no entry point loads more than 30 of our files by %s', async (how) => {
-  for (const { specifier } of entries) {
-    const { own } = await loadedBy(specifier, how)
-    expect(own.length, specifier).toBeGreaterThan(0)
-    expect(own.length, specifier).toBeLessThanOrEqual(MAX_FILES_OF_ENTRY)
-  }
+test('no entry point loads more than 30 of our files', async () => {
+  for (const { specifier } of entries)
+    for (const ending of ['.js', '.cjs'] as const)
+      expect(loadedBy(specifier, ending).own.length, specifier + ending).toBeLessThanOrEqual(MAX_FILES_OF_ENTRY)
+
+  // Node agrees with that count.
+  project.write('count.cjs', `require('coppice/embedded'); console.log(JSON.stringify(Object.keys(require.cache)))`)
+  const { out } = await project.run(['--no-experimental-require-module', 'count.cjs'])
+  const loaded = (JSON.parse(out) as string[]).filter((file) => file.startsWith(installed))
+  expect(loaded.sort()).toEqual(loadedBy('coppice/embedded', '.cjs').own.sort())
 })
 
-test('a client loads no server code', async () => {
-  const { own, libraries } = await loadedBy('coppice', 'import')
-  expect([...new Set(libraries)].filter((name) => !name.startsWith('node:'))).toEqual(['#ws'])
+test('a client loads no server code', () => {
+  const { own, libraries } = loadedBy('coppice', '.js')
+  expect(libraries.filter((name) => !name.startsWith('node:'))).toEqual(['#ws'])
   const hasServer = (files: readonly string[]) =>
-    files.some((file) => /\b(ReplicaNode|ConfigNode|KvMachine)\b/.test(read(join(project.dir, file))))
-  expect([hasServer(own), hasServer((await loadedBy('coppice/embedded', 'import')).own)]).toEqual([false, true])
+    files.some((file) => /\b(ReplicaNode|ConfigNode|KvMachine)\b/.test(read(file)))
+  expect([hasServer(own), hasServer(loadedBy('coppice/embedded', '.js').own)]).toEqual([false, true])
 })
 
 test('the client for browsers is small', async () => {
@@ -94,13 +90,14 @@ test('the command evaluates neither the client nor a server before it needs one'
   expect((libraries as string[]).filter((file) => !file.startsWith(installed))).toEqual([])
 })
 
-test('each entry point exports the names of the API reference under their own names, and no others', async () => {
+test('each entry point exports the names of the API reference, and no others', async () => {
   const modules = ownModules()
   const declarations = new Declarations((specifier: string) => modules.get(specifier)?.types)
   const specifiers = loadable.map(({ specifier }) => specifier)
   const exported =
     await printedBy(`const all = await Promise.all(${JSON.stringify(specifiers)}.map((name) => import(name)))
-    const nameOf = ([key, value]) => (/^class\\b/.test(typeof value === 'function' ? value : '') ? value.name : key)
+    // Node prints the name of an error's class, which a bundler may have changed.
+    const nameOf = ([key, value]) => (value?.prototype instanceof Error ? value.name : key)
     console.log(JSON.stringify(all.map((module) => Object.entries(module).map(nameOf))))`)
   expect(exported).toEqual(loadable.map(({ types }) => declarations.publicExportsOf(types).values.sort()))
   expect((exported as string[][])[0]).toContain('connect')
