@@ -8,7 +8,8 @@ import { DIST, read, root, specifierOf } from './files.mjs'
 const TYPES = join(DIST, 'types')
 const ADAPTER_TYPES = join(root, 'node_modules', '.cache', 'coppice-adapter-types')
 const IMPORT = /(\bfrom |\bimport |\bimport\()(['"])(\.[^'"]+|@coppice\/[^'"]+)\2/g
-const DOC_COMMENT = /^ *\/\*\*[^]*?\*\/\n/gm
+/** A doc comment that is no directive for the compiler. */
+const DOC_COMMENT = /^ *\/\*\*(?! @ts-)[^]*?\*\/\n/gm
 const FORMATS = [
   { folder: 'module', types: '.d.ts', code: '.js' },
   { folder: 'commonjs', types: '.d.cts', code: '.cjs' },

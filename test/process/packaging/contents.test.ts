@@ -122,7 +122,7 @@ test('nothing else can be imported', async () => {
 test('every entry point compiles in both module formats without the types of Node', async () => {
   const all = loadable.map(({ specifier }, i) => `export * as e${i} from '${specifier}'`).join('\n')
   for (const ending of ['mts', 'cts']) project.write(`everything/all.${ending}`, all)
-  await project.compile('everything.json', { module: 'node16', noEmit: true }, ['everything'])
+  await project.compile('everything.json', { module: 'nodenext', noEmit: true }, ['everything'])
 })
 
 test('the peers have the ranges that the adapters and the workspaces are tested with', () => {

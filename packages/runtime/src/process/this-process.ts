@@ -8,5 +8,11 @@ export const processName = `${hostname()}/${process.pid}`
 /** @internal The environment variables of this process. */
 export const environment: () => Readonly<Record<string, string | undefined>> = () => process.env
 
-/** @internal Returns a context that carries a value through the awaits of a function. */
-export const newAsyncContext = <Value>(): AsyncLocalStorage<Value> => new AsyncLocalStorage()
+/** @internal Returns a context that carries a value through the awaits of a function. Its type needs no types of Node. */
+export function newAsyncContext<Value>(): {
+  run<T>(value: Value, work: () => T): T
+  getStore(): Value | undefined
+  disable(): void
+} {
+  return new AsyncLocalStorage<Value>()
+}
