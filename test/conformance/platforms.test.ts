@@ -1,6 +1,5 @@
 // The code paths of macOS and Windows, run here under a changed `process.platform`. These tests show which calls
 // are made, not what those systems do with them.
-import type * as ChildProcess from 'node:child_process'
 import type * as Fs from 'node:fs'
 import { constants, existsSync, mkdtempSync, openSync, closeSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,13 +22,6 @@ vi.mock('node:fs', async (original) => {
     },
   }
 })
-vi.mock('node:child_process', async (original) => ({
-  ...(await original<typeof ChildProcess>()),
-  execFileSync(program: string, args: string[]) {
-    if (program !== 'powershell.exe') throw new Error(`spawnSync ${program} ENOENT`)
-    return args.at(-1)!.includes('StartTime') ? '133700000000000000\r\n' : '4 0\r\n812 4\r\n'
-  },
-}))
 
 function pretend(platform: string): string {
   const actual = Object.getOwnPropertyDescriptor(process, 'platform')!
@@ -69,17 +61,6 @@ test('on macOS, the store flushes the drive before it acknowledges a commit', as
   )
   expect(await durable).toEqual(['flush'])
   await store.close()
-})
-
-test('on Windows, processes are identified without ps', async () => {
-  const { allProcesses, isRunning, startTimeOf } = await import('../../packages/server/src/process/processes.js')
-  pretend('win32')
-  expect(isRunning({ pid: process.pid, startTime: startTimeOf(process.pid) ?? '' })).toBe(true)
-  expect(isRunning({ pid: process.pid, startTime: '1' })).toBe(false)
-  expect(allProcesses()).toMatchObject([
-    { pid: 4, parent: 0 },
-    { pid: 812, parent: 4 },
-  ])
 })
 
 test('on Windows, which cannot replace an open file, the store closes its file before it shrinks it', async () => {

@@ -1,14 +1,12 @@
 // Inspects other processes by pid. Pids are reused, so a process is identified by its pid and its start time.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
-import { windowsProcesses, windowsStartTimeOf } from './windows-processes.js'
 
 /**
  * The start time of a process, in the system's own format; undefined if there is no such process, or it is a zombie.
  */
 export function startTimeOf(pid: number): string | undefined {
   if (pid <= 0) return undefined
-  if (process.platform === 'win32') return windowsStartTimeOf(pid)
   return process.platform === 'linux' ? fromProc(pid) : startTimeFromPs(pid)
 }
 
@@ -84,9 +82,9 @@ export interface ProcessLine {
   readonly session: number
 }
 
-/** All running processes, without zombies. */
+/** All running processes, without zombies. Windows has neither /proc nor ps, so none is known there. */
 export function allProcesses(): ProcessLine[] {
-  if (process.platform === 'win32') return windowsProcesses()
+  if (process.platform === 'win32') return []
   return process.platform === 'linux' ? allFromProc() : allFromPs()
 }
 
