@@ -17,12 +17,12 @@ interface Surface {
 const REMOVED_FROM_COMMAND = ['coppice alerts --no-deprecated', 'coppice restored', 'coppice secure --close']
 /** The same for exports and members. */
 const REMOVED_FROM_API = [
-"@coppice/mergeable member CopyPorts['warn']",
-"@coppice/monitoring member BackupStatus['hasNoUnit']",
-"@coppice/replica member Supervision['neededLogFormat']",
-"@coppice/replica member VersioningCapability['versionsFor']",
-"@coppice/replica member VersioningCapability['legacyRejection']",
-"@coppice/sim member Plan['oldRelease']",
+  "@coppice/mergeable member CopyPorts['warn']",
+  "@coppice/monitoring member BackupStatus['hasNoUnit']",
+  "@coppice/replica member Supervision['neededLogFormat']",
+  "@coppice/replica member VersioningCapability['versionsFor']",
+  "@coppice/replica member VersioningCapability['legacyRejection']",
+  "@coppice/sim member Plan['oldRelease']",
 ]
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
