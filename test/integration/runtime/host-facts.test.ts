@@ -119,7 +119,7 @@ test.each([
   ['has a current copy', { standbyLagMs: 20 }, 200],
 ])('the readiness of a standby that %s', async (_, replica, status) => {
   for (const id of ['r3', 'r4']) {
-    const server = { id, role: 'replica', group: 'main', figures: () => ({ replica }) } as never
+    const server = { id, role: 'replica', links: () => [], group: 'main', figures: () => ({ replica }) } as never
     const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
     await readyRoutes(server, () => [server])
       .get('/readyz')!

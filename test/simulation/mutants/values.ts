@@ -84,7 +84,7 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('V3', 'an operation that needs a lost value is logged', 'values-of-an-operation-are-lost', [
     'parts/writes/operations',
-    'problem ??= lost',
+    ' ?? lost',
     '',
   ]),
   mutant('V3', 'a branch that is not reached needs its values', 'values-of-an-unreached-branch-are-lost', [
