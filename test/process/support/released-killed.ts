@@ -6,6 +6,7 @@ import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } fro
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { pathToFileURL } from 'node:url'
 import { nodeBytes } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
 import { KvMachine } from '@coppice/vkv/core'
@@ -29,7 +30,8 @@ export const KILLED_MS = 300_000
 async function killUnderLoad(cluster: Cluster, project: string, kinds: string[]): Promise<Map<string, number>> {
   cpSync(new URL('released-load.mjs', import.meta.url), join(project, 'load.mjs'))
   const [primary, backup] = await cluster.members()
-  const load = spawn(process.execPath, [join(project, 'load.mjs'), cluster.addresses[0]!, primary!.address, ...kinds])
+  const where = [cluster.addresses[0]!, primary!.address, pathToFileURL(join(project, 'shop.mjs')).href]
+  const load = spawn(process.execPath, [join(project, 'load.mjs'), ...where, ...kinds])
   const ended = once(load, 'close')
   onTestFinished(() => void load.kill('SIGKILL'))
   const counts = new Map(kinds.map((kind) => [kind, 0]))

@@ -1,13 +1,14 @@
 // Writes with the packages of whichever release it is copied next to, until it is killed. Each kind of write counts from 1,
-// and prints `KIND N` when its Nth write has been acknowledged. Arguments: CONFIG_SERVER REPLICA KIND…
+// and prints `KIND N` when its Nth write has been acknowledged. Arguments: CONFIG_SERVER REPLICA MACHINE_URL KIND…
 import { writeSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '@coppice/vkv'
 
-const [config, replica, ...kinds] = process.argv.slice(2)
+const [config, replica, machineUrl, ...kinds] = process.argv.slice(2)
 const db = await connect([config], { timeout: '120s' })
 const shop =
   kinds.includes('machine') &&
-  (await connect([config], { group: 'shop', timeout: '120s' })).machine((await import('./shop.mjs')).shop)
+  (await connect([config], { group: 'shop', timeout: '120s' })).machine((await import(machineUrl)).shop)
 const session = await db.session({ ttl: '1h' })
 
 const WRITES = {
@@ -36,6 +37,8 @@ async function repeat(kind) {
   for (let n = 1; ; n++) {
     await WRITES[kind](n)
     writeSync(1, `${kind} ${n}\n`)
+    // The pause leaves CPU time for the slowest kind.
+    await sleep(50)
   }
 }
 

@@ -123,7 +123,8 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
       {
         file: `${CORE}/register/proposer.js`,
         find: 'this.#propose(this.#first, () => { });',
-        replace: `this.chosen = this.#first;
+        replace: `if (this.#first.version === 1) return this.#propose(this.#first, () => { });
+        this.chosen = this.#first;
         this.#holders = new Set(this.#host.electorate.servers.map((s) => s.storeId));
         this.#host.onChosen(this.#first);
         this.#pump();`,
