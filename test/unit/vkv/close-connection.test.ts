@@ -90,8 +90,8 @@ test.each(['free', 'granted', 'left'])('no work begins under a lock that arrives
   const clerk = world.client()
   const [leaving, other] = [new Db(clerk, world.ports), connect(world)]
   const before = how === 'free' ? undefined : await world.run(other.lock('l', { ttl: '1h' }))
-  const token = how === 'left' ? await world.run(before!.detach()) : undefined
-  const work = failed(leaving.withLock('l', { ttl: '1h', token }, () => undefined))
+  const takeOver = how === 'left' ? { token: await world.run(before!.detach()) } : {}
+  const work = failed(leaving.withLock('l', { ttl: '1h', ...takeOver }, () => undefined))
   if (how === 'granted') {
     await world.pass(500)
     void before!.release()

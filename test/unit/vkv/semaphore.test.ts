@@ -4,11 +4,9 @@ import { CoppiceError } from '@coppice/protocol'
 import { Db, type PermitOptions } from '@coppice/vkv/core'
 import { World } from './memory-clerk.js'
 
-/** Before vkv/9, the clients count the permits themselves. */
-const VERSIONS = ['vkv/8', 'vkv/9']
 const REFUSED = { code: 'INVALID_ARGUMENT', outcome: 'not-applied' } as const
 
-function setUp(limit: number, version = 'vkv/9') {
+function setUp(limit: number, version = 'vkv/12') {
   const world = new World(1)
   const { machine } = world.driven
   machine.use(version)
@@ -30,12 +28,13 @@ function setUp(limit: number, version = 'vkv/9') {
   return { world, join, locks, group }
 }
 
-test.each(VERSIONS)('a waiting writer is not overtaken by readers that would fit (%s)', async (version) => {
-  const { world, join } = setUp(10, version)
+test('a waiting writer is not overtaken by readers that would fit', async () => {
+  const { world, join } = setUp(10)
   const first = await world.run(join().acquire())
   const order: number[] = []
   const waiters = []
-  for (const weight of [10, 1, 2, 9, 3]) {
+  // No two neighbours fit at once, so the order of their work is that of their grants.
+  for (const weight of [10, 2, 9, 3, 8]) {
     waiters.push(
       join()
         .db.semaphore('s', { limit: 10 })
@@ -46,46 +45,39 @@ test.each(VERSIONS)('a waiting writer is not overtaken by readers that would fit
   }
   expect(order).toEqual([])
   await world.run(Promise.all([first.release(), ...waiters]))
-  expect(order).toEqual([10, 1, 2, 9, 3])
+  expect(order).toEqual([10, 2, 9, 3, 8])
 })
 
-test.each(VERSIONS)(
-  'the calls of one client are served in their order, also as its first ones (%s)',
-  async (version) => {
-    for (const isTaken of [false, true]) {
-      const { world, join } = setUp(1, version)
-      const held = isTaken ? await world.run(join().acquire()) : undefined
-      const { db } = join()
-      const order: number[] = []
-      const calls = []
-      for (let i = 0; i < 30; i++) {
-        calls.push(db.semaphore('s', { limit: 1 }).withPermit(() => order.push(i)))
-        if (i === 12) void held?.release()
-        if (i >= 10) await world.pass(15)
-      }
-      await world.run(Promise.all(calls))
-      expect(order).toEqual([...calls.keys()])
-    }
-  },
-)
-
-test.each(VERSIONS)(
-  'a light call does not overtake a heavy call that its client has just made (%s)',
-  async (version) => {
-    const { world, join } = setUp(10, version)
-    const { db, acquire } = join()
-    const held = await world.run(acquire())
+test('the calls of one client are served in their order, also as its first ones', async () => {
+  for (const isTaken of [false, true]) {
+    const { world, join } = setUp(1)
+    const held = isTaken ? await world.run(join().acquire()) : undefined
+    const { db } = join()
     const order: number[] = []
-    const calls = [10, 1].map((weight) =>
-      db.semaphore('s', { limit: 10 }).withPermit(() => order.push(weight), { weight }),
-    )
-    // Before vkv/9, a call that does not wait stays out of the queue, and can pass a request that is in flight.
-    if (version === 'vkv/9') await expect(world.run(acquire({ wait: 0 }))).rejects.toMatchObject({ code: 'LOCK_BUSY' })
-    await world.pass(1_000)
-    await world.run(Promise.all([held.release(), ...calls]))
-    expect(order).toEqual([10, 1])
-  },
-)
+    const calls = []
+    for (let i = 0; i < 30; i++) {
+      calls.push(db.semaphore('s', { limit: 1 }).withPermit(() => order.push(i)))
+      if (i === 12) void held?.release()
+      if (i >= 10) await world.pass(15)
+    }
+    await world.run(Promise.all(calls))
+    expect(order).toEqual([...calls.keys()])
+  }
+})
+
+test('a light call does not overtake a heavy call that its client has just made', async () => {
+  const { world, join } = setUp(10)
+  const { db, acquire } = join()
+  const held = await world.run(acquire())
+  const order: number[] = []
+  const calls = [10, 1].map((weight) =>
+    db.semaphore('s', { limit: 10 }).withPermit(() => order.push(weight), { weight }),
+  )
+  await expect(world.run(acquire({ wait: 0 }))).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+  await world.pass(1_000)
+  await world.run(Promise.all([held.release(), ...calls]))
+  expect(order).toEqual([10, 1])
+})
 
 test('a burst of calls takes a few round trips, and an aborted call holds up no other', async () => {
   const { world, join } = setUp(1_000)
@@ -99,14 +91,14 @@ test('a burst of calls takes a few round trips, and an aborted call holds up no 
   expect(world.now).toBeLessThan(10 * clerk.delayMs)
 })
 
-test.each(VERSIONS)('callers that do not wait get exactly the free permits (%s)', async (version) => {
-  const { world, join } = setUp(5, version)
+test('callers that do not wait get exactly the free permits', async () => {
+  const { world, join } = setUp(5)
   const results = await world.run(Promise.allSettled(Array.from({ length: 8 }, () => join().acquire({ wait: 0 }))))
   expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(5)
 })
 
-test.each(VERSIONS)('a release wakes only the new holder, and before vkv/9 the next in line (%s)', async (version) => {
-  const { world, join } = setUp(1, version)
+test('a release wakes only the new holder', async () => {
+  const { world, join } = setUp(1)
   const held = await world.run(join().acquire())
   const waiters = Array.from({ length: 50 }, () => join())
   for (const { acquire } of waiters) void acquire()
@@ -114,50 +106,42 @@ test.each(VERSIONS)('a release wakes only the new holder, and before vkv/9 the n
   const calls = waiters.map(({ clerk }) => [vi.spyOn(clerk, 'read'), vi.spyOn(clerk, 'submit')])
   await world.run(held.release())
   await world.pass(1_000)
-  expect(calls.filter((spies) => spies.some(({ mock }) => mock.calls.length > 0))).toHaveLength(
-    version === 'vkv/9' ? 1 : 2,
-  )
+  expect(calls.filter((spies) => spies.some(({ mock }) => mock.calls.length > 0))).toHaveLength(1)
 })
 
-test.each(VERSIONS)(
-  'the permit of a stopped holder passes on, is fenced, and leaves no record (%s)',
-  async (version) => {
-    const { world, join, locks } = setUp(1, version)
-    const stopped = join()
-    const old = await world.run(stopped.acquire({ ttl: '1s' }))
-    stopped.clerk.sleep()
-    const next = await world.run(join().acquire())
-    stopped.clerk.wake(() => expect(old.signal.aborted).toBe(true))
-    expect(next.token).toBeGreaterThan(old.token)
-    await expect(world.run(old.kv.put('k', 'late'))).rejects.toMatchObject({ code: 'FENCED' })
-    await world.run(next.release())
-    await world.pass(200)
-    expect(await world.run(locks())).toEqual([])
-  },
-)
+test('the permit of a stopped holder passes on, is fenced, and leaves no record', async () => {
+  const { world, join, locks } = setUp(1)
+  const stopped = join()
+  const old = await world.run(stopped.acquire({ ttl: '1s' }))
+  stopped.clerk.sleep()
+  const next = await world.run(join().acquire())
+  stopped.clerk.wake(() => expect(old.signal.aborted).toBe(true))
+  expect(next.token).toBeGreaterThan(old.token)
+  await expect(world.run(old.kv.put('k', 'late'))).rejects.toMatchObject({ code: 'FENCED' })
+  await world.run(next.release())
+  await world.pass(200)
+  expect(await world.run(locks())).toEqual([])
+})
 
-test.each(VERSIONS)(
-  'a waiter that gives up leaves nothing behind, at the head of the queue or further back (%s)',
-  async (version) => {
-    const { world, join, locks } = setUp(2, version)
-    await world.run(join().acquire({ weight: 2 }))
-    for (const code of ['LOCK_BUSY', 'TIMEOUT', 'ABORTED'] as const) {
-      const stop = new AbortController()
-      world.after(1_000, () => stop.abort())
-      const options = { LOCK_BUSY: { wait: '1s' }, TIMEOUT: { timeout: '1s' }, ABORTED: { signal: stop.signal } }[code]
-      // The holder's lower limit applies.
-      const waiters = [join(100), join(100)]
-      const results = await world.run(Promise.allSettled(waiters.map(({ acquire }) => acquire(options))))
-      expect(results).toMatchObject([{ reason: { code } }, { reason: { code } }])
-      await world.pass(500)
-      expect(await world.run(locks())).toHaveLength(1)
-      expect(waiters.map(({ clerk }) => clerk.watches)).toEqual([0, 0])
-    }
-  },
-)
+test('a waiter that gives up leaves nothing behind, at the head of the queue or further back', async () => {
+  const { world, join, locks } = setUp(2)
+  await world.run(join().acquire({ weight: 2 }))
+  for (const code of ['LOCK_BUSY', 'TIMEOUT', 'ABORTED'] as const) {
+    const stop = new AbortController()
+    world.after(1_000, () => stop.abort())
+    const options = { LOCK_BUSY: { wait: '1s' }, TIMEOUT: { timeout: '1s' }, ABORTED: { signal: stop.signal } }[code]
+    // The holder's lower limit applies.
+    const waiters = [join(100), join(100)]
+    const results = await world.run(Promise.allSettled(waiters.map(({ acquire }) => acquire(options))))
+    expect(results).toMatchObject([{ reason: { code } }, { reason: { code } }])
+    await world.pass(500)
+    expect(await world.run(locks())).toHaveLength(1)
+    expect(waiters.map(({ clerk }) => clerk.watches)).toEqual([0, 0])
+  }
+})
 
-test.each(VERSIONS)('a semaphore with the longest possible name serves a waiter (%s)', async (version) => {
-  const { world, join } = setUp(1, version)
+test('a semaphore with the longest possible name serves a waiter', async () => {
+  const { world, join } = setUp(1)
   const acquire = (length: number) => join().db.semaphore('s'.repeat(length), { limit: 1 }).acquire()
   const held = await world.run(acquire(976))
   const waiting = acquire(976)
@@ -174,8 +158,8 @@ test('a limit or a weight that cannot work is rejected', async () => {
   for (const weight of [0, 3, NaN]) await expect(acquire({ weight })).rejects.toThrow('weight must be an integer')
 })
 
-test.each(VERSIONS)('a dead waiter does not hold up the others for its ttl (%s)', async (version) => {
-  const { world, join } = setUp(2, version)
+test('a dead waiter does not hold up the others for its ttl', async () => {
+  const { world, join } = setUp(2)
   const options = { ttl: '5m', weight: 2 }
   const held = await world.run(join().acquire(options))
   const dead = join()
@@ -187,12 +171,10 @@ test.each(VERSIONS)('a dead waiter does not hold up the others for its ttl (%s)'
   expect(next.leftMs).toBeGreaterThan(240_000)
 })
 
-test('a thousand simultaneous callers get a permit with one request each, also as the first use of a group', async () => {
-  const { world, join, group } = setUp(1_000, 'vkv/3')
-  group.maySwitch = true
+test('a thousand simultaneous callers get a permit with one request each', async () => {
+  const { world, join } = setUp(1_000)
   const { clerk, acquire } = join()
   const reads = vi.spyOn(clerk, 'read')
-  world.after(50, () => world.driven.machine.use('vkv/9'))
   const permits = await world.run(Promise.all(Array.from({ length: 1_000 }, () => acquire({ wait: 0 }))))
   expect(new Set(permits.map(({ token }) => token)).size).toBe(1_000)
   expect(clerk.submitted).toBeLessThanOrEqual(1_004)
@@ -211,21 +193,18 @@ test('all readers that wait for a writer are admitted after it, with distinct to
   await world.run(Promise.all(permits.map(({ kv }) => kv.put('k', 'v'))))
 })
 
-test('a call with a short timeout succeeds while the group cannot switch, and later calls notice the switch', async () => {
-  const { world, join, group } = setUp(2, 'vkv/8')
+// Upgrade from 0.10.0: its servers switch a new group to a format with permits only when a client asks for one.
+test('the first callers of a group get their permits once it has switched', async () => {
+  const { world, join, group } = setUp(3, 'vkv/3')
   group.maySwitch = true
-  const { clerk, acquire } = join()
-  await world.run(acquire({ timeout: '1s', ttl: '1h' }))
-  world.driven.machine.use('vkv/9')
-  await world.pass(6_000)
-  const before = clerk.submitted
-  await world.run(acquire())
-  expect(clerk.submitted - before).toBe(1)
-  await expect(world.run(acquire({ wait: 0 }))).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+  const { acquire } = join()
+  world.after(50, () => world.driven.machine.use('vkv/12'))
+  const permits = await world.run(Promise.all([acquire({ wait: 0 }), acquire({ wait: 0 }), acquire()]))
+  expect(new Set(permits.map(({ token }) => token)).size).toBe(3)
 })
 
-test.each(VERSIONS)('the list of locks can show a semaphore as one entry (%s)', async (version) => {
-  const { world, join } = setUp(3, version)
+test('the list of locks can show a semaphore as one entry', async () => {
+  const { world, join } = setUp(3)
   const { db, acquire } = join()
   for (const name of ['mail/queue', 's/pool', 'z']) await world.run(db.lock(name))
   await world.run(acquire({ owner: 'a', weight: 2 }))

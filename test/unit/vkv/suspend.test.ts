@@ -3,13 +3,12 @@
 import { expect, test, vi } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
-import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
 import { World } from './memory-clerk.js'
 
 const TTL = { ttl: 2_000 }
 
 function start(suspend?: boolean) {
-  const world = new World(1)
+  const world = new World(1, [])
   const clerk = world.client()
   const db = new Db(clerk, { ...world.ports, suspend })
   const other = new Db(world.client(), world.ports)
@@ -84,18 +83,6 @@ test.each(KINDS)('a %s without the option ends at its deadline, whatever the con
 test.each(KINDS)('a %s rejects a value of suspend that is no boolean', async (_, open) => {
   const { world, db } = start()
   await expect(world.run(open(db, { ...TTL, suspend: 'no' as never }))).rejects.toThrow(/suspend must be true or false/)
-})
-
-test.each([
-  [true, 1],
-  [false, 0],
-])('with suspend: %s, a connection sends %i requests for the version that postpones expiry', async (suspend, count) => {
-  const { world, clerk, db } = start(suspend)
-  let asked = 0
-  clerk.onSubmit = (operation) => void (Buffer.from(operation).equals(encodeKeepAlive([])) && asked++)
-  await world.run(Promise.all([db.lock('l', TTL), db.session(TTL)]))
-  await world.pass(5_000)
-  expect(asked).toBe(count)
 })
 
 test('a holder is suspended before another client gets its lock', async () => {
