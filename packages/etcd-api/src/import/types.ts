@@ -39,7 +39,7 @@ export interface EtcdImport extends ImportedUsers {
 export interface UsersTarget {
   readonly tokens: Pick<Tokens, 'askUsers'>
   readonly passwords: ReadonlyMap<string, string>
-  /** Runs before anything is copied from an etcd that requires a login or a certificate. It throws to prevent the copy. */
+  /** Runs before anything is copied from an etcd that requires a login or a certificate. A CoppiceError prevents the copy. */
   readonly beforeProtectedCopy?: (() => Promise<void>) | undefined
 }
 

@@ -1,7 +1,7 @@
 // coppice import: copies a running etcd cluster into the group.
 import { existsSync, statSync } from 'node:fs'
 import type { EtcdImport, EtcdSource } from '@coppice/etcd-api'
-import { parseHostPort } from '@coppice/protocol'
+import { CoppiceError, parseHostPort } from '@coppice/protocol'
 import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import type { SecurityAnswer } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
@@ -84,9 +84,9 @@ async function requireSecured(settings: Settings): Promise<void> {
   const { servers } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getConfig())
   const { answers } = await askServers<SecurityAnswer>(servers, '/door', await httpWayTo(settings))
   if (answers.length > 0 && answers.every(({ value }) => value.door === 'closed')) return
-  throw new ExitError(
-    EXIT.conditionNotMet,
+  throw new CoppiceError(
     'nothing was copied, because etcd protects its keys, and this cluster would show them to everybody. Run "coppice secure" first, or add --allow-open',
+    { code: 'CONFLICT', outcome: 'not-applied' },
   )
 }
 
