@@ -1,8 +1,12 @@
 // Queues on real servers: their promise through faults, and coppice queue with the metrics.
+import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
+import { Dev } from '../../kit/dev.mjs'
 import { expectExactBalance } from '../support/queue-load.js'
+
+const ONE_SERVER = ['--replicas', '1', '--config-servers', '1', '--spares', '0']
 
 test(
   'jobs each add to a balance exactly once, through kills, a freeze, a full stop and a purge',
@@ -37,4 +41,33 @@ test('an operator sees the dead jobs, and retries and cancels them', async () =>
   expect(await json('retry', 'mail', '--all')).toEqual({ queue: 'mail', retried: 1 })
   expect(await queue.counts()).toEqual({ ...counts, ready: 2, dead: 0 })
   for (const verb of ['show', 'retry', 'cancel']) expect((await coppice(verb, 'mail', 'b')).code).toBe(3)
+})
+
+test('a backup has the jobs, with the payloads that are in the value files', { timeout: 300_000 }, async () => {
+  const [source, target] = [new Dev(), new Dev()]
+  onTestFinished(() => Promise.all([source.remove(), target.remove()]).then(() => undefined))
+  await source.start(ONE_SERVER)
+  const db = await connect(source.url, { timeout: '2m' })
+  const payloads = Array.from({ length: 24 }, (_, i) => String(i).padEnd(2 ** 20, '.'))
+  for (const payload of payloads) await db.queue('large').enqueue(payload)
+  await db.close()
+  const file = `${source.dataDir}.backup`
+  await source.succeed('backup', file)
+  await target.start([...ONE_SERVER, '--restore', file])
+
+  await using restored = await connect(target.url, { timeout: '2m' })
+  const matches: boolean[] = []
+  await restored.queue('large').work(({ data }) => matches.push(data === payloads[matches.length])).idle()
+  expect(matches).toEqual(payloads.map(() => true))
+})
+
+test('under a hold at the last release, producers and workers get an error that names the hold', async () => {
+  const dev = new Dev()
+  onTestFinished(() => dev.remove())
+  await dev.start(ONE_SERVER, { COPPICE_HOLD_VERSION: '0.10.0' })
+  await using db = await connect(dev.url, { timeout: '2m' })
+  const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('hold') as string }
+  await expect(db.queue('mail').enqueue(1)).rejects.toMatchObject(refusal)
+  const worker = db.queue('mail').work(() => undefined)
+  await expect.poll(() => worker.error, { timeout: 60_000 }).toMatchObject(refusal)
 })

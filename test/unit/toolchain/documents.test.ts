@@ -81,7 +81,7 @@ test('the code cites exactly the rules of the protocol', () => {
   expect(rules.length).toBeGreaterThan(35)
   const code = sources.map(read).join('\n')
   const cited = new Set([
-    ...[...code.matchAll(/\b([APMLCRDIOSHGF]\d{1,2}|V[1-7]|(?<=rule )K\d)\b/g)].map(([, rule]) => rule!),
+    ...[...code.matchAll(/\b([APMLCRDIOSHGF]\d{1,2}|[VQ][1-7]|(?<=rule )K\d)\b/g)].map(([, rule]) => rule!),
     ...[...code.matchAll(/PROTOCOL (\d(?:\.\d)?)/g)].map(([, section]) => section!),
   ])
   expect([...cited].filter((name) => !rules.includes(name) && !sections.includes(name))).toEqual([])

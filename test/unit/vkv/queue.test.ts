@@ -291,7 +291,7 @@ test('the lists of queues and of dead jobs have several pages', async () => {
   expect(listed[0]).toEqual({ ...NONE, name: 'q/0', ready: 1, oldestReadyMs: expect.any(Number) })
   queue.work(() => Promise.reject(new Error('no')), { concurrency: 1_000 })
   await run(queue.idle())
-  expect((await run(all(queue.dead()))).map(({ id }) => id)).toEqual(names)
+  expect((await run(queue.dead().toArray())).map(({ id }) => id)).toEqual(names)
 })
 
 test('jobs count towards a quota, which refuses new ones and lets the queue empty', async () => {

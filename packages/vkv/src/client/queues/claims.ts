@@ -23,6 +23,8 @@ export interface ClaimsOwner {
   readonly attempts: Set<Attempt>
   readonly concurrency: number
   isClosing(): boolean
+  /** Reports the first of a series of errors after which the worker tries again. */
+  onTrouble(error: unknown): void
   /** Called when an attempt or a request has ended, and when the session's state has changed. */
   onProgress(): void
 }
@@ -65,9 +67,9 @@ export class Claims {
     void this.#exchange()
   }
 
-  /** Whether the store knows the outcomes of all attempts that have ended. */
+  /** Whether the store knows the outcomes of all attempts that have ended, and has no claim that the worker does not know. */
   get isReported(): boolean {
-    return !this.#isBusy && this.#reports.length === 0
+    return !this.#isBusy && !this.#isInDoubt && this.#reports.length === 0
   }
 
   /** Sends a request if one is needed, after the other attempts that end in this turn of the event loop. */
@@ -125,6 +127,7 @@ export class Claims {
     } catch (error) {
       this.#reports.unshift(...reports.filter(({ outcome }) => outcome !== JOB_KEPT))
       this.#isInDoubt = true
+      if (this.#failures === 0) this.#owner.onTrouble(error)
       if (isPermanent(error)) this.session.fail(error)
       // The pause fails only if the session ends, which makes another request needless.
       else await backOff(clerk, this.#failures++, this.session.ended).catch(() => undefined)

@@ -1,5 +1,5 @@
 // Turns calls on a queue into steps of a transaction. Names and payloads are checked here, before anything is sent.
-import { CoppiceError, MAX_TTL_MS, type Duration, type Millis } from '@coppice/protocol'
+import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS, type Duration, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { STEP_ENQUEUE, type STEP_CANCEL, type STEP_RETRY } from '../../core/wire/operations/step-cursor.js'
 import type { Step } from '../../core/wire/operations/txn-operations.js'
@@ -47,7 +47,7 @@ export function partOf<T, W>(queue: { readonly part: QueuePart<T, W> }, clerk: C
 
 export function addEnqueue<T>(list: StepList, part: QueuePart<T>, data: T, { id, delay }: JobOptions): void {
   const { view } = part
-  const key = id === undefined ? jobName(part.name, new Uint8Array(0)) : nameOfJob(part, id)
+  const key = id === undefined ? jobName(part.name, EMPTY_BYTES) : nameOfJob(part, id)
   const value = view.value(part.name, data, 'the job')
   // A view takes bytes for the stored form, which no worker could decode.
   if (value === data) throw invalid('enqueue: the data of a job must be JSON; encode bytes as text, such as base64')

@@ -142,14 +142,20 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
     return { ready, delayed, running, dead }
   }
 
-  /** Yields the dead jobs, in the order in which they died. */
-  async *dead(options?: Options): AsyncGenerator<JobInfo<T>, void, undefined> {
-    for await (const found of this.#dead(true, options)) yield this.#withData(found)
+  /** The dead jobs, in the order in which they died: `for await (const job of queue.dead())`, or `toArray()`. */
+  dead(options?: Options): AsyncGenerator<JobInfo<T>, void, undefined> & { toArray(): Promise<JobInfo<T>[]> } {
+    const jobs = () => this.#dead(true, options, (found) => this.#withData(found))
+    const toArray = async (): Promise<JobInfo<T>[]> => {
+      const all: JobInfo<T>[] = []
+      for await (const job of jobs()) all.push(job)
+      return all
+    }
+    return Object.assign(jobs(), { toArray })
   }
 
   /** @internal Like `dead`, for tools that do not show the data. */
-  async *deadWithoutData(options?: Options): AsyncGenerator<Omit<JobInfo<T>, 'data'>, void, undefined> {
-    for await (const found of this.#dead(false, options)) yield this.#infoOf(found)
+  deadWithoutData(options?: Options): AsyncGenerator<Omit<JobInfo<T>, 'data'>, void, undefined> {
+    return this.#dead(false, options, (found) => this.#infoOf(found))
   }
 
   /**
@@ -186,12 +192,12 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
     return new Txn(this.#ports, { clerk: this.part.clerk, view: this.part.view, guards: [] }, operation)
   }
 
-  async *#dead(withPayloads: boolean, options: Options | undefined): AsyncGenerator<FoundJob, void, undefined> {
+  async *#dead<Info>(withPayloads: boolean, options: Options | undefined, infoOf: (found: FoundJob) => Info): AsyncGenerator<Info, void, undefined> {
     for (let cursor: Uint8Array = EMPTY_BYTES; ;) {
       const query = encodeQueueQuery(QUERY_DEAD_JOBS, this.part.name, withPayloads, cursor)
       const page = decodeDeadJobs(await this.#read('dead', query, options))
       if (page.length === 0) return
-      yield* page
+      for (const found of page) yield infoOf(found)
       cursor = page.at(-1)!.cursor
     }
   }

@@ -34,6 +34,8 @@ interface Retries {
 }
 
 const WORK_OPTIONS = new Set(['concurrency', 'timeout', 'ttl'])
+/** The connection's state already tells of these. */
+const OUTAGE_CODES = ['TIMEOUT', 'UNAVAILABLE', 'ABORTED']
 const DEFAULT_TIMEOUT_MS = 15 * 60_000
 /** No timer lasts much longer. */
 const MAX_TIMEOUT_MS = 24 * 24 * 3_600_000
@@ -80,6 +82,7 @@ export class Worker {
       attempts: new Set(),
       concurrency,
       isClosing: () => this.#closing.signal.aborted,
+      onTrouble: (error) => this.#onTrouble(error),
       onProgress: () => this.#onProgress(),
     }
     const drain = drainOf(part.clerk)
@@ -126,7 +129,8 @@ export class Worker {
         await this.#serve(await this.#openSession())
         failures = 0
       } catch (error) {
-        if (isPermanent(error) || (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT'))
+        if (failures === 0) this.#onTrouble(error)
+        if (isFinal(error))
           this.#fail(error)
         // The pause fails only if the worker is being closed.
         else await backOff(clerk, failures++, signal).catch(() => undefined)
@@ -167,6 +171,12 @@ export class Worker {
     this.#closing.abort(undefined)
   }
 
+  #onTrouble(error: unknown): void {
+    if (isFinal(error) || (error instanceof CoppiceError && OUTAGE_CODES.includes(error.code))) return
+    const { part, name } = this.#queue
+    part.clerk.diagnostics?.warn(`${callName('work', name)} will try again: ${messageOf(error)}`)
+  }
+
   #onProgress(): void {
     const claims = this.#claims
     claims?.schedule()
@@ -176,6 +186,11 @@ export class Worker {
     if (isCutOff) this.#abandoned.abort(undefined)
     if (this.#owner.attempts.size === 0 && (isCutOff || claims.isReported)) this.#onFinished()
   }
+}
+
+/** Whether an error ends the worker. A group that has no queues refuses its session as invalid. */
+function isFinal(error: unknown): error is CoppiceError {
+  return isPermanent(error) || (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT')
 }
 
 /** Follows the skips of an embedded cluster. A skip moves the clients' clock when it begins, and reports a jump at its end. */

@@ -16,7 +16,7 @@ import {
   type StepCursor,
 } from '../wire/operations/step-cursor.js'
 import type { ParsedTxn } from '../wire/operations/txn-operations.js'
-import { generatedId, idOf, jobName, queueOf } from '../wire/queues/job-names.js'
+import { generatedId, jobName, queueOf } from '../wire/queues/job-names.js'
 
 /** The size up to which a transaction that completes a job is accepted however full the store is. */
 const SMALL_COMPLETION_BYTES = 1_024
@@ -74,7 +74,7 @@ export function* writeJobs(
     const name = b.subarray(steps.keyStart, steps.keyEnd)
     const queue = queueOf(name)
     if (kind === STEP_ENQUEUE) {
-      const named = idOf(name).length > 0 ? name : jobName(queue, ascii(generatedId(index, position)))
+      const named = name.length > queue.length + 1 ? name : jobName(queue, ascii(generatedId(index, position)))
       jobs.enqueue(named, steps.delayMs, b, steps.valueStart, steps.valueEnd)
     } else if (kind === STEP_CANCEL) jobs.cancel(name)
     else jobs.retry(name)

@@ -1,4 +1,4 @@
-// The life of a job (vkv/13; PROTOCOL 9, rules Q1 to Q4):
+// The life of a job (vkv/13; PROTOCOL 9, rules Q1, Q2, Q3 and Q4):
 //
 //   enqueue → pending → [offered →] running → deleted, when it is completed
 //   running → pending    after a failed attempt, with the backoff; or in its old place, if its worker releases it
@@ -73,7 +73,7 @@ export class Jobs {
   handOut(name: Uint8Array, session: Index, state: number): Claim {
     const job = this.rows.job(name)!
     const attempt = job.attempt + 1
-    this.rows.setJob(this.index, name, job, { ...job, state, attempt, session, token: this.index })
+    this.rows.setJob(this.index, name, job, { state, attempt, session, token: this.index, place: job.place, error: job.error })
     return { id: idOf(name), attempt, version: this.payloads.versionOf(this.payloads.find(name, 0, name.length)) }
   }
 

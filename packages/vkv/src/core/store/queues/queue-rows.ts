@@ -10,12 +10,11 @@
 //   place:             u64 time · u64 index · u32 position within that entry
 //
 // Numbers in keys are big-endian, so that byte order equals numeric order.
-import { EMPTY_BYTES, Reader, Writer, type Index } from '@coppice/protocol'
+import { copyOfRange, EMPTY_BYTES, readU32, readU53, Writer, type Index } from '@coppice/protocol'
 import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
 import { keysFrom } from '../../table/keys-from.js'
 import { Table } from '../../table/table.js'
 import { keyBehindPrefix } from '../../wire/queries/queries.js'
-import { idOf, queueOf } from '../../wire/queues/job-names.js'
 
 export const JOB = 0
 /** The job is ready once the log time has reached the time of its place, and delayed until then. */
@@ -29,6 +28,9 @@ export const WORKER = 6
 export const WAKE_UP = 7
 
 export const PLACE_BYTES = 20
+/** The offsets in a job's record. */
+const PLACE_AT = 21
+const ERROR_AT = PLACE_AT + PLACE_BYTES
 
 export interface JobRecord {
   readonly state: number
@@ -52,16 +54,10 @@ export class QueueRows {
 
   /** Selects a row, or the rows with a prefix, for the next call. */
   at(kind: number, queue: Uint8Array, number?: number, rest: Uint8Array = EMPTY_BYTES): this {
-    const w = this.#key
-    w.reset()
-    w.u8(kind)
-    w.raw(queue)
+    const w = this.#begin(kind, queue, queue.length)
     w.u8(0)
-    if (number !== undefined) {
-      const at = w.grow(ID_BYTES)
-      writeOrdered(w.buffer, at, number)
-    }
-    w.raw(rest)
+    if (number !== undefined) this.#ordered(number)
+    w.rawRange(rest, 0, rest.length)
     return this
   }
 
@@ -71,8 +67,8 @@ export class QueueRows {
     return handle === 0 ? undefined : this.table.valueOf(handle)
   }
 
-  put(index: Index, value: Uint8Array = EMPTY_BYTES): void {
-    this.table.put(this.#find(), index, this.#key.buffer, 0, this.#key.length, value, 0, value.length)
+  put(index: Index, value: Uint8Array = EMPTY_BYTES, length = value.length): void {
+    this.table.put(this.#find(), index, this.#key.buffer, 0, this.#key.length, value, 0, length)
   }
 
   remove(index: Index): void {
@@ -86,7 +82,7 @@ export class QueueRows {
     let rest: Uint8Array | undefined
     table.scan(buffer, 0, length, false, (handle) => {
       if (table.hasPrefix(handle, buffer, 0, length))
-        rest = table.pageOf(handle).slice(table.keyOffset(handle) + length, table.valueOffset(handle))
+        rest = copyOfRange(table.pageOf(handle), table.keyOffset(handle) + length, table.valueOffset(handle))
       return false
     })
     return rest
@@ -107,19 +103,23 @@ export class QueueRows {
     if (below === undefined) w.raw(keyBehindPrefix(prefix))
     else {
       w.raw(prefix)
-      const at = w.grow(ID_BYTES)
-      writeOrdered(w.buffer, at, below)
+      this.#ordered(below)
     }
     return this.table.countKeys(w.buffer, 0, length, false, length, w.length)
   }
 
   job(name: Uint8Array): JobRecord | undefined {
-    const value = this.#atJob(name).get()
-    if (value === undefined) return undefined
-    const r = new Reader(value.slice())
-    const [state, attempt, session, token] = [r.u8(), r.u32(), r.u53(), r.u53()]
-    const place = r.buffer.subarray(r.skip(PLACE_BYTES), r.at)
-    return { state, attempt, session, token, place, error: r.rest() }
+    const handle = this.#atJob(name).#find()
+    if (handle === 0) return undefined
+    const b = this.table.valueOf(handle)
+    return {
+      state: b[0]!,
+      attempt: readU32(b, 1),
+      session: readU53(b, 5),
+      token: readU53(b, 13),
+      place: copyOfRange(b, PLACE_AT, ERROR_AT),
+      error: b.length === ERROR_AT ? EMPTY_BYTES : copyOfRange(b, ERROR_AT, b.length),
+    }
   }
 
   /** Replaces a job's record `old`, and moves its row. Undefined stands for no job. */
@@ -133,22 +133,36 @@ export class QueueRows {
     w.u32(next.attempt)
     w.u53(next.session)
     w.u53(next.token)
-    w.raw(next.place)
-    w.raw(next.error)
-    this.#atJob(name).put(index, w.view())
+    w.rawRange(next.place, 0, PLACE_BYTES)
+    w.rawRange(next.error, 0, next.error.length)
+    this.#atJob(name).put(index, w.buffer, w.length)
   }
 
   #atJob(name: Uint8Array): this {
-    this.#key.reset()
-    this.#key.u8(JOB)
-    this.#key.raw(name)
+    this.#begin(JOB, name, name.length)
     return this
   }
 
   #atRowOf(name: Uint8Array, job: JobRecord): this {
-    if (isClaimed(job)) return this.at(job.state, queueOf(name), job.session, idOf(name))
-    this.at(job.state, queueOf(name), undefined, job.place).#key.raw(idOf(name))
+    const idAt = name.indexOf(0) + 1
+    const w = this.#begin(job.state, name, idAt)
+    if (isClaimed(job)) this.#ordered(job.session)
+    else w.rawRange(job.place, 0, PLACE_BYTES)
+    w.rawRange(name, idAt, name.length)
     return this
+  }
+
+  #begin(kind: number, name: Uint8Array, end: number): Writer {
+    const w = this.#key
+    w.reset()
+    w.u8(kind)
+    w.rawRange(name, 0, end)
+    return w
+  }
+
+  #ordered(number: number): void {
+    const at = this.#key.grow(ID_BYTES)
+    writeOrdered(this.#key.buffer, at, number)
   }
 
   #find(): number {

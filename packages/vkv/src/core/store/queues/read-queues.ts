@@ -57,7 +57,7 @@ function writeDeadJobs(jobs: Jobs, queue: Uint8Array, withPayloads: boolean, cur
   const start = out.length
   let count = 0
   for (const rest of jobs.rows.at(DEAD, queue).all(Uint8Array.of(...cursor, 0))) {
-    writeJob(jobs, jobName(queue, rest.subarray(PLACE_BYTES)), withPayloads, 0, out)
+    writeJob(jobs, jobName(queue, rest, PLACE_BYTES), withPayloads, 0, out)
     writeKey(out, rest)
     if (++count === PAGE || out.length - start >= MAX_PAGE_BYTES) return
   }

@@ -1,4 +1,4 @@
-// Hands the jobs of queues to workers (vkv/13; PROTOCOL 9, rules Q5 to Q7). A worker is a session. It claims ready jobs
+// Hands the jobs of queues to workers (vkv/13; PROTOCOL 9, rules Q5, Q6 and Q7). A worker is a session. It claims ready jobs
 // in its requests, and waits if there are too few. The entry that makes a job ready then offers it to the worker that has
 // waited longest, which saves that worker a round trip through the log.
 //
@@ -84,7 +84,7 @@ export class Workers {
       this.#save(queue, session, worker, { ...worker, waitingAt: 0 })
       const w = this.#value
       w.reset()
-      writeClaim(w, jobs.handOut(jobName(queue, next.subarray(PLACE_BYTES)), session, OFFERED))
+      writeClaim(w, jobs.handOut(jobName(queue, next, PLACE_BYTES), session, OFFERED))
       jobs.publish(queue, session, CHANGE_JOB_OFFERED, w.view())
     }
   }
@@ -152,7 +152,7 @@ export class Workers {
         out.buffer[flagAt] = 1
         return true
       }
-      const name = jobName(queue, next.subarray(PLACE_BYTES))
+      const name = jobName(queue, next, PLACE_BYTES)
       writeClaim(out, this.#jobs.handOut(name, session, RUNNING))
       const handle = payloads.find(name, 0, name.length)
       const length = payloads.valueLengthOf(handle)

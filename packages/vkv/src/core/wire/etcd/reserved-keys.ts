@@ -2,7 +2,9 @@
 import { compareBytes } from '../../table/compare-bytes.js'
 
 export function ascii(text: string): Uint8Array {
-  return Uint8Array.from(text, (char) => char.charCodeAt(0))
+  const bytes = new Uint8Array(text.length)
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
+  return bytes
 }
 
 /** The etcd API neither shows nor writes keys in [RESERVED_START, RESERVED_END). */

@@ -3,7 +3,7 @@
 //   job name:  queue · u8 0 · id
 //
 // A job's name begins with that of its queue, so prefixes of tokens and quotas cover both.
-import { Writer, type Index } from '@coppice/protocol'
+import { copyOfRange, copyRange, Writer, type Index } from '@coppice/protocol'
 import { keyEnd, writeKey } from '../operation-parts.js'
 
 export const MAX_QUEUE_NAME_BYTES = 256
@@ -15,15 +15,17 @@ export const MAX_CONCURRENCY = 1_000
 /** The maximum number of backoffs that a worker gives the store. The last one also serves all later attempts. */
 export const MAX_BACKOFFS = 32
 
-export function jobName(queue: Uint8Array, id: Uint8Array): Uint8Array {
-  const name = new Uint8Array(queue.length + 1 + id.length)
-  name.set(queue)
-  name.set(id, queue.length + 1)
+/** The id is the bytes of `id` from `idAt` on. */
+export function jobName(queue: Uint8Array, id: Uint8Array, idAt = 0): Uint8Array {
+  const name = new Uint8Array(queue.length + 1 + id.length - idAt)
+  copyRange(queue, 0, queue.length, name, 0)
+  copyRange(id, idAt, id.length, name, queue.length + 1)
   return name
 }
 
-export const queueOf = (name: Uint8Array): Uint8Array => name.subarray(0, name.indexOf(0))
-export const idOf = (name: Uint8Array): Uint8Array => name.subarray(name.indexOf(0) + 1)
+// A view of a small array costs more than a copy.
+export const queueOf = (name: Uint8Array): Uint8Array => copyOfRange(name, 0, name.indexOf(0))
+export const idOf = (name: Uint8Array): Uint8Array => copyOfRange(name, name.indexOf(0) + 1, name.length)
 
 /** The id of a job that was enqueued without one, by the step at `position` of the entry `index`. */
 export const generatedId = (index: Index, position: number): string => `@${index}.${position}`
