@@ -82,7 +82,7 @@ describe.skipIf(BROWSER === undefined)('the dashboard of a cluster in trouble', 
     await dev.succeed('quota', 'set', '', '1KiB')
     await shows(page, 'problems', 'New keys fail with NO_SPACE')
     await shows(page, 'headline', 'needs attention')
-    expect((await dev.coppice(['doctor'])).out).toMatch(/Its\s+puts\s+fail\s+with\s+NO_SPACE/)
+    expect((await dev.coppice(['doctor'])).out).toMatch(/New\s+keys\s+fail\s+with\s+NO_SPACE/)
     await page.click('header summary')
     await page.locator('header').getByRole('link', { name: 'orders' }).click()
     await shows(page, 'group-switch', 'Group orders')
