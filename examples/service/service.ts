@@ -1,4 +1,5 @@
-// A service with live settings, discovery, a semaphore, a leader and traces. With COPPICE_URL set, start several:
+// A service with live settings, discovery, a semaphore, a queue, a leader and traces.
+// With COPPICE_URL set, start several:
 //   curl http://127.0.0.1:PORT; coppice kv put settings/reports '{"greeting":"hi"}'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -21,10 +22,21 @@ using peers = await instances.mirror()
 // All instances together make at most two reports at a time.
 const reports = db.semaphore('reports', { limit: 2 })
 
+// Any instance delivers a report, and each delivery is counted exactly once.
+const deliveries = db.queue('reports/deliveries', { schema: z.object({ number: z.number() }) })
+deliveries.work(
+  async (job) => {
+    console.log(`delivering report ${job.data.number}`)
+    await job.complete(db.kv.txn().increment('reports/delivered'))
+  },
+  { concurrency: 4 },
+)
+
 function report(): Promise<object> {
   return reports.withPermit(
     async (permit) => {
       const { value: number } = await permit.kv.increment('reports/made')
+      await permit.kv.txn().put('reports/latest', String(number)).enqueue(deliveries, { number }).commit()
       return { number, greeting: settings.get('reports')?.greeting ?? 'hello', peers: [...peers.keys()].sort() }
     },
     { wait: '30s' },

@@ -127,10 +127,11 @@ export class Site {
 
   async write(): Promise<void> {
     const key = `written/${this.written.length}`
+    // The key comes last, so a standby that has it has the jobs too.
+    if (this.#hasQueues) await this.#checkQueue(key)
     await succeeds(this.running, 'kv', 'put', key, 'yes')
     this.written.push(key)
     await this.#checkQuota()
-    if (this.#hasQueues) await this.#checkQueue(key)
   }
 
   /** A quota is set once. It and its usage must outlast every procedure. */
@@ -149,8 +150,7 @@ export class Site {
 
   /** Each step leaves a delayed, a dead and a ready job, and completes the ready one of the step before. */
   async #checkQueue(id: string): Promise<void> {
-    const address = serversOf(this.running)[1]
-    const ca = address.credentials.roots
+    const ca = serversOf(this.running)[1].credentials.roots
     const db = await connect(`coppice://${(await this.voters()).map((host) => serversOf(host)[0].address).join()}`, {
       token: this.token,
       ca,

@@ -174,5 +174,7 @@ test('the example service compiles strictly and runs through a failover', { time
 
   expect(await b.terminate()).toBe(0)
   await expect.poll(a.report).toMatchObject({ peers: [a.address] })
+  const counter = (name: string) => dev.succeed('kv', 'get', `reports/${name}`)
+  await expect.poll(() => counter('delivered'), { timeout: 60_000 }).toBe(await counter('made'))
   for (const span of ['mirror', 'register', 'semaphore', 'increment']) expect(b.output()).toContain(`name: '${span}'`)
 })
