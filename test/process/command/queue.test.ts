@@ -15,7 +15,7 @@ test(
 )
 
 test('an operator sees the dead jobs, and retries and cancels them', async () => {
-  const cluster = await Cluster.start({ configServers: 1, replicas: 1 })
+  const cluster = await Cluster.start({ configServers: 1, replicas: 3 })
   onTestFinished(() => cluster.stop())
   const coppice = (...args: string[]) => runCommand(['--config', cluster.addresses.join(','), 'queue', ...args])
   const json = async (...args: string[]): Promise<unknown> => JSON.parse((await coppice(...args, '-o', 'json')).out)
@@ -57,7 +57,10 @@ test('a backup has the jobs, with the payloads that are in the value files', { t
 
   await using restored = await connect(target.url, { timeout: '2m' })
   const matches: boolean[] = []
-  await restored.queue('large').work(({ data }) => matches.push(data === payloads[matches.length])).idle()
+  await restored
+    .queue('large')
+    .work(({ data }) => matches.push(data === payloads[matches.length]))
+    .idle()
   expect(matches).toEqual(payloads.map(() => true))
 })
 

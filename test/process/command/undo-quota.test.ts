@@ -4,7 +4,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 
 test('an undo takes back a flood of new and grown keys that has filled a quota', async () => {
-  const cluster = await Cluster.start({ configServers: 1, replicas: 1 })
+  const cluster = await Cluster.start({ configServers: 1, replicas: 3 })
   onTestFinished(() => cluster.stop())
   const db = await cluster.connect()
   const app = db.kv.prefix('app/')

@@ -35,7 +35,8 @@ test('a job exists exactly if its transaction commits, and the same id replaces 
   expect(await run(queue.counts())).toEqual(NONE)
   const { results } = await run(db.kv.txn().put('k', 'v').enqueue(queue, 1, { id: 'a' }).enqueue(queue, 2).commit())
   expect(results[1]).toEqual({ id: 'a', existed: false })
-  expect(await run(queue.get(results[2].id))).toEqual({ id: results[2].id, state: 'ready', data: 2, attempt: 0 })
+  const { id } = results[2]!
+  expect(await run(queue.get(id))).toEqual({ id, state: 'ready', data: 2, attempt: 0 })
   await run(queue.enqueue(3, { id: 'a', delay: '1m' }))
   expect(await run(queue.get('a'))).toMatchObject({ state: 'delayed', data: 3 })
   expect(await run(queue.counts())).toEqual({ ...NONE, ready: 1, delayed: 1 })
@@ -79,7 +80,7 @@ test('a completion commits the writes of its handler, or neither', async () => {
   queue.work(async ({ id, data, complete }) => {
     const failing = db.kv.txn().check('sum', 999).increment('sum', 100)
     seen.push((await complete(failing)).ok, (await complete(failing)).ok, (await queue.get(id))?.state)
-    const paying = db.kv.txn().increment('sum', data)
+    const paying = db.kv.txn().increment('sum', data).dynamic()
     seen.push((await complete(data > 1 ? paying.enqueue(queue, data - 1, { id }) : paying)).ok)
     seen.push(await complete().catch((error: CoppiceError) => error.code))
   })

@@ -69,7 +69,10 @@ export function statsOf(s: Needs, { lease, backup, replication, scrub, standby, 
     clerks: s.recovered.table.size,
     holds: s.state.machineHolds,
     limits: [...s.state.machineLimits, ...s.state.tokens.limitsInUse(log.elapsedMs)],
-    queues: leads ? s.state.queuesAt(s.time.elapsedMs) : undefined,
+    // Counting takes milliseconds in a long queue, and only the metrics need it.
+    get queues() {
+      return leads ? s.state.queuesAt(s.time.elapsedMs) : undefined
+    },
   }
 }
 

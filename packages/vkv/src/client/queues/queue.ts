@@ -192,7 +192,11 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
     return new Txn(this.#ports, { clerk: this.part.clerk, view: this.part.view, guards: [] }, operation)
   }
 
-  async *#dead<Info>(withPayloads: boolean, options: Options | undefined, infoOf: (found: FoundJob) => Info): AsyncGenerator<Info, void, undefined> {
+  async *#dead<Info>(
+    withPayloads: boolean,
+    options: Options | undefined,
+    infoOf: (found: FoundJob) => Info,
+  ): AsyncGenerator<Info, void, undefined> {
     for (let cursor: Uint8Array = EMPTY_BYTES; ;) {
       const query = encodeQueueQuery(QUERY_DEAD_JOBS, this.part.name, withPayloads, cursor)
       const page = decodeDeadJobs(await this.#read('dead', query, options))

@@ -130,8 +130,7 @@ export class Worker {
         failures = 0
       } catch (error) {
         if (failures === 0) this.#onTrouble(error)
-        if (isFinal(error))
-          this.#fail(error)
+        if (isFinal(error)) this.#fail(error)
         // The pause fails only if the worker is being closed.
         else await backOff(clerk, failures++, signal).catch(() => undefined)
       }

@@ -73,7 +73,14 @@ export class Jobs {
   handOut(name: Uint8Array, session: Index, state: number): Claim {
     const job = this.rows.job(name)!
     const attempt = job.attempt + 1
-    this.rows.setJob(this.index, name, job, { state, attempt, session, token: this.index, place: job.place, error: job.error })
+    this.rows.setJob(this.index, name, job, {
+      state,
+      attempt,
+      session,
+      token: this.index,
+      place: job.place,
+      error: job.error,
+    })
     return { id: idOf(name), attempt, version: this.payloads.versionOf(this.payloads.find(name, 0, name.length)) }
   }
 
