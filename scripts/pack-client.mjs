@@ -17,7 +17,7 @@ const CLIENT_ENTRIES = ['.', './machine', './mergeable', './vkv/adapter', './vkv
 /** The only libraries that client code may import. They are plain JavaScript, without dependencies of their own. */
 const LIBRARIES = ['node-diff3', 'ws', 'ws-for-bun', 'zod']
 /** Matches an import statement of a built file, or a call of `import` or `require` with a plain name. */
-const IMPORT = /(?:(?:^|[;}]|\bimport[^'";\n]+)\s*(?:import|from)|\bimport\(|\brequire\()\s*['"]([\w@#./:-]+)['"]/gm
+const IMPORT = /(?:(?:^|[;}*]|\bimport[^'";\n]+)\s*(?:import|from)|\bimport\(|\brequire\()\s*['"]([\w@#./:-]+)['"]/gm
 const COMMENT_LINE = /^\s*(?:\/[/*]|\*).*$/gm
 
 const README = `# coppice-client
@@ -44,23 +44,27 @@ function reachableFrom(starts, allowed) {
   return files
 }
 
-function filesOf(entries, peers) {
+const peersOf = (entries) => entries.flatMap(({ dir }) => Object.keys(manifestOf(dir).peerDependencies ?? {}))
+
+function filesOf(entries) {
   const endings = ['.js', '.sync.cjs', '.cjs', '.d.ts', '.d.cts']
   const starts = entries.flatMap(({ file, browserFile }) =>
     [...endings.map((each) => file + each), browserFile ?? []].flat(),
   )
   const others = [join(DIST, 'types/commonjs/package.json'), join(root, 'LICENSE')]
-  return [...reachableFrom(starts, [...LIBRARIES, ...peers]), ...others]
+  return [...reachableFrom(starts, [...LIBRARIES, ...peersOf(entries)]), ...others]
 }
 
-function manifestFor(entries) {
+function manifestFor(entries, files) {
+  // A user's declaration files may name the types of further entry points.
+  const paths = entryPoints().flatMap(({ path, file }) => (files.includes(`${file}.d.ts`) ? path : []))
   const { version, license, type, engines, imports, typesVersions, ...full } = manifestOf(root)
   const some = (object, isKept) => Object.fromEntries(Object.entries(object).filter(([name]) => isKept(name)))
-  const isOfClient = (name) => entries.some(({ dir }) => name in (manifestOf(dir).peerDependencies ?? {}))
+  const isOfClient = (name) => peersOf(entries).includes(name)
   return {
     ...{ name: 'coppice-client', version, description: 'The client of Coppice, without the servers.', license },
     ...{ type, engines, imports, typesVersions },
-    exports: some(full.exports, (path) => path === './package.json' || entries.some((entry) => entry.path === path)),
+    exports: some(full.exports, (path) => path === './package.json' || paths.includes(path)),
     dependencies: some(full.dependencies, (name) => LIBRARIES.includes(name)),
     peerDependencies: some(full.peerDependencies, isOfClient),
     peerDependenciesMeta: some(full.peerDependenciesMeta, isOfClient),
@@ -81,11 +85,11 @@ function npmPack(dir, into) {
 
 function packClient(into) {
   const entries = entryPoints().filter(({ path, isAdapter }) => isAdapter || CLIENT_ENTRIES.includes(path))
-  const manifest = manifestFor(entries)
+  const files = filesOf(entries)
+  const manifest = manifestFor(entries, files)
   const dir = mkdtempSync(join(tmpdir(), 'coppice-client-'))
   try {
-    for (const file of filesOf(entries, Object.keys(manifest.peerDependencies)))
-      cpSync(file, join(dir, relative(root, file)))
+    for (const file of files) cpSync(file, join(dir, relative(root, file)))
     writeFileSync(join(dir, 'package.json'), JSON.stringify(manifest, null, 2))
     writeFileSync(join(dir, 'README.md'), README.replace('VERSION', manifest.version))
     mkdirSync(into, { recursive: true })
