@@ -1,7 +1,7 @@
 // Lets the client's bundle for browsers leave out the half of the codec that only a server uses.
 import { DecodeError } from '../encoding/bytes.js'
 
-/** Whether the codec includes a server's half. scripts/package/bundle-client.mjs sets this to false for browsers. */
+/** Whether the codec includes a server's half. scripts/package/bundle-browser.mjs sets this to false for browsers. */
 export const HAS_SERVER_HALF: boolean = true
 
 export function wrongDirection(): never {
