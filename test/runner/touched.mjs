@@ -7,7 +7,7 @@ const FOR_ANY_CHANGE = ['ci/checks', 'ci/unit', 'ci/slow-checks']
 
 /** The shards whose subject is below a path. All rows that match apply. */
 export const SUBJECTS = {
-  'adapters/': ['adapters'],
+  'adapters/': ['packaging', 'adapters'],
   'bin/': ['packaging', 'platforms'],
   'deploy/': ['containers', 'kubernetes', 'hosts'],
   'examples/': ['browsers', 'packaging'],

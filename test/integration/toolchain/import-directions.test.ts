@@ -134,11 +134,11 @@ test('private members of classes have private names', () => {
 })
 
 /** What a file loads when it is imported, by itself and by the files that it names: those files, and packages. */
-function loadedBy(entry: string, replaced: readonly string[] = []): { files: Set<string>; packages: Set<string> } {
+function loadedBy(entry: string): { files: Set<string>; packages: Set<string> } {
   const packages = new Set<string>()
   const files = new Set<string>()
   const follow = (file: string): void => {
-    if (files.has(file) || replaced.includes(file)) return
+    if (files.has(file)) return
     files.add(file)
     // `from '…'` ends an import or export; one of types alone is gone at run time.
     const imports = /^(?:import|export) (?!type |function )(?:[^;'=]*? from )?'([^']+)'/gm
@@ -155,16 +155,6 @@ test('the client entry point of the runtime loads no server code', () => {
   const { files, packages } = loadedBy(join(root, 'packages/runtime/src/index.ts'))
   expect([...packages].sort()).toEqual(['#ws', '@coppice/protocol'])
   expect([...files].some((file) => /listener|lmdb|logger|server-wire/.test(file))).toBe(false)
-})
-
-test("with the import map of 0.2.0, a browser loads none of the runtime's files for Node", () => {
-  const source = (name: string) => join(root, `packages/runtime/src/${name}.ts`)
-  const forNode = ['process/node-bytes', 'process/random', 'time/timers', 'websocket/ws-channel']
-  const { files } = loadedBy(
-    source('browser'),
-    forNode.map((name) => source(name.split('/')[1]!)),
-  )
-  expect(forNode.filter((name) => files.has(source(name)))).toEqual([])
 })
 
 test('the scripts that install load no package beforehand', () => {

@@ -80,6 +80,22 @@ test('the client for browsers is small', async () => {
   expect(outputFiles[0]!.contents.length).toBeLessThanOrEqual(MAX_BROWSER_BYTES)
 })
 
+test('the import map of a page needs only the files that the manual names', async () => {
+  const librariesOf = async (name: string) => {
+    const entryPoints = [join(installed, `dist/packages/${name}/dist/browser.js`)]
+    const { metafile } = await build({
+      entryPoints,
+      bundle: true,
+      packages: 'external',
+      format: 'esm',
+      write: false,
+      metafile: true,
+    })
+    return [...new Set(Object.values(metafile.outputs)[0]!.imports.map(({ path }) => path))]
+  }
+  expect([await librariesOf('vkv'), await librariesOf('mergeable')]).toEqual([[], ['node-diff3']])
+})
+
 test('the command evaluates neither the client nor a server before it needs one', async () => {
   const libraries = await printedBy(`import { createRequire } from 'node:module'
     const require = createRequire(import.meta.url)

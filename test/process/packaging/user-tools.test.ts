@@ -128,6 +128,33 @@ test('a required cluster and client work with an imported state machine and impo
   expect(await project.run([AS_OLDER_NODE, 'mixed.cjs'])).toEqual({ code: 0, out: '1\n2\n', err: '' })
 })
 
+test('an embedded cluster leaves nothing open under node --test, in a module and in CommonJS', async () => {
+  const names = [
+    ['assert', 'node:assert/strict'],
+    ['{ test }', 'node:test'],
+    ['{ startEmbedded }', 'coppice/embedded'],
+  ]
+  const body = `
+    test('a failover loses nothing', async () => {
+      const cluster = await startEmbedded()
+      const db = await cluster.connect()
+      await db.kv.put('before', 'kept')
+      await cluster.crash((await cluster.status()).primary)
+      await db.withLock('name', (lock) => lock.kv.put('after', 'written'))
+      assert.deepEqual(await db.kv.getMany(['before', 'after']), ['kept', 'written'])
+      await cluster.close()
+    })`
+  project.write('runners/module.mjs', names.map(([name, from]) => `import ${name} from '${from}'\n`).join('') + body)
+  project.write(
+    'runners/common.cjs',
+    names.map(([name, from]) => `const ${name} = require('${from}')\n`).join('') + body,
+  )
+  // The runner waits for the end of each file's process, so an open handle would hold it up for ever.
+  const { code, out, err } = await project.run(['--test', 'runners/module.mjs', 'runners/common.cjs'])
+  expect({ code, err }, out).toEqual({ code: 0, err: '' })
+  expect(out).toMatch(/pass 2\b/)
+})
+
 test('the signatures of the API for applications name only types that a user can import', () => {
   const users = unexportedTypes(dist).map((line) => /: (\w+) names/.exec(line)![1])
   expect([...new Set(users)].sort()).toEqual(WITH_INTERNAL_PARTS)
