@@ -33,8 +33,8 @@ test('an operator sees the dead jobs, and retries and cancels them', async () =>
   expect((await coppice('show', 'mail', '--limit', '2')).out).toMatch(/3 dead\n.*\na .*mailbox.*\nb .*\n… and 1 more/)
   expect(await json('show', 'mail', 'a')).toMatchObject({ state: 'dead', data: { to: 'a' }, error: 'no such\nmailbox' })
   const metrics = await (await fetch(`http://${(await cluster.primary()).address}/metrics`)).text()
-  expect(metrics).toMatch(/^coppice_queue_jobs\{.*queue="mail",state="dead"\} 3$/m)
-  expect(metrics).toMatch(/^coppice_queue_oldest_ready_seconds\{.*queue="other"\} [\d.]*[1-9]/m)
+  expect(metrics).toMatch(/^coppice_queue_jobs\{queue="mail",state="dead".*\} 3$/m)
+  expect(metrics).toMatch(/^coppice_queue_oldest_ready_seconds\{queue="other".*\} [\d.]*[1-9]/m)
 
   expect(await json('retry', 'mail', 'a')).toEqual({ queue: 'mail', id: 'a', retried: 1 })
   expect(await coppice('cancel', 'mail', 'b')).toMatchObject({ code: 0, out: 'cancelled job b\n' })

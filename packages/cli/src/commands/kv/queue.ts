@@ -93,7 +93,7 @@ async function showQueue(db: Db, name: string, limit: number, isJson: boolean): 
   print(
     table(
       ['dead job', 'attempts', 'error'],
-      deadJobs.map(({ id, attempt, error = '' }) => [onOneLine(id), attempt, onOneLine(error)]),
+      deadJobs.map(({ id, attempt, error = '' }) => [id, attempt, error]),
     ),
   )
   if (counts.dead > deadJobs.length) print(`… and ${counts.dead - deadJobs.length} more; raise --limit to see them`)
@@ -126,5 +126,5 @@ function notFound(name: string, what: string, id: string): ExitError {
 }
 
 function rowOf({ name, ready, delayed, running, dead, oldestReadyMs }: QueueInfo): (string | number)[] {
-  return [onOneLine(name), ready, delayed, running, dead, ready === 0 ? '' : agoText(oldestReadyMs)]
+  return [name, ready, delayed, running, dead, ready === 0 ? '' : agoText(oldestReadyMs)]
 }
