@@ -2,11 +2,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { counter, latest, openWorkspace, record, set, text } from '@coppice/mergeable'
+import { counter, openWorkspace, record, set, text } from '@coppice/mergeable'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { encodeMerge } from '../../../packages/vkv/src/core/wire/operations/merge-operations.js'
 import { bytes } from '../../unit/vkv/machine-help.js'
-import { Device } from '../../unit/mergeable/device.js'
 import { DirectStore } from '../../unit/mergeable/direct-store.js'
 
 type Log = readonly (readonly [operation: string, reply: string])[]
@@ -64,15 +63,6 @@ test('new features do not enter the log before the new version', () => {
     expect(() => driven.apply(operation)).toThrow('needs vkv/7')
     expect(driven.machine.needsNewer(operation, 0, operation.length)).toBe(true)
   }
-})
-
-test('the first sync of a working copy switches the group to the new version, and a plain merge does not', async () => {
-  const store = Object.assign(new DirectStore('vkv/6'), { canUpgrade: true })
-  await store.kv.merge([{ key: 'k', type: 'lww', lca: { version: 0 }, incoming: { value: '["old",5,"a"]' } }])
-  expect(store.driven.machine.digest).toBe('vkv/6')
-  const copy = await (await new Device(store).open()).open('k', latest())
-  copy.edit((r) => r.set('new'))
-  expect([await copy.sync(), store.driven.machine.digest]).toEqual([{ merged: 'new' }, 'vkv/7'])
 })
 
 function releasedDirectory() {

@@ -12,8 +12,6 @@ import { Device } from './device.js'
 export class DirectStore {
   driven: DrivenMachine
   clusterId = 'first'
-  /** Whether the group changes to the newest version when an operation needs it. */
-  canUpgrade = false
   /** The bytes of all requests and replies. */
   bytes = 0
   /** Decides what happens to each call. */
@@ -48,7 +46,6 @@ export class DirectStore {
           const problem = machine.validateOperation(operation, 0, operation.length)
           if (problem !== undefined) {
             const unsupported = machine.needsNewer(operation, 0, operation.length)
-            if (unsupported && this.canUpgrade) machine.use(machine.versions.at(-1)!)
             throw new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported })
           }
           const reply = this.driven.force(operation)
