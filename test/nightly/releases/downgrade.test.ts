@@ -84,7 +84,7 @@ test('a hold admits what the previous release can do, and that release opens the
       ordered = await order(calls)
       expect(await calls.sell()).toBe(2)
     })
-    expect(await status()).toContain(`downgrade: possible to ${PREVIOUS}; held by r1`)
+    expect(await status()).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS} by r1`)
     expect(await runCommand(['backup', join(dir, 'held.backup'), '--config', config])).toMatchObject({ code: 0 })
   })
   await serving(PREVIOUS, [], async (db) => {

@@ -100,7 +100,7 @@ test('the guide upgrades three hosts of the previous release and downgrades them
   expect(await versions()).toEqual(Array(6).fill(THIS_RELEASE))
   await (await db.semaphore('exporters', { limit: 2 }).acquire()).release()
   await load.moreWrites(20)
-  expect(await status()).toContain(`downgrade: possible to ${PREVIOUS}; held by r1, r2, r3`)
+  expect(await status()).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS} by r1, r2, r3`)
 
   await follow('Downgrade')
   expect(await versions()).toEqual(Array(6).fill(PREVIOUS))

@@ -30,7 +30,7 @@ test('a replica and a restore that are held use value files, which the previous 
   await replica.start()
   await cluster.whole()
   expect(lines.filter((line) => line.includes('cannot read'))).toEqual([])
-  expect((await coppice('status')).out).toContain(`downgrade: possible to ${PREVIOUS}; held by r1`)
+  expect((await coppice('status')).out).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS} by r1`)
   const file = join(dir, 'backup')
   expect(await coppice('backup', file)).toMatchObject({ code: 0 })
 

@@ -148,7 +148,7 @@ test('an upgrade with a hold and the downgrade fail no call', SLOW, async () => 
   const { roll, finish, hasSwitched, status } = await startLoaded()
   await roll([...CONFIG_SERVERS, ...REPLICAS], 'today', PREVIOUS)
   await until('the hold', async () =>
-    (await status()).includes(`downgrade: possible to ${PREVIOUS}; held by r1, r2, r3`),
+    (await status()).includes(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS} by r1, r2, r3`),
   )
   await roll([...REPLICAS, ...CONFIG_SERVERS], 'released')
   await finish()

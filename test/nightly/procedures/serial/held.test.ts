@@ -34,7 +34,7 @@ async function startLoads(site: Site): Promise<Load[]> {
 }
 
 async function downgrade(site: Site): Promise<void> {
-  expect(await succeeds(site.hosts[0]!, 'status')).toContain(`downgrade: possible to ${PREVIOUS}; held`)
+  expect(await succeeds(site.hosts[0]!, 'status')).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS}`)
   await site.run('downgrade')
   const listed = await succeeds(site.hosts[0]!, 'kv', 'ls', 'written/')
   expect(listed.match(/written\/\d+/g)).toEqual(site.written.toSorted())
