@@ -78,7 +78,7 @@ function setUp(world: World, jobs: readonly Job[], options: EffectOptions = {}) 
       if (run.failures++ < failures) throw new Error('try again')
       run.isDone = true
     }
-    const [ports, gate] = [{ clerk, bytes: nodeBytes, wallMs: () => 0 }, new WorkerGate()]
+    const [ports, gate] = [{ clerk, bytes: nodeBytes, digest: String, wallMs: () => 0 }, new WorkerGate()]
     for (const name of names) void new EffectWorker(ports, 'jobs', { [name]: handle }, { ...options, gate })
     return kill
   }

@@ -19,14 +19,13 @@ const SPARE_INDEXES_PER_MS = 8
 /**
  * Returns the first index of a restored or recovered log, or undefined if no indexes are left. The index is derived from
  * the wall clock, so it is above those of all earlier restores, of which a backup file knows nothing. If the clock's index
- * is not above `least`, as with a wrong clock, the log continues in the next range of 2^44 indexes. `random` is in [0, 1),
+ * is not above `least`, as with a wrong clock, the log continues 2^44 indexes above it. `random` is in [0, 1),
  * and makes two simultaneous restores pick different indexes.
  * @internal
  */
 export function firstIndexAbove(least: Index, wallMs: number, random: number): Index | undefined {
   const ms = Math.max(0, Math.floor(wallMs) - FIRST_MS) + random
-  const nextLife = (Math.floor(least / INDEXES_OF_A_LIFE) + 1) * INDEXES_OF_A_LIFE
-  return [FIRST_CLOCK_INDEX + ms * CLOCK_INDEXES_PER_MS, nextLife + ms * SPARE_INDEXES_PER_MS]
+  return [FIRST_CLOCK_INDEX + ms * CLOCK_INDEXES_PER_MS, least + INDEXES_OF_A_LIFE + ms * SPARE_INDEXES_PER_MS]
     .map(Math.floor)
     .find((first) => first > least && first + INDEXES_OF_A_LIFE <= Number.MAX_SAFE_INTEGER)
 }
