@@ -17,6 +17,14 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
     scenario: 'old-spare-joins-during-a-switch',
     seeds: 1,
   },
+  mutant(
+    'a new primary writes before its members have named their versions',
+    'D1',
+    'switch-before-the-first-write',
+    'replica/dist/core/parts/writes/proposer.js',
+    'this.#olderMembers === undefined &&',
+    'false &&',
+  ),
   // The previous release answers the primary's question, but names fewer versions.
   mutant(
     'one upgraded backup is enough for a switch',

@@ -7,6 +7,7 @@ export const VERSION_SCENARIOS: readonly Scenario[] = [
   scripted('rolling-upgrade', rollingUpgrade, PLAN),
   scripted('old-spare-joins-during-a-switch', joinDuringSwitch, { ...PLAN, spares: 1 }),
   scripted('rolling-upgrade-with-value-files', rollingUpgrade, { ...PLAN, valueFiles: true }),
+  scripted('switch-before-the-first-write', switchFirst, PLAN),
 ]
 
 /**
@@ -63,6 +64,19 @@ async function joinDuringSwitch(s: Script): Promise<void> {
   check(await s.until(() => requests > before, 3_000), 'I10', () => 'the spare does not ask after the switch')
   await s.sleep(1_000)
   check(spare.alive && !s.members.includes(spare), 'D1', () => 'the old spare has stopped or joined')
+}
+
+/** All members are upgraded, and a client writes while the new primary waits for their versions. */
+async function switchFirst(s: Script): Promise<void> {
+  const { ledger } = s.c.oracle
+  const client = s.client('writer')
+  await client.puts('x', 1)
+  const allowSwitch = s.loseKinds('askVersions')
+  for (const host of s.members) await restart(s, host)
+  const write = client.puts('x', 1).then(() => ledger.switches)
+  await s.sleep(1_000)
+  allowSwitch()
+  check((await write) === 2, 'D1', () => 'a write was applied before the switch')
 }
 
 /** Restarts a server, which upgrades it, and waits until the group is whole again. */
