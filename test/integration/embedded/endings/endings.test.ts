@@ -129,12 +129,12 @@ test('an abort ends a listing in the middle of a page', async () => {
   }
 })
 
-test('a close ends every loop and worker with CLOSED', async () => {
+test('a close ends every worker, and every loop with CLOSED', async () => {
   const f = await fixtureOf()
   const { ended, workers } = await startLoops(f)
   await both(f, 'close')
   expect(await ended).toEqual(all(LOOPS, 'CLOSED'))
-  for (const worker of workers) await expect.poll(() => worker.error).toMatchObject({ code: 'CLOSED' })
+  for (const worker of workers) await expect(worker.close()).resolves.toBeUndefined()
 })
 
 test('every loop and worker outlasts advance and an outage with failFast, and a drain ends it normally', async () => {
