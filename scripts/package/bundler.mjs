@@ -71,15 +71,16 @@ const isOfLibrary = (file) => relative(root, file).split(sep).includes('node_mod
 function withOwnUrl(code, source) {
   if (!code.includes('import.meta.url')) return code
   const place = specifierOf(join(DIST, 'bundle.js'), placeOf(source))
-  return `const ${MODULE_URL} = /* @__PURE__ */ String(/* @__PURE__ */ new URL('${place}', ${DIST_URL}));${code}`
+  return `const ${MODULE_URL} = ${DIST_URL} && /* @__PURE__ */ String(/* @__PURE__ */ new URL('${place}', ${DIST_URL}));${code}`
 }
 
 /** Defines the URL of dist in the code of the output `file`. `ownUrl` is an expression for the URL of that file. */
 export function withDistUrl(code, file, ownUrl) {
   if (!code.includes(DIST_URL)) return code
-  // A user's bundler would take a literal path in `new URL` for that of an asset.
+  // A user's bundler would take a literal path in `new URL` for that of an asset. If it writes CommonJS, the file
+  // has no URL.
   const path = `const pathOfDist = '${specifierOf(file, DIST)}/';`
-  return `${path}\nconst ${DIST_URL} = new URL(pathOfDist, ${ownUrl});\n${code}`
+  return `${path}\nconst ${DIST_URL} = ${ownUrl} && new URL(pathOfDist, ${ownUrl});\n${code}`
 }
 
 /** Converts an output to CommonJS. esbuild makes shared chunks only of ECMAScript modules. */

@@ -2,6 +2,7 @@
 // writes declaration files.
 import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { entryPoints } from '../../../scripts/package/entries.mjs'
 import { ForeignProject } from '../support/foreign-project.js'
@@ -103,6 +104,14 @@ test('a required adapter uses the CommonJS build of its library, and the client 
   )
   for (const flags of [[], [AS_OLDER_NODE]])
     expect(await project.run([...flags, 'adapter/main.cjs'])).toEqual({ code: 0, out: 'true\n', err: '' })
+})
+
+test.each(['esm', 'cjs'] as const)('an adapter works in a bundle of the format %s', async (format) => {
+  const contents = `import { CoppiceStore } from 'coppice/express-rate-limit'
+    new CoppiceStore('coppice://127.0.0.1:1').shutdown().then(() => console.log('closed'))`
+  const outfile = join(project.dir, `bundled.${format === 'esm' ? 'mjs' : 'cjs'}`)
+  await build({ stdin: { contents, resolveDir: project.dir }, bundle: true, platform: 'node', format, outfile })
+  expect(await project.run([outfile])).toEqual({ code: 0, out: 'closed\n', err: '' })
 })
 
 test('a required cluster and client work with an imported state machine and imported working copies', async () => {
