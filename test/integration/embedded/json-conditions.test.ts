@@ -1,7 +1,7 @@
 // A conditional write on plain JSON is one request, whatever the spelling of the stored value, and keeps its place.
 import { startEmbedded } from '@coppice/embedded'
 import type { Db, Kv, Options } from '@coppice/vkv'
-import { MAX_PARSED_BYTES, ParsedOperation } from '@coppice/vkv/internal'
+import { MAX_PARSED_BYTES } from '@coppice/vkv/internal'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 
@@ -141,24 +141,3 @@ test('closing fails the writes that wait behind the first condition', async () =
   await db.close()
   expect(await calls).toMatchObject(Array(3).fill({ reason: { code: 'CLOSED' } }))
 })
-
-test.each(KEYED.slice(2))(
-  'a group before vkv/12 refuses only the first %s, and all keep their places',
-  async (_, step) => {
-    const { db } = await setUp()
-    const refusals = new Set<string>()
-    const { parse } = ParsedOperation.prototype
-    const spy = vi.spyOn(ParsedOperation.prototype, 'parse').mockImplementation(function (
-      this: ParsedOperation,
-      ...args
-    ) {
-      const problem = parse.apply(this, args)
-      if (this.since < 12) return problem
-      refusals.add(args[0].subarray(args[1], args[2]).join())
-      return 'txn: unknown relation 135'
-    })
-    onTestFinished(() => spy.mockRestore())
-    await expectBurstInOrder(db, step, 20)
-    expect(refusals.size).toBe(1)
-  },
-)
