@@ -113,7 +113,7 @@ export function answerQuery(
       }
       return lastIndex
     case QUERY_QUOTAS:
-      listQuotas(store.quotas, caller?.allowed, out)
+      listQuotas(store.quotas, caller?.allowed, end > start + 1, out)
       return lastIndex
     default: {
       const here = position ?? { nextIndex: lastIndex + 1, elapsedMs: store.elapsedMs }

@@ -15,10 +15,14 @@ export function applySetQuota(op: ParsedOperation, index: Index, b: Uint8Array, 
 }
 
 /** Lists the quotas that share keys with the caller's prefixes or roles. */
-export function listQuotas(quotas: Quotas, allowed: Allowed | undefined, out: Writer): void {
+export function listQuotas(quotas: Quotas, allowed: Allowed | undefined, onlyCounting: boolean, out: Writer): void {
   // The primary logs ticks only for its own count, which may have ended before this replica's.
   quotas.countSome()
-  for (const quota of quotas.all) if (allowed === undefined || concerns(quota.prefix, allowed)) writeQuota(out, quota)
+  for (const quota of onlyCounting ? quotas.counting : quotas.all) {
+    if (allowed !== undefined && !concerns(quota.prefix, allowed)) continue
+    writeQuota(out, quota)
+    if (onlyCounting) return
+  }
 }
 
 function concerns(prefix: Uint8Array, { prefixes, ranges }: Allowed): boolean {

@@ -56,6 +56,10 @@ export class Quotas {
     return this.#all
   }
 
+  get counting(): Iterable<ListedQuota> {
+    return this.#counting
+  }
+
   /** Whether `countSome` has work left. */
   get isCounting(): boolean {
     return this.#counting.size > 0

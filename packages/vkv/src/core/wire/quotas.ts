@@ -2,7 +2,7 @@
 // towards them (PROTOCOL 9).
 //
 //   set:   u8 82 · u53 limit (0 removes the quota) · u16 n · prefix    reply: u8 status
-//   list:  u8 30                reply: (u53 limit · u53 used · u8 is still counting · u16 n · prefix) …
+//   list:  u8 30 · [u8 1]       reply: (u53 limit · u53 used · u8 is still counting · u16 n · prefix) …
 import { Reader, Writer } from '@coppice/protocol'
 import { keyEnd, readU16, writeKey } from './operation-parts.js'
 import { wholeNumber } from './whole-number.js'
@@ -50,6 +50,13 @@ export function setQuotaProblem(b: Uint8Array, start: number, end: number): stri
   const at = keyEnd(b, start + QUOTA_PREFIX_AT - 2, end, 'setQuota: prefix', true)
   if (typeof at === 'string') return at
   return at === end ? undefined : `setQuota: ${end - at} unexpected trailing bytes`
+}
+
+/** Follows QUERY_QUOTAS in a query for only the first quota that is still being counted (wire 16). */
+export const ONLY_COUNTING = 1
+
+export function encodeCountingQuota(): Uint8Array {
+  return Uint8Array.of(QUERY_QUOTAS, ONLY_COUNTING)
 }
 
 export function encodeListQuotas(): Uint8Array {

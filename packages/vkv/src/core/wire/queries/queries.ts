@@ -8,7 +8,7 @@
 import { EMPTY_BYTES, MAX_KEY_BYTES, readU32, Writer } from '@coppice/protocol'
 import { compareBytes } from '../../table/compare-bytes.js'
 import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.js'
-import { QUERY_QUOTAS } from '../quotas.js'
+import { ONLY_COUNTING, QUERY_QUOTAS } from '../quotas.js'
 import { wholeNumber } from '../whole-number.js'
 import { QUERY_WAITERS } from './waiters.js'
 
@@ -254,7 +254,7 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
     case QUERY_COUNT:
       return countProblem(b, start, end)
     case QUERY_QUOTAS:
-      return trailing('quotas', start + 1, end)
+      return trailing('quotas', start + 1 < end && b[start + 1] === ONLY_COUNTING ? start + 2 : start + 1, end)
     default:
       return `unknown query ${b[start]}`
   }
