@@ -46,13 +46,17 @@ export async function eventually(what: string, assert: () => unknown): Promise<v
   await until(what, holds, STEP_MS)
 }
 
+/** A cluster of size 3 that has moved to a site with one host does lack members. */
+const ONE_HOST = /^group \w+ has 1 of 3 members and no spare\./
+
 /** After a runbook, an operator on any of these hosts must find nothing left to do. */
-export async function expectNoAdvice(hosts: readonly Host[]): Promise<void> {
+export async function expectNoAdvice(hosts: readonly Host[], { isOnOneHost = false } = {}): Promise<void> {
   for (const host of hosts)
     await eventually('status without advice', async () => {
       const { problems, processes } = JSON.parse(await succeeds(host, 'status', '-o', 'json'))
       const notes: string[] = processes.map(({ note }: { note: string }) => note)
-      expect([...problems, ...notes.filter((note) => /coppice |can be stopped/.test(note))]).toEqual([])
+      const unexpected = problems.filter((problem: string) => !(isOnOneHost && ONE_HOST.test(problem)))
+      expect([...unexpected, ...notes.filter((note) => /coppice |can be stopped/.test(note))]).toEqual([])
     })
 }
 

@@ -151,7 +151,7 @@ export class StandbySite extends Site {
       this.#layout === 'far voter' ? this.#nameMembers(to, from) : this.#moveVotes(to, from)
     await move(far, near)
     await this.#untilMembers(far)
-    await expectNoAdvice(this.hosts)
+    await expectNoAdvice(this.hosts, { isOnOneHost: true })
     await this.write()
     await move(near, far)
   }

@@ -295,7 +295,8 @@ test('a change of one quota takes the same work among 1,000 quotas as among 10',
 
 test('the query by which a client waits for a count returns only a quota that is still being counted', () => {
   const m = new DrivenMachine([], 0)
-  const counting = () => quotas.decodeQuotas(m.read(quotas.encodeCountingQuota()).reply).map((each) => text(each.prefix))
+  const counting = () =>
+    quotas.decodeQuotas(m.read(quotas.encodeCountingQuota()).reply).map((each) => text(each.prefix))
   for (let i = 0; i <= 2 * COUNTED_KEYS_PER_STEP; i++) m.apply(encodePut(bytes(`large/${i}`), bytes('')))
   m.apply(setQuota('empty/', 1_000))
   m.apply(setQuota('large/', 1_000))

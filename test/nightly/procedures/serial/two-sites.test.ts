@@ -110,7 +110,7 @@ describe.skipIf(process.platform !== 'linux')('two sites', { timeout: 4 * STEP_M
       for (const step of steps.splice(0, 2)) await writer.more().then(() => run(step))
       expect(await layoutOf(host(4))).toMatchObject(layout)
       await expectServed(url, i + 1)
-      await expectNoAdvice([...hosts.values()])
+      await expectNoAdvice([...hosts.values()], { isOnOneHost: layout !== HOME })
     }
     await writer.more()
     await writer.finish()
