@@ -119,7 +119,7 @@ export class QueueClients {
       check(worker.error === undefined, 'queue', () => `a worker has ended: ${worker.error!.message}`)
       if (!this.#tasks.stopping) this.#spawnWorker(name)
       if (random.chance(0.5)) this.#tasks.kill(host)
-      else await db.drain()
+      else await drain(host, db)
     })
   }
 
@@ -155,4 +155,10 @@ export class QueueClients {
     const { host, clerk } = this.#tasks.connect(`${role}${++this.#names}`)
     return { host, db: new Db(clerk, { text: this.#tasks.cluster.text }) }
   }
+}
+
+/** A drain's last chain of promises is longer than the kernel runs after one event, and no other client may be left. */
+async function drain(host: ClientHost, db: Db): Promise<void> {
+  const drained = db.drain().then(() => true)
+  while ((await Promise.race([drained, host.sleep(100)])) !== true);
 }
