@@ -15,11 +15,14 @@ const NEWEST_NODE = 26
 const WEBPACK_VERSION = '5.114.6'
 const IMPORT = /^import [^']*'([^']+)'\n/gm
 
-/** The page's last install line before a program. Without one, the reader installs the libraries that it imports. */
+/** The page's last install line before a program. Without one, the reader installs the library that the page names, and those that the program imports. */
 function installLineOf(page: string, { code }: Example): string {
   const before = page.slice(0, page.indexOf(code))
   const imported = [...code.matchAll(IMPORT)].map(([, path]) => /^(@[^/]+\/)?[^/]+/.exec(path!)![0])
-  const libraries = [...new Set(imported)].filter((name) => name !== 'coppice' && !name.startsWith('node:'))
+  const [, named] = /^\[Install Coppice\]\S+ and `([^`]+)`/m.exec(page)!
+  const libraries = [...new Set([named!, ...imported])].filter(
+    (name) => name !== 'coppice' && !name.startsWith('node:'),
+  )
   return before.match(/^npm install .*/gm)?.at(-1) ?? `npm install ${libraries.join(' ')}`
 }
 
