@@ -118,6 +118,8 @@ test('each added custom type exists in all versions', () => {
     'vkv/11 own/1',
     'vkv/12',
     'vkv/12 own/1',
+    'vkv/13',
+    'vkv/13 own/1',
   ])
 })
 

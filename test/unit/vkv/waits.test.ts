@@ -9,16 +9,14 @@ type Acquire = (db: Db, options: LockOptions) => Promise<HeldLock>
 const permit: Acquire = (db, options) => db.semaphore('s', { limit: 1 }).acquire(options)
 const TRANSIENT = ['TIMEOUT', 'UNAVAILABLE', 'OVERLOADED', 'SESSION_EXPIRED', 'NO_SPACE', 'LIMIT_REACHED'] as const
 
-describe.each<[string, Acquire, string?]>([
+describe.each<[string, Acquire]>([
   ['lock', (db, options) => db.lock('l', options)],
   ['leadership', async (db, options) => (await db.elect('e', options)).lock],
   ['permit', permit],
-  ['permit of an older store', permit, 'vkv/8'],
-])('a wait for a %s', (_, acquire, version = 'vkv/10') => {
+])('a wait for a %s', (_, acquire) => {
   async function start() {
     const world = new World(1)
     const { machine } = world.driven
-    machine.use(version)
     const connect = (failure: (kind: number) => CoppiceError | undefined): Db => {
       const clerk = world.client()
       clerk.onSubmit = (operation) => {

@@ -159,6 +159,9 @@ export class QueueClients {
 
 /** A drain's last chain of promises is longer than the kernel runs after one event, and no other client may be left. */
 async function drain(host: ClientHost, db: Db): Promise<void> {
-  const drained = db.drain().then(() => true)
-  while ((await Promise.race([drained, host.sleep(100)])) !== true);
+  const state = { isDone: false }
+  const drained = db.drain().finally(() => (state.isDone = true))
+  drained.catch(() => undefined)
+  while (!state.isDone) await host.sleep(100)
+  await drained
 }
