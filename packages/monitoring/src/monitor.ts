@@ -20,6 +20,7 @@ import { ClientRegistry } from './audit/client-registry.js'
 import { summaryRoute, type Memory } from './cluster/summary.js'
 import { EpochCounts } from './metrics/epoch-counts.js'
 import { EventRing } from './events/event-ring.js'
+import { shownTo } from './metrics/hidden-names.js'
 import { statsOf, type ServerStats } from './metrics/stats.js'
 import { EpochTimes } from './history/epoch-times.js'
 import type { EntryAge } from './history/entry-age.js'
@@ -155,7 +156,8 @@ export class Monitor {
   #routes(): ReadonlyMap<string, Route> {
     const server = this.#server
     const memory = this.#memory
-    const stats = statsRoute(() => this.#stats())
+    const statsFor = (who: CallerCredentials): ServerStats => shownTo(who, server, this.#stats())
+    const stats = statsRoute(statsFor)
     const summary = summaryRoute(server, memory)
     const additional = (): Monitor[] => [...this.#additionalGroups]
     const hosted = (): ObservedServer[] => [server, ...additional().map((each) => each.#server)]
@@ -169,8 +171,8 @@ export class Monitor {
       [
         '/metrics',
         metricsRoute(
-          () => this.#stats(),
-          () => additional().map((each) => each.#stats()),
+          statsFor,
+          (who) => additional().map((each) => shownTo(who, server, each.#stats())),
           server.foreignMetrics,
         ),
       ],

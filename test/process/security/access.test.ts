@@ -177,6 +177,15 @@ test('a team reaches its quota alone, and the operator sees who uses what', asyn
   const { body } = await httpsGet(replica, '/metrics', ca, printed.token)
   expect(body).toMatch(/^coppice_quota_used_ratio\{.*prefix="logs\/".*\} 1\.08/m)
 
+  await shop.queue('web/mails').enqueue({})
+  const outsider = await tokenOf('outsider', 'read', '--prefix', 'other/')
+  for (const path of ['/metrics', '/stats', '/process', '/summary?checkup'])
+    expect((await httpsGet(replica, path, ca, outsider)).body, path).not.toMatch(/logs\/|web\/mails/)
+  const hidden = (await httpsGet(replica, '/metrics', ca, outsider)).body
+  expect(hidden).toMatch(/^coppice_quota_used_ratio\{.*prefix="…".*\} 1\.08/m)
+  expect(hidden).toMatch(/^coppice_queue_jobs\{.*"…".*\} 1$/m)
+  expect((await httpsGet(replica, '/metrics', ca, printed.token)).body).toContain('"web/mails"')
+
   await logs.kv.delete('logs/1')
   await logs.kv.put('logs/2', '')
   expect([await admin.quotas.delete('logs/'), await admin.quotas.delete('logs/')]).toEqual([true, false])

@@ -11,6 +11,7 @@ import type { EpochTimes } from '../history/epoch-times.js'
 import type { Sampler } from '../history/sampler.js'
 import { sendJson, type Route } from '../http/route.js'
 import type { ReportedEvent } from '../routes/events.js'
+import { withHiddenNames } from '../metrics/hidden-names.js'
 import { vitalsOf } from '../routes/process.js'
 import type { ObservedServer } from '../observed-server.js'
 
@@ -95,7 +96,8 @@ export async function summaryOf(
     begun: epochs.of(who.group),
     checkup: {
       nowMs: wallMs(),
-      vitals: vitalsOf(server),
+      // All viewers of a dashboard share its view, whatever their tokens.
+      vitals: withHiddenNames(vitalsOf(server)),
       certificateEndsMs: server.certificate()?.notAfterMs,
       groups:
         server.role === 'config'

@@ -3,6 +3,8 @@ import type { LargestHolder, LimitUse } from '@coppice/protocol'
 import type { Finding } from '../finding.js'
 import type { InspectedCluster, InspectedServer } from '../view/inspection.js'
 
+/** Stands for the name of a quota or a queue that the caller may not see. */
+export const HIDDEN = '…'
 const MiB = 1024 * 1024
 const NEARLY = 0.8
 const SHORTER_TTL = 'Keep idempotency keys for a shorter time, with the option idempotencyTtl'
@@ -52,7 +54,8 @@ export function largestHolder(holder: LargestHolder | undefined): string {
 }
 
 function quotaFinding(group: string, { prefix = '', used, limit }: LimitUse): Finding {
-  const what = prefix === '' ? `group ${group}` : `the prefix ${JSON.stringify(prefix)} in group ${group}`
+  const named = prefix === HIDDEN ? 'a prefix' : `the prefix ${JSON.stringify(prefix)}`
+  const what = prefix === '' ? `group ${group}` : `${named} in group ${group}`
   return {
     name: 'quota',
     cause: `${what} uses ${Math.floor((100 * used) / limit)} % of its quota: ${used} of ${limit} bytes`,

@@ -74,6 +74,10 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica)
         all: () => core()?.tokens ?? [],
         nameOf: (fingerprint) => core()?.tokenWith(fingerprint)?.id,
         refusalOf,
+        isUnconfined: (who) => {
+          const rights = rightsAt(core(), who, wire().authMode)
+          return rights !== undefined && rights.scopes.length > 0 && rights.prefixes.length === 0
+        },
       },
       clusterId: () => store.meta.clusterId,
       authMode: shared.authMode,

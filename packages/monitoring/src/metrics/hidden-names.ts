@@ -1,0 +1,57 @@
+// Hides the prefixes of quotas and the names of queues from a caller whose token covers only some keys. The figures stay,
+// so that a full quota or a dead job is still reported.
+import type { LimitUse, QueueStats } from '@coppice/protocol'
+import { isServer } from '@coppice/runtime/internal/helpers'
+import type { CallerCredentials } from '@coppice/runtime/server'
+import { HIDDEN } from '../diagnosis/resources/limits.js'
+import type { ObservedServer } from '../observed-server.js'
+
+interface Named {
+  readonly limits?: readonly LimitUse[] | undefined
+  readonly queues?: readonly QueueStats[] | undefined
+}
+
+/** The statistics or the vitals of a server. */
+interface Report {
+  readonly replica?: Named | undefined
+}
+
+/** Returns a report as this caller of `server` may see it. */
+export function shownTo<T extends Report>(who: CallerCredentials, server: ObservedServer, report: T): T {
+  const seesAll = server.authMode() !== 'closed' || isServer(who) || server.tokens?.isUnconfined(who) === true
+  return seesAll ? report : withHiddenNames(report)
+}
+
+export function withHiddenNames<T extends Report>(report: T): T {
+  const { replica } = report
+  if (replica === undefined) return report
+  const { limits, queues } = replica
+  return {
+    ...report,
+    replica: { ...replica, ...(limits && { limits: hiddenQuotas(limits) }), ...(queues && { queues: asOne(queues) }) },
+  }
+}
+
+/** Keeps the fullest quota of a prefix. The quota of the whole group has no name. */
+function hiddenQuotas(limits: readonly LimitUse[]): LimitUse[] {
+  const isNamed = ({ prefix = '' }: LimitUse): boolean => prefix !== ''
+  const [fullest] = limits.filter(isNamed).sort((a, b) => b.used / b.limit - a.used / a.limit)
+  return [...limits.filter((use) => !isNamed(use)), ...(fullest === undefined ? [] : [{ ...fullest, prefix: HIDDEN }])]
+}
+
+function asOne(queues: readonly QueueStats[]): QueueStats[] {
+  if (queues.length === 0) return []
+  const sum = (state: 'ready' | 'delayed' | 'running' | 'dead'): number =>
+    queues.reduce((total, queue) => total + queue[state], 0)
+  const oldestReadyMs = Math.max(...queues.map((queue) => queue.oldestReadyMs))
+  return [
+    {
+      name: HIDDEN,
+      ready: sum('ready'),
+      delayed: sum('delayed'),
+      running: sum('running'),
+      dead: sum('dead'),
+      oldestReadyMs,
+    },
+  ]
+}
