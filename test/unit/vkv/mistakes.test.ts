@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { World } from './memory-clerk.js'
 
 const WHO_KNOWS = undefined as never
+const untyped = (steps: object) => steps as Record<'get' | 'getMany' | 'delete', (...args: unknown[]) => never>
 
 const MISTAKES: readonly (readonly [message: string, call: (db: Db) => unknown])[] = [
   [
@@ -48,6 +49,13 @@ const MISTAKES: readonly (readonly [message: string, call: (db: Db) => unknown])
   ['put: unknown option "tttl"; the options are ttl, session', (db) => db.kv.txn().put('k', 'v', { tttl: 1 } as never)],
   ['put: unknown option "ifVersion"', (db) => db.kv.txn().put('k', 'v', { ifVersion: 1 } as never)],
   ['put: options must be an object, not string', (db) => db.kv.txn().else((b) => b.put('k', 'v', '5m' as never))],
+  ['delete: unknown option "ifVersion"', (db) => untyped(db.kv.txn()).delete('k', { ifVersion: 1 })],
+  ['get: unknown option "at"; in a transaction', (db) => untyped(db.kv.txn()).get('k', { at: 1 })],
+  ['delete: unknown option "ifVersion"', (db) => db.kv.txn().else((b) => untyped(b).delete('k', { ifVersion: 1 }))],
+  ['get: unknown option "at"; in a transaction', (db) => db.kv.txn().else((b) => untyped(b).get('k', { at: 1 }))],
+  ['delete: unknown option "ifVersion"', (db) => db.kv.transact((t) => untyped(t).delete('k', { ifVersion: 1 }))],
+  ['get: unknown option "at"; in a transaction', (db) => db.kv.transact((t) => untyped(t).get('k', { at: 1 }))],
+  ['getMany: unknown option "at"', (db) => db.kv.transact((t) => untyped(t).getMany(['k'], { at: 1 }))],
   ['session null is not a valid session', (db) => db.kv.put('k', 'v', { session: null as never })],
   ['session undefined is not a valid session', (db) => db.kv.put('k', 'v', { session: {} as never })],
   ['session undefined is not a valid session', (db) => db.kv.txn().put('k', 'v', { session: {} as never })],

@@ -167,6 +167,18 @@ describe('an update', () => {
       ({ b }) => ({ a: 2, b: [...b, 5] }),
       '\ufeff{\r\n  "a": 2,\r\n  "b": [ "\\u00e9", 5 ]\r\n}\r\n',
     ],
+    [
+      'trailing zeros, which round nothing',
+      '{"mean":2.0000000000000000,"n":1}',
+      (o) => ({ ...o, n: 2 }),
+      '{"mean":2.0000000000000000,"n":2}',
+    ],
+    [
+      'an exponent, which rounds nothing',
+      '{"x":1.234567890123e-05}',
+      (o) => ({ ...o, last: o.x }),
+      '{"x":1.234567890123e-05,"last":0.00001234567890123}',
+    ],
     ['a new order of the fields', '{ "a": 1, "b": 2 }', ({ a, b }) => ({ b, a }), '{ "b": 2, "a": 1 }'],
   ])('of JSON keeps %s', async (_name, stored, f, expected) => {
     const { kv, updated } = setUp()

@@ -72,3 +72,13 @@ export function checkOptions(options: object | undefined, known: ReadonlySet<str
   if (suspend !== undefined && typeof suspend !== 'boolean')
     throw invalid(`${what}: suspend must be true or false, not ${kindOf(suspend)}`)
 }
+
+/**
+ * Throws INVALID_ARGUMENT if a step of a transaction that has no options is given any, such as the `ifVersion` of the call
+ * with the same name. The index that `map` passes is not an option.
+ */
+export function checkNoOptions(options: unknown, what: string): void {
+  const [name] = typeof options === 'object' ? Object.keys(options ?? {}) : []
+  if (name !== undefined)
+    throw invalid(`${what}: unknown option "${name}"; in a transaction, this step has no options`)
+}

@@ -141,9 +141,13 @@ function placesOf(elements: readonly unknown[]): Map<string, number[]> {
 function roundedIn(json: string): Set<number> {
   const rounded = new Set<number>()
   for (const [token] of json.matchAll(NUMBERS))
-    if (token[0] !== '"' && token.length >= LONG_NUMBER && String(Number(token)) !== token) rounded.add(Number(token))
+    if (token[0] !== '"' && token.length >= LONG_NUMBER && digitsOf(String(Number(token))) !== digitsOf(token))
+      rounded.add(Number(token))
   return rounded
 }
+
+/** The significant digits of a number, which are the same in every notation: 2, 2.000 and 0.2e1. */
+const digitsOf = (number: string): string => /[1-9](?:\d*[1-9])?/.exec(number.replace(/[eE].*|\./g, ''))?.[0] ?? ''
 
 /** Splits the text of an object or an array at its own commas. The white space before the closing bracket is left out. */
 function partsOf(json: string): string[] {

@@ -6,7 +6,7 @@ import type { Guard } from '../../../core/wire/operation-parts.js'
 import type { Found } from '../../../core/wire/replies/replies.js'
 import type { Budget } from '../../calls/budget.js'
 import { pauseAfterConflict } from '../../calls/contention.js'
-import { checkOptions, KNOWN } from '../../calls/known-options.js'
+import { checkNoOptions, checkOptions, KNOWN } from '../../calls/known-options.js'
 import type { KvPorts } from '../../ports.js'
 import type { JobOptions, QueuePart } from '../../queues/job-steps.js'
 import { byteName } from '../../values/byte-name.js'
@@ -62,12 +62,16 @@ export class Transaction<K = string, V = string, W = never> {
   }
 
   /** The value of the key, or undefined if it is missing. */
-  async get(key: K | KeyLike): Promise<V | undefined> {
+  get(key: K | KeyLike): Promise<V | undefined>
+  async get(key: K | KeyLike, options?: unknown): Promise<V | undefined> {
+    checkNoOptions(options, 'get')
     return (await this.getMany([key]))[0]
   }
 
   /** The values in the order of `keys`, with undefined for each missing key. */
-  async getMany(keys: readonly (K | KeyLike)[]): Promise<(V | undefined)[]> {
+  getMany(keys: readonly (K | KeyLike)[]): Promise<(V | undefined)[]>
+  async getMany(keys: readonly (K | KeyLike)[], options?: unknown): Promise<(V | undefined)[]> {
+    checkNoOptions(options, 'getMany')
     if (!Array.isArray(keys)) throw invalid(`getMany: expected a list of keys, not ${kindOf(keys)}`)
     const names = keys.map((key) => this.#view.key(key))
     const values = await this.#attempt.read(names)
@@ -92,7 +96,9 @@ export class Transaction<K = string, V = string, W = never> {
     return next?.value
   }
 
-  delete(key: K | KeyLike): void {
+  delete(key: K | KeyLike): void
+  delete(key: K | KeyLike, options?: unknown): void {
+    checkNoOptions(options, 'delete')
     this.#attempt.write(this.#view.key(key), undefined)
   }
 
