@@ -79,6 +79,5 @@ export function checkOptions(options: object | undefined, known: ReadonlySet<str
  */
 export function checkNoOptions(options: unknown, what: string): void {
   const [name] = typeof options === 'object' ? Object.keys(options ?? {}) : []
-  if (name !== undefined)
-    throw invalid(`${what}: unknown option "${name}"; in a transaction, this step has no options`)
+  if (name !== undefined) throw invalid(`${what}: unknown option "${name}"; in a transaction, this step has no options`)
 }
