@@ -23,8 +23,8 @@ export class CoppiceStore extends session.Store {
   readonly #close: () => Promise<void>
   readonly #ttlMs: number
   readonly #disableTouch: boolean
-  /** The settings with which the cookie of each request's session was loaded. */
-  readonly #loaded = new WeakMap<object, string>()
+  /** The settings and the expiry date with which the cookie of each request's session was loaded. */
+  readonly #loaded = new WeakMap<object, { readonly settings: string; readonly expires: unknown }>()
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `close` leaves open. */
   constructor(
@@ -55,7 +55,7 @@ export class CoppiceStore extends session.Store {
     ...args: Parameters<session.Store['createSession']>
   ): ReturnType<session.Store['createSession']> {
     const created = super.createSession(...args)
-    this.#loaded.set(created.cookie, settingsOf(created.cookie))
+    this.#loaded.set(created.cookie, { settings: settingsOf(created.cookie), expires: created.cookie.expires })
     return created
   }
 
@@ -70,7 +70,7 @@ export class CoppiceStore extends session.Store {
       // express-session does not save a session of which only the cookie has changed, as for "remember me".
       const loaded = this.#loaded.get(data.cookie)
       if (hasExpired(ttlMs)) await store.delete(sid)
-      else if (loaded === undefined || loaded === settingsOf(data.cookie))
+      else if (loaded === undefined || loaded.settings === settingsOf(data.cookie))
         await store.kv.expire(key, storedTtl(ttlMs) ?? null)
       else await store.kv.update(key, (bytes) => bytes && touched(bytes), { ttl: storedTtl(ttlMs) })
     }, callback)
@@ -106,6 +106,9 @@ export class CoppiceStore extends session.Store {
    * nothing as its expiry date, and its session gets the default ttl.
    */
   #ttlMsOf({ cookie }: Partial<SessionData>): number {
+    // `touch` does not move the stored date, and `session.save()` passes that date on, even if it lies in the past.
+    const hasStoredDate = cookie?.expires && cookie.expires === this.#loaded.get(cookie)?.expires
+    if (hasStoredDate && cookie.originalMaxAge && !this.#disableTouch) return cookie.originalMaxAge
     const expiresAt = cookie?.expires ? new Date(cookie.expires).getTime() : NaN
     return Number.isNaN(expiresAt) ? this.#ttlMs : expiresAt - Date.now()
   }

@@ -69,6 +69,19 @@ describe('express-session: the contract of stores', () => {
     expect(await get('a')).toMatchObject({ n: 2, cookie: { originalMaxAge: loaded.cookie.originalMaxAge } })
   })
 
+  test('a session that touch has kept beyond its stored date survives an explicit save', async () => {
+    const { store, get, set, ttlMs } = storeOf()
+    const cookie = { originalMaxAge: 1_000_000, expires: new Date(0).toJSON() }
+    const loaded = store.createSession({ sessionID: 'a' }, { cookie, user: 'ada' })
+    await set('a', loaded)
+    expect(await get('a')).toMatchObject({ user: 'ada' })
+    expect(await ttlMs('a')).toBeGreaterThan(500_000)
+    expect(await ttlMs('a')).toBeLessThanOrEqual(1_000_002)
+    loaded.cookie.expires = new Date(0)
+    await set('a', loaded)
+    expect(await get('a')).toBe(null)
+  })
+
   test('touch does not bring back what was destroyed', async () => {
     const { get, touch } = storeOf()
     await touch('a', withCookie(60_000))
