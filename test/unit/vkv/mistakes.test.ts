@@ -68,6 +68,8 @@ const MISTAKES: readonly (readonly [message: string, call: (db: Db) => unknown])
   ['lock name is empty', (db) => db.lock('')],
   ['withLock: expected a function, not undefined', (db) => db.withLock('l', WHO_KNOWS)],
   ['withLock: expected a function, not undefined', (db) => db.withLock('l', { ttl: '1s' }, WHO_KNOWS)],
+  ['withLock: the options must come before', (db) => db.withLock('l', (() => 1) as never, { wait: 0 } as never)],
+  ['withLocks: the options must come before', (db) => db.withLocks(['l'], (() => 1) as never, { wait: 0 } as never)],
   ['elect: unknown option "vaule"', (db) => db.elect('e', { vaule: 'x' } as never)],
   ['value of a leader: expected a string, not Object', (db) => db.elect('e', { value: {} as never })],
   ['election name: expected a string or bytes, not number', (db) => db.leader(5 as never)],

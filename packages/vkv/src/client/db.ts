@@ -97,8 +97,8 @@ export class Db {
     second: LockOptions | ((lock: HeldLock) => Promise<T> | T),
     third?: (lock: HeldLock) => Promise<T> | T,
   ): Promise<T> {
-    if (typeof second === 'function') return withLock(this.clerk, this.ports, name, {}, second)
-    return withLock(this.clerk, this.ports, name, second, third!)
+    if (typeof second !== 'function') return withLock(this.clerk, this.ports, name, second, third!)
+    return third === undefined ? withLock(this.clerk, this.ports, name, {}, second) : refuseLateOptions('withLock')
   }
 
   /**
@@ -116,8 +116,8 @@ export class Db {
     second: LocksOptions | ((held: HeldLocks) => Promise<T> | T),
     third?: (held: HeldLocks) => Promise<T> | T,
   ): Promise<T> {
-    if (typeof second === 'function') return withLocks(this.clerk, this.ports, names, {}, second)
-    return withLocks(this.clerk, this.ports, names, second ?? {}, third!)
+    if (typeof second !== 'function') return withLocks(this.clerk, this.ports, names, second ?? {}, third!)
+    return third === undefined ? withLocks(this.clerk, this.ports, names, {}, second) : refuseLateOptions('withLocks')
   }
 
   /**
@@ -316,4 +316,9 @@ export class Db {
 /** Generators are disposable by themselves only from Node 24 on. */
 function disposable<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
   return Object.assign(generator, { [Symbol.asyncDispose]: async () => void (await generator.return()) })
+}
+
+/** `withPermit` takes its options last, so a program may pass them that way here too. */
+function refuseLateOptions(what: string): Promise<never> {
+  return Promise.reject(invalid(`${what}: the options must come before the function`))
 }
