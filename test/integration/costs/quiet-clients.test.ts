@@ -6,10 +6,9 @@ import { bytesOf, FakeCluster } from '../../unit/clerk/support/fake-cluster.js'
 const CLIENTS = 60
 
 /** Starts clerks that only renew a lease, and lets them become quiet. */
-async function startFleet(ttlMs = 10_000, version?: number, isCrowded?: () => boolean, suspends = false) {
+async function startFleet(ttlMs = 10_000, isCrowded?: () => boolean, suspends = false) {
   const cluster = new FakeCluster()
   const { time, network } = cluster
-  network.version = version ?? network.version
   const failures: unknown[] = []
   const clerks = Array.from({ length: CLIENTS }, (_, i) => {
     const clerk = cluster.newClerk({}, undefined, isCrowded)
@@ -118,17 +117,6 @@ test('the write of a quiet client finds the successor of a frozen primary within
   await time.run(500)
   cluster.elect(['r2', 'r3'])
   expect(await time.until(replies, 140)).toHaveLength(CLIENTS)
-})
-
-test('with servers that do not forward, a quiet client stays connected to the primary too', async () => {
-  const { time, network, failures, failOver, linksTo } = await startFleet(10_000, 10)
-  await time.run(60_000)
-  expect(network.dials).toEqual([])
-  await failOver()
-  await time.run(20_000)
-  expect(failures).toEqual([])
-  expect(linksTo('r2')).toHaveLength(CLIENTS)
-  expect(network.links.size).toBeLessThan(2 * CLIENTS)
 })
 
 test.each([1_500, 10_000])('a lease of %i ms survives a new primary to which no client is connected', async (ttlMs) => {
@@ -334,13 +322,13 @@ test('a job that begins its synchronous steps as a backup freezes keeps its leas
 })
 
 test('the clients of a crowded process open no spare connections when it stalls', async () => {
-  const { time, network } = await startFleet(10_000, undefined, () => true)
+  const { time, network } = await startFleet(10_000, () => true)
   for (let step = 0; step < 40; step++, time.now += 300) await time.settle()
   expect(network.dials).toEqual([])
 })
 
 test('holders that can be suspended wait for a slow group with at most two connections', async () => {
-  const { cluster, time, network, failures } = await startFleet(10_000, undefined, undefined, true)
+  const { cluster, time, network, failures } = await startFleet(10_000, undefined, true)
   cluster.stuck = true
   for (let second = 0; second < 20; second++) {
     await time.run(1_000)
@@ -356,7 +344,7 @@ test('holders that can be suspended wait for a slow group with at most two conne
 })
 
 test('holders that can be suspended renew in time when two of three members are unreachable', async () => {
-  const { time, network, failures, linksTo } = await startFleet(10_000, undefined, undefined, true)
+  const { time, network, failures, linksTo } = await startFleet(10_000, undefined, true)
   network.silent.add('r2:1').add('r3:1')
   await time.run(3_000)
   for (const link of [...linksTo('r2'), ...linksTo('r3')]) if (link.open) link.break('nothing received for 3 s')

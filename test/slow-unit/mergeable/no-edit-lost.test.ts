@@ -29,7 +29,8 @@ test.each([
   120_000 + RUNS * 2_000,
 )
 
-// In these seeds, a copy migrates while its first edit is in flight, has hidden fields, or adds to an emptied group.
+// In these seeds, a copy migrates while its first edit is in flight, has hidden fields, or adds to an emptied group. In
+// 2,968, it inserts on both sides of a character that another copy has deleted.
 test.each([400, 1_682, 2_968, 4_476, 6_860])('no edit is lost in the run with migrations and seed %i', async (seed) => {
   await expect(runEditModel(seed, { migrates: true })).resolves.toBeUndefined()
 })

@@ -11,6 +11,7 @@ import { arrayOfRuns, deferredList, listOfRuns } from './run-array.js'
 import { RunEditor } from './run-editor.js'
 import { type RunList, runsOf, storedCharsOf, stretchesOf } from './run-list.js'
 import { appendRun, intersectRuns, mergeRuns, subtractRuns, type TextRun } from './runs.js'
+import { insertionsBetween } from './splices.js'
 import { StoredRuns } from './stored-runs.js'
 import { checkedText, type TextDraft } from './text.js'
 import { readJson } from '../structure/read-json.js'
@@ -43,7 +44,11 @@ export function sharedText(): MergeType<readonly TextRun[], string, TextDraft> {
       subtract: (a, b) => subtractRuns(plain(a), plain(b)),
       realign(runs, wanted, stamps) {
         const editor = new RunEditor(runs, stamps)
-        editor.draft.set(stringOf(wanted))
+        const text = stringOf(wanted)
+        // `set` alone would write the characters between two insertions into one word anew, and so undo their deletion.
+        for (const { from, text: inserted } of insertionsBetween(stringOf(runs), text).toReversed())
+          editor.draft.splice(from, 0, inserted)
+        editor.draft.set(text)
         return editor.result()
       },
     },

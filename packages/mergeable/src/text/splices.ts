@@ -2,6 +2,7 @@
 // an edit is made, never in a merge, so it can use the platform's Unicode tables.
 import { diffIndices } from 'node-diff3'
 import { matchLength } from '../delta.js'
+import { isWellFormed } from '../elements/element.js'
 import type { Chars } from '../structure/chars.js'
 import { FEW_STEPS, MAX_CUT_DEPTH, partition, stepsOf, type Three, tokenCodes } from './partition.js'
 import { words } from './tokens.js'
@@ -95,6 +96,23 @@ export function splicesBetween(before: string, after: string): readonly Splice[]
   const old = encode(words(before.slice(whole.from, whole.to)))
   visit([old, old, encode(words(whole.text))], 0)
   return splices.map((splice) => trimmed(before, splice)).filter(({ from, to, text }) => from < to || text !== '')
+}
+
+/** Returns the insertions, ordered by position, that fully explain some of the replacements from `before` to `after`. */
+export function insertionsBetween(before: string, after: string): readonly Splice[] {
+  return splicesBetween(before, after).flatMap(({ from, to, text }) => {
+    if (from === to) return []
+    const insertions: Splice[] = []
+    let [at, rest] = [from, text]
+    for (const kept of before.slice(from, to)) {
+      const found = rest.indexOf(kept)
+      if (found < 0) return []
+      insertions.push({ from: at, to: at, text: rest.slice(0, found) })
+      at += kept.length
+      rest = rest.slice(found + kept.length)
+    }
+    return [...insertions, { from: to, to, text: rest }].filter((each) => each.text !== '' && isWellFormed(each.text))
+  })
 }
 
 /**
