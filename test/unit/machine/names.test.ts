@@ -1,4 +1,5 @@
 // Names of commands and properties are kept as texts; none is taken for another.
+import { defineMachine } from '@coppice/machine'
 import { Reader, Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
@@ -14,4 +15,9 @@ test('objects decode correctly when their names overflow the cache of names', ()
     const found = decodeData(new Reader(out.view()), nodeBytes) as object
     expect(Object.entries(found)).toEqual(Object.entries(value))
   }
+})
+
+test('a definition with an unknown field is refused', () => {
+  const misspelt = { name: 'app', version: 1, initial: () => ({}), commands: {}, invariants: () => false }
+  expect(() => defineMachine(misspelt)).toThrow('a definition has no field "invariants"')
 })
