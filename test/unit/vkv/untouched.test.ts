@@ -252,6 +252,7 @@ describe('an update', () => {
 
   test.each<[string, (items: Data[]) => unknown[]]>([
     ['removes one element and adds another', (items) => [...items.slice(1), added]],
+    ['puts another element in the place of one', (items) => items.with(1, { id: 4, n: 1 })],
     ['edits and reorders the elements', (items) => items.map(counted).reverse()],
   ])('that %s fails rather than guess whose undeclared fields to keep', async (_name, change) => {
     const { kv, updated } = setUp()

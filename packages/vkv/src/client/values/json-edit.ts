@@ -116,12 +116,19 @@ function originsOf(parts: readonly string[], before: unknown[], after: unknown[]
   const added = [...after.keys()].filter((i) => origins[i] === undefined)
   if (gone.length === 0 || added.length === 0) return origins
   // Elements count as edited if they are still in their places, and if there is only one, or a field identifies them all.
+  // One that has changed in each of its several fields may just as well be another element.
+  const isRelated = (i: number): boolean => {
+    const names = Object.keys(before[i] ?? {})
+    const isKept = (name: string): boolean =>
+      differenceOf(fieldOf(before[i], name), fieldOf(after[i], name)) === undefined
+    return names.length < 2 || names.some(isKept)
+  }
   const isId = (name: string): boolean =>
     new Set(before.map((element) => JSON.stringify(fieldOf(element, name)))).size === before.length &&
     gone.every((i) => differenceOf(fieldOf(before[i], name), fieldOf(after[i], name)) === undefined)
   const isEdited =
     gone.every((i) => i < after.length && origins[i] === undefined) &&
-    ((gone.length === 1 && added.length === 1) || Object.keys(before[gone[0]!] ?? {}).some(isId))
+    ((gone.length === 1 && added.length === 1 && isRelated(gone[0]!)) || Object.keys(before[gone[0]!] ?? {}).some(isId))
   if (!isEdited) return gone.some((i) => isObject(before[i]) && hides(i)) ? undefined : origins
   for (const i of gone) origins[i] = i
   return origins
