@@ -16,6 +16,8 @@ const COPPICE_PACKAGE =
 export interface Part {
   readonly bundle: string
   includes(path: string): boolean
+  /** Compare the files in the order of their paths, because their order in the bundle depends on who imports them first. */
+  readonly isSorted?: boolean
 }
 
 interface Section {
@@ -60,10 +62,10 @@ export async function isSameCode(a: Part, b: Part): Promise<boolean> {
  * Rewrites the selected files of a bundle as one function, in the form `part(async function () {…})`. Names that refer
  * to the rest of the bundle lose the numbers that esbuild has appended to them.
  */
-async function asFunction({ bundle, includes }: Part): Promise<string> {
-  const sections = sectionsOf(bundle)
+async function asFunction({ bundle, includes, isSorted }: Part): Promise<string> {
+  const sections = sectionsOf(bundle).filter(({ path }) => includes(path))
+  if (isSorted) sections.sort((a, b) => Number(a.path > b.path) - Number(a.path < b.path))
   const body = sections
-    .filter(({ path }) => includes(path))
     // esbuild wraps a CommonJS module in a method that is named after the file's path. Replace that name, so that the
     // path does not affect the comparison.
     .map(({ path, code }) => code.replace(`${JSON.stringify(path)}(`, 'file('))

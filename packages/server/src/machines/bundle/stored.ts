@@ -70,8 +70,15 @@ export async function changesSince(file: string, fresh: Bundle): Promise<Changes
 async function inferManifest(bundle: string, fresh: Bundle): Promise<Manifest> {
   const dependencies: Record<string, string> = {}
   for (const [name, digest] of Object.entries(fresh.dependencies)) {
-    const includes = (path: string): boolean => installedPackageOf(path)?.name === name
-    dependencies[name] = (await isSameCode({ bundle, includes }, { bundle: fresh.code, includes })) ? digest : ''
+    // Coppice itself may use further files of the package, which the stored code cannot have imported.
+    const includes = (path: string): boolean => {
+      const installed = installedPackageOf(path)
+      return (
+        installed?.name === name && bundle.includes(`node_modules/${name}/${path.slice(installed.directory.length)}\n`)
+      )
+    }
+    const files = { includes, isSorted: true }
+    dependencies[name] = (await isSameCode({ bundle, ...files }, { bundle: fresh.code, ...files })) ? digest : ''
   }
   return { format: 1, bundle: digestOf(bundle), ownFiles: inferOwnFiles(bundle), sources: '', dependencies }
 }
