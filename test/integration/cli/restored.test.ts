@@ -40,7 +40,7 @@ async function registerIn(dir: string) {
 }
 
 function restored(...dirs: string[]): Promise<number> {
-  return run(['node', 'coppice', 'restored', '--as', 'next', ...dirs])
+  return run(['node', 'coppice', 'reset-cluster-id', '--as', 'next', ...dirs])
 }
 
 test('a reset register has the new cluster id in all groups, and is otherwise unchanged', async () => {

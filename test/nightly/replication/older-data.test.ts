@@ -40,7 +40,7 @@ function restore(servers: readonly ServerProcess[]): void {
   }
 }
 function restored(...directories: string[]): Promise<Ran> {
-  return runCommand(['restored', '--as', 'second-life', ...directories])
+  return runCommand(['reset-cluster-id', '--as', 'second-life', ...directories])
 }
 
 test('copies of all data directories are served again, and clients that saw newer data are refused', async () => {
