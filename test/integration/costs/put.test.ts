@@ -104,13 +104,14 @@ test('the commit index of a record travels with the next record', async () => {
   expect(strange({ 'frames: commit': WAVES })).toEqual({})
 })
 
-test('the value of a put is copied at most 18 times', async () => {
+test('the value of a put is copied at most 21 times', async () => {
   for (let i = 0; i < WAVES; i++) await wave()
   await quiet()
   // The client makes 4 copies, the primary 3, each backup 1, and each of the three states 3: table, history, changes.
+  // Without TLS, the client masks one more copy, and the primary one for each backup.
   const copies = counts.get('bytes copied')! / (WAVES * PUTS * VALUE.length)
   expect(copies).toBeGreaterThan(3)
-  expect(copies).toBeLessThan(18.4)
+  expect(copies).toBeLessThan(21.4)
 })
 
 test('a single put takes a bounded number of calls in the cores, drivers, codecs and links', async () => {
@@ -135,5 +136,5 @@ test('a single put takes a bounded number of calls in the cores, drivers, codecs
   counts.set('cores', callsIn('/replica/src/core/')).set('drivers', callsIn('/node-driver.ts'))
   counts.set('codecs', callsIn('/protocol/src/')).set('links', callsIn('/runtime/src/') + callsIn('/node_modules/ws/'))
   // The totals of three replicas and the client. `npm run bench -- calls --functions 50` shows where they come from.
-  expect(strange({ cores: 885, drivers: 111, codecs: 1_020, links: 785 }, 1.1)).toEqual({})
+  expect(strange({ cores: 930, drivers: 111, codecs: 1_020, links: 835 }, 1.1)).toEqual({})
 })
