@@ -27,6 +27,13 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   ofQueues('a job has one attempt too many', 'Q4', JOBS, 'job.attempt >= attempts', 'job.attempt > attempts'),
   ofQueues('a released job has used an attempt', 'Q4', JOBS, 'job.attempt - 1', 'job.attempt'),
   ofQueues(
+    'a request that reports makes no claims',
+    'Q5',
+    WORKERS,
+    'const isWaiting = this.#claim(',
+    'const isWaiting = reports.length === 0 && this.#claim(',
+  ),
+  ofQueues(
     'an enqueued job is not offered',
     'Q6',
     'vkv/dist/core/native/job-steps.js',
@@ -54,9 +61,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     'this.isAborted ? JOB_RELEASED : JOB_DONE',
     'JOB_DONE',
   ),
-  ofQueues(
+  mutant(
     'a snapshot has no jobs',
-    'Q1',
+    'PROTOCOL 9 Q1',
+    'jobs-in-value-files',
     'vkv/dist/core/kv-state.js',
     'return this.store.tables;',
     'return this.store.etcdTables;',

@@ -19,7 +19,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
   },
   mutant(
     'a new primary writes before its members have named their versions',
-    'D1',
+    'R13',
     'switch-before-the-first-write',
     'replica/dist/core/parts/writes/proposer.js',
     'this.#olderMembers === undefined &&',
