@@ -11,10 +11,10 @@ import { newGroup as newMachineGroup, withSetting } from '../../process/support/
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 
-const MODULE = `import { command, defineMachine, query } from '@coppice/machine'
+const MODULE = `import { readFileSync } from 'node:fs'
+import { command, defineMachine, query } from '@coppice/machine'
 const forever = () => { for (;;); }
-const { cpuUsage } = process
-const cpuMs = ({ user, system } = cpuUsage()) => (user + system) / 1000
+const cpuMs = () => Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'utf8')) / 1e6
 const compute = (ms) => { for (const end = cpuMs() + ms; cpuMs() < end; ); }
 const hoard = (next) => { for (const all = []; ; ) all.push(next()) }
 const isReplayLimited = process.env.COPPICE_REPLAY_TIME_LIMIT !== undefined

@@ -99,11 +99,7 @@ export class Fixture {
       model.writes.push({ key, value, version })
     }
 
-    // The first merge switches the group to a version that has etcd's revisions.
     await put('merge/first')
-    await until('vkv/7', async () =>
-      (await cluster.admin.status(cluster.replicas[0].address, 'replica')).machine.startsWith('vkv/7'),
-    )
     for (const [n, megabytes] of LAYOUTS[layout].garbage.entries()) {
       for (const name of NAMES.all) await put(keysOf(name)[n])
       for (let i = 0; i < megabytes; i++) await db.kv.put('garbage', 'g'.repeat(MB))

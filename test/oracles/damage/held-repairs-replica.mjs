@@ -7,9 +7,12 @@ import { COMMAND } from '../../kit/command.mjs'
 
 /** Each pattern occurs once in the bundle, where a background task that is due begins to work. */
 const EDITS = [
-  [/this\.\s*wakeAt=\s*Infinity;\s*this\.\s*#isAsleep/g, 'if(areRepairsHeld())return void(this.wakeAt+=100);$&'],
   [
-    /this\.\s*#nextAt=\s*Infinity;\s*this\.\s*#progress/g,
+    /this\.\s*wakeAt=\s*1\/0,\s*this\.\s*#isAsleep=!1,\s*this\.\s*#resume\(\)/g,
+    'areRepairsHeld()?this.wakeAt+=100:($&)',
+  ],
+  [
+    /this\.\s*#nextAt=\s*1\/0,\s*this\.\s*#progress/g,
     'if(this.#isRepair&&areRepairsHeld())return void(this.#nextAt=this.#s.step.now+100);$&',
   ],
 ]

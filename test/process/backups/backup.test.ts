@@ -28,11 +28,14 @@ async function done(args: readonly string[]): Promise<Ran> {
   return ran
 }
 
-async function stateHash(): Promise<string> {
+const SETTINGS_TABLE = 14
+
+/** The number of rows in each table of the store, with which the members' common hash begins. */
+async function rowCounts(): Promise<number[]> {
   const { out } = await done(['verify', '--config', cluster.addresses.join(','), '-o', 'json'])
   const { equal, members } = JSON.parse(out) as { equal: boolean; members: { hash: string }[] }
   expect(equal).toBe(true)
-  return members[0]!.hash
+  return /^(\d+-)+?(?=[\da-f]{16}-)/.exec(members[0]!.hash)![0].match(/\d+/g)!.map(Number)
 }
 
 test('a backup under load is complete, holds only committed data, and is readable only by its owner', async () => {
@@ -56,18 +59,20 @@ test('a restored cluster has the same state, and reuses no version or fencing to
   const db = await cluster.connect()
   const { token: fence } = await db.lock('job', { ttl: '5m' })
   const charged = await db.kv.put('charge', 'once', { idempotencyKey: 'charge-7', idempotencyTtl: '1h' })
-  const hash = await stateHash()
+  const [counts, entries] = [await rowCounts(), await db.kv.range().toArray()]
   await done(['backup', whole, '--config', cluster.addresses.join(',')])
   const watch = db.kv.watch()
   await watch.ready
   const news = newsOf(watch)
 
   await restore(whole)
-  expect(await stateHash()).toBe(hash)
+  // The restored cluster has recorded the outage, so that the lock's holder gets its grace period.
+  expect(await rowCounts()).toEqual(counts.with(SETTINGS_TABLE, 1))
   expect(await news).toMatchObject({ code: 'WRONG_CLUSTER' })
   await expect(db.kv.get('charge')).rejects.toMatchObject({ code: 'WRONG_CLUSTER' })
 
   const anew = await cluster.connect()
+  expect(await anew.kv.range().toArray()).toEqual(entries)
   const again = await anew.kv.put('charge', 'once', { idempotencyKey: 'charge-7', idempotencyTtl: '1h' })
   expect(again.version).toBe(charged.version)
   expect((await anew.kv.put('charge', 'twice')).version).toBeGreaterThan(2 ** 44)

@@ -199,6 +199,8 @@ test('without damage, a restore writes the key history to the journal', async ()
   filler.history.length = 0
   await filler.write(db, upTo(20))
   await age(r1)
+  // The restored cluster has a new id, so its backup would not replace the file.
+  rmSync(file)
   expect(await coppice('backup', file)).toMatchObject({ code: 0 })
   await cluster.beginAnew(r1, async () => {
     expect(await coppice('restore', file, r1.dataDir)).toMatchObject({ code: 0 })

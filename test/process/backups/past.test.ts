@@ -40,6 +40,8 @@ async function succeed(...args: string[]): Promise<string> {
 async function restore(): Promise<void> {
   const first = cluster.byId('r1')
   await cluster.beginAnew(first, () => succeed('restore', file, first.dataDir))
+  // The restored cluster has a new id, so its backups would not replace the file.
+  rmSync(file)
   db = await cluster.connect()
 }
 

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { COMMAND, withoutSettings } from '../../kit/command.mjs'
+import { COMMAND, runCommand, withoutSettings } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 
@@ -53,7 +53,7 @@ test('following the events continues through the crash and the restart of a serv
 
 test('events reports that no server answers', async () => {
   const address = await freeAddress()
-  const { code, err } = await dev.coppice(['events', '--config', address, '--timeout', '500ms'])
+  const { code, err } = await runCommand(['events', '--config', address, '--timeout', '500ms'])
   expect(code).toBe(5)
   expect(err).toContain(`no server returned its events; ${address}: `)
 })

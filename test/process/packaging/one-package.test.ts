@@ -60,11 +60,11 @@ test('a program runs an embedded cluster, in TypeScript and in CommonJS', async 
   project.write(
     'program.cts',
     `import { connect, CoppiceError, type Kv } from 'coppice'
-    import { copies, type Copy } from 'coppice/mergeable'
+    import { openWorkspace, type Copy } from 'coppice/mergeable'
     export const kv: Promise<Kv<string, string>> = connect('').then((db) => db.kv)
     export const codeOf = (error: unknown): string => (error instanceof CoppiceError ? error.code : 'none')
     export const viewOf = (copy: Copy<number>): number => copy.view
-    export { copies }`,
+    export { openWorkspace }`,
   )
   for (const module of ['node16', 'nodenext'])
     await project.compile(`${module}.json`, { module, rootDir: '.', outDir: module }, ['program.mts', 'program.cts'])

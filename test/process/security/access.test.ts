@@ -220,6 +220,7 @@ test("a token receives no change of another team's cache that names a key outsid
   const seen = [seenBy(carts), seenBy(spy)]
   for (const key of keys) await operators.kv.put(key, 'changed')
   await expect.poll(() => seen).toEqual([['carts/secret'], ['spy/own']])
+  for (const key of [...keys, 'carts/first', 'carts/last']) await operators.kv.delete(key)
 })
 
 test('neither the SDK nor the command sends a token without TLS', async () => {

@@ -21,7 +21,17 @@ beforeAll(async () => {
   const command = join(unpackPackages(scratch, '0.1.0'), '@coppice/cli/bin/coppice.js')
   const released = new Dev(dataDir, command)
   await released.start(['--spares', '0'])
-  const put = [command, '--config', released.url, 'kv', 'put', 'before', 'the release', '--timeout', '60s']
+  const put = [
+    command,
+    '--config',
+    released.url.replace('coppice://', ''),
+    'kv',
+    'put',
+    'before',
+    'the release',
+    '--timeout',
+    '60s',
+  ]
   expect(await runNode(put)).toMatchObject({ code: 0 })
   await released.signal('SIGTERM')
   await dev.start()

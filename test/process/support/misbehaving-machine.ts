@@ -10,9 +10,9 @@ import { rounds } from '../../kit/index.mjs'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 
-const MODULE = `import { command, defineMachine } from '@coppice/machine'
-const { cpuUsage } = process
-const cpuMs = ({ user, system } = cpuUsage()) => (user + system) / 1000
+const MODULE = `import { readFileSync } from 'node:fs'
+import { command, defineMachine } from '@coppice/machine'
+const cpuMs = () => Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'utf8')) / 1e6
 export const app = defineMachine({
   name: 'app',
   version: 1,
