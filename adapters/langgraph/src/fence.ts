@@ -15,7 +15,7 @@ interface Caller {
   readonly metadata?: object | undefined
 }
 
-/** What one run, or all callers together, have read. */
+/** The checkpoints that one run, or all callers together, have read. */
 class Reads {
   /** Checkpoints that were read as the start of a replay. */
   readonly replayed = new Map<string, true>()

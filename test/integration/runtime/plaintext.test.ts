@@ -1,4 +1,4 @@
-// What a client sends on a WebSocket without TLS.
+// The bytes that a client sends on a WebSocket without TLS.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { wsDialer } from '@coppice/runtime'

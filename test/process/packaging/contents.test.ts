@@ -1,4 +1,4 @@
-// What the packed package contains: its public names and no others, in few files and few bytes.
+// The packed package contains its public names and no others, in few files and few bytes.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build } from 'esbuild'

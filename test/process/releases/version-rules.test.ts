@@ -1,4 +1,4 @@
-// What clients and operators are told when releases do not fit together, with the programs of real releases.
+// The messages that clients and operators get when releases do not fit together, with the programs of real releases.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// What a hold and `coppice status` make of the data formats.
+// The data formats that a hold allows, and that `coppice status` reports.
 import { readFileSync } from 'node:fs'
 import { holdProblem, PREVIOUS, previousReads, THIS_RELEASE, type Release } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'

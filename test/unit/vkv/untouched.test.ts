@@ -1,4 +1,4 @@
-// What a view acknowledges reads back, and an update alters only what its function has changed.
+// A value that a view acknowledges reads back, and an update alters only the parts that its function has changed.
 import { describe, expect, test } from 'vitest'
 import * as z from 'zod'
 import { textKv, type Kv } from '@coppice/vkv/core'

@@ -12,7 +12,7 @@ import { isDamage, withBackup } from './open-backup.js'
 /** Enough to recognize a backup. */
 const START_BYTES = 64
 
-/** What is at the path. The content of a backup is unknown if it is encrypted or damaged, or may not be read. */
+/** Describes the file at the path. The content of a backup is unknown if it is encrypted or damaged, or may not be read. */
 export type Existing =
   | { readonly kind: 'nothing' | 'encrypted' | 'damaged' | 'forbidden' }
   | { readonly kind: 'backup'; readonly head: BackupHead; readonly manifest: BackupManifest | undefined }

@@ -16,7 +16,7 @@ export interface Cluster {
   readonly proxy?: true
 }
 
-/** What the flags, the environment or coppice.json say about the cluster. */
+/** The cluster as the flags, the environment or coppice.json describe it. */
 export interface Source {
   readonly config?: Cluster | undefined
   readonly data?: string | undefined
@@ -97,7 +97,7 @@ function ofClient(sources: readonly Source[], actor: Actor): Place {
   )
 }
 
-/** What a data directory records about its cluster. It has no addresses unless it is that of a host or a dev cluster. */
+/** The cluster that a data directory records. Only the directory of a host or a dev cluster has its addresses. */
 export function clusterIn(data: string): Cluster {
   const { configServers = [] } = readClusterFile(data) ?? readMachine(data) ?? {}
   return { addresses: configServers.map(({ address }) => address), ca: credentialsIn(data)?.rootFingerprints }

@@ -12,7 +12,7 @@ const KEYS_PER_TXN = 500
 const BYTES_PER_TXN = 1024 * 1024
 const TXNS_AT_ONCE = 16
 
-/** What frees space comes first, because a full quota or a full group may refuse the rest. */
+/** Changes that free space come first, because a full quota or a full group may refuse the rest. */
 const PHASES = ['delete', 'shrink', 'restore', 'change'] as const
 
 const CHANGED = 'it has changed since the plan was made'

@@ -15,7 +15,7 @@ export interface AdvanceOptions {
   readonly keepAlive?: boolean | undefined
 }
 
-/** What `advance` needs to know of a cluster. */
+/** The parts of a cluster that `advance` needs. */
 export interface Advanced {
   readonly network: Network
   readonly groups: readonly { readonly name: GroupName; readonly replicas: readonly Server[] }[]

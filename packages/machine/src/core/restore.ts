@@ -1,4 +1,4 @@
-// What a restore or a recovery changes in a machine's state, so that the group's ids and calls are not mistaken for those
+// A restore or a recovery changes a machine's state, so that the group's ids and calls are not mistaken for those
 // of the group that it continues.
 import type { Restore } from '@coppice/replica'
 import type { Root } from './root.js'

@@ -8,7 +8,7 @@ import type { ReportedEvent } from '../routes/events.js'
 import type { Place } from './known-server.js'
 import type { Summary } from './summary.js'
 
-/** What the polls have found. */
+/** The results of the polls. */
 export interface Polled {
   readonly group: GroupName
   readonly state: ConfigState | undefined

@@ -42,7 +42,7 @@ export interface Summary {
   readonly checkup?: Checkup
 }
 
-/** What `coppice doctor` asks a server for, besides its status and its events. */
+/** The details that `coppice doctor` asks a server for, besides its status and its events. */
 interface Checkup {
   readonly nowMs: number
   readonly vitals: Vitals

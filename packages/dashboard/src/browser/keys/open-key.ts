@@ -1,4 +1,4 @@
-// What the page knows about a key that the viewer has opened, and the texts that describe it.
+// The page's state for a key that the viewer has opened, and the texts that describe it.
 import type { KeyAnswers } from '../api/keys-api.js'
 import { may } from '../base/rights.js'
 import { bytes, duration } from '../base/text.js'

@@ -35,7 +35,7 @@ export interface Job<T = unknown, Signal = AbortSignalLike> {
 /** The function that runs a job. Its result is ignored. */
 export type JobHandler<T, Signal = AbortSignalLike> = (job: Job<T, Signal>) => unknown
 
-/** What the attempts of one worker have in common. */
+/** The settings and services that the attempts of one worker share. */
 export interface AttemptRules {
   readonly part: QueuePart<unknown>
   readonly ports: KvPorts

@@ -25,7 +25,7 @@ export interface JobChange {
   readonly existed: boolean
 }
 
-/** What a transaction needs to know about a queue. */
+/** The parts of a queue that a transaction needs. */
 export interface QueuePart<T, W = never> {
   readonly clerk: ClerkLike
   readonly name: Uint8Array
