@@ -15,7 +15,7 @@ describe.each<[string, Acquire]>([
   ['permit', permit],
 ])('a wait for a %s', (_, acquire) => {
   async function start() {
-    const world = new World(1)
+    const world = new World(1, [])
     const { machine } = world.driven
     const connect = (failure: (kind: number) => CoppiceError | undefined): Db => {
       const clerk = world.client()
