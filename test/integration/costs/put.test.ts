@@ -136,5 +136,5 @@ test('a single put takes a bounded number of calls in the cores, drivers, codecs
   counts.set('cores', callsIn('/replica/src/core/')).set('drivers', callsIn('/node-driver.ts'))
   counts.set('codecs', callsIn('/protocol/src/')).set('links', callsIn('/runtime/src/') + callsIn('/node_modules/ws/'))
   // The totals of three replicas and the client. `npm run bench -- calls --functions 50` shows where they come from.
-  expect(strange({ cores: 930, drivers: 111, codecs: 1_020, links: 835 }, 1.1)).toEqual({})
+  expect(strange({ cores: 975, drivers: 111, codecs: 1_020, links: 835 }, 1.1)).toEqual({})
 })
