@@ -1,4 +1,4 @@
-// Compiles each program of the adapters' READMEs and of docs/jobs with strict types, and runs it on the suites'
+// Compiles each program of docs/adapters and docs/jobs with strict types, and runs it on the suites'
 // cluster. `console.log(…) // text` states what a program must print. The programs with adapters in the manual of
 // the previous release are included.
 import { execFile } from 'node:child_process'
@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
-import { examplesOf, relocated, type Example } from '../../test/process/support/readme.js'
+import { adapterPage, examplesOf, relocated, type Example } from '../../test/process/support/readme.js'
 import { upgradedPrograms, usesAdapter } from '../../test/process/support/released-manual.js'
 
 const adapters = join(import.meta.dirname, '..')
@@ -19,7 +19,7 @@ const run = promisify(execFile)
 
 const jobs = join(root, 'docs', 'jobs')
 const pages = [
-  ...adapterDirs().map((dir) => [join(dir, 'README.md'), basename(dir)]),
+  ...adapterDirs().map((dir) => [adapterPage(dir), basename(dir)]),
   ...readdirSync(jobs).map((name) => [join(jobs, name), `jobs/${name}`]),
 ]
 const current = pages.flatMap(([file, name]) => examplesOf(file, name))

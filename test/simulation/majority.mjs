@@ -1,4 +1,4 @@
-// Runs sequences of events on simulated hosts, and counts the violations by kind. packages/sim/README.md has the
+// Runs sequences of events on simulated hosts, and counts the violations by kind. docs/simulator.md has the
 // options and the notation. The exit code is 1 after a violation.
 import { fileURLToPath } from 'node:url'
 import { nodeBytes, nodeText } from '@coppice/runtime'

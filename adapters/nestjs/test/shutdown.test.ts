@@ -1,4 +1,4 @@
-// Two instances of a Nest application take SIGTERMs under load, with the shutdown of the README.
+// Two instances of a Nest application take SIGTERMs under load, with the shutdown that its page shows.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
@@ -6,7 +6,9 @@ import { describe, onTestFinished, test } from 'vitest'
 import { rounds } from '../../../test/kit/rounds.mjs'
 import { ORDER, takeSigterms } from '../../../test/process/support/sigterms.js'
 
-const [, SHUTDOWN] = /```text\n([^`]*)```/.exec(readFileSync(join(import.meta.dirname, '../README.md'), 'utf8'))
+const [, SHUTDOWN] = /```text\n([^`]*)```/.exec(
+  readFileSync(join(import.meta.dirname, '../../../docs/adapters/nestjs.md'), 'utf8'),
+)
 
 /** Besides its requests, the application always has a `@Locked` method running in the background. */
 const programOf = (url: string) => `

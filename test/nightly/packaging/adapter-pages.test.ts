@@ -7,7 +7,7 @@ import { transformSync } from 'esbuild'
 import { expect, onTestFinished, test } from 'vitest'
 import { adapterDirs } from '../../../scripts/package/entries.mjs'
 import { ForeignProject } from '../../process/support/foreign-project.js'
-import { examplesOf, relocated, type Example } from '../../process/support/readme.js'
+import { adapterPage, examplesOf, relocated, type Example } from '../../process/support/readme.js'
 import { installedFromNpm, nodeOf } from '../../process/support/runtimes.js'
 import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
 
@@ -45,7 +45,7 @@ const bundler = (webpack: string) => `require(${JSON.stringify(webpack)})(
 )`
 
 const programs = adapterDirs().flatMap((dir: string) => {
-  const file = join(dir, 'README.md')
+  const file = adapterPage(dir)
   const page = readFileSync(file, 'utf8')
   return examplesOf(file, basename(dir)).map((example) => ({ ...example, install: installLineOf(page, example) }))
 })

@@ -9,7 +9,7 @@ import { Dev } from '../../kit/dev.mjs'
 import { freeAddress, isSoak } from '../../kit/index.mjs'
 import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
 import { Host } from '../../process/support/host.js'
-import { examplesOf, relocated } from '../../process/support/readme.js'
+import { adapterPage, examplesOf, relocated } from '../../process/support/readme.js'
 import { nodeOf, toolOf } from '../../process/support/runtimes.js'
 import { commandsOf, follow, INSTALL_MS, packed, runScript, type Packed } from '../../process/support/tarball.js'
 
@@ -153,7 +153,7 @@ describe("the adapters' programs", () => {
   const dev = new Dev()
   beforeAll(() => dev.start(['--replicas', '1', '--spares', '0', '--config-servers', '1']))
   afterAll(() => dev.remove())
-  const examples = adapterDirs().flatMap((dir: string) => examplesOf(join(dir, 'README.md'), basename(dir)))
+  const examples = adapterDirs().flatMap((dir: string) => examplesOf(adapterPage(dir), basename(dir)))
   const imported = examples.flatMap(({ code }) => [...code.matchAll(/^import [^']*'((?:@[^/]+\/)?[^/']+)/gm)])
   const tested = manifestOf(join(REPOSITORY, 'adapters')).devDependencies
   /** The libraries that the programs import, and the peers of those. */

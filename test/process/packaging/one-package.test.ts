@@ -1,6 +1,6 @@
 // The package `coppice`, installed into an empty project as the README describes. It is used there in TypeScript, as
 // ECMAScript modules, as CommonJS and in bundles, and runs every program of the manual.
-import { copyFileSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { build } from 'esbuild'
@@ -148,8 +148,13 @@ test('the installed command starts its other programs', async () => {
 
 test('the programs of the manual compile and print what their comments say', { timeout: INSTALL_MS }, async () => {
   const examples = todaysExamples()
-  const names = ['README.md', ...readdirSync(join(REPOSITORY, 'packages')).map((name) => `packages/${name}/README.md`)]
-  expect(names.filter((name) => !examples.some(({ where }) => where.startsWith(`${name}:`)))).toEqual([])
+  const pages = new Set(examples.map(({ where }) => where.split(':')[0]!))
+  expect(pages).toContain('README.md')
+  const withoutProgram = readdirSync(join(REPOSITORY, 'packages')).filter((name) => {
+    const readme = readFileSync(join(REPOSITORY, 'packages', name, 'README.md'), 'utf8')
+    return ![...pages].some((page) => readme.includes(`](../../${page}`))
+  })
+  expect(withoutProgram, 'packages whose README links to no page with a program').toEqual([])
   for (const [i, { language, code }] of examples.entries())
     if (language === 'ts') project.write(`examples/${i}.mts`, code)
   await project.compile('examples.json', { module: 'nodenext', noEmit: true }, ['examples/*.mts'])

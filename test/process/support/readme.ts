@@ -1,7 +1,7 @@
-// The examples of a README: every fenced block of TypeScript or JavaScript is a whole program, and
+// The examples of the manual: every fenced block of TypeScript or JavaScript is a whole program, and
 // `console.log(…) // text` says what it prints.
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { transformSync } from 'esbuild'
 import { root } from '../../../scripts/setup.mjs'
 import { runNode } from '../../kit/command.mjs'
@@ -32,13 +32,18 @@ export function examplesOf(file: string, name: string): Example[] {
   })
 }
 
-/** The examples of today's READMEs and manual. The API reference shows declarations, not programs. */
+/** The manual's page about the adapter in this directory. */
+export const adapterPage = (dir: string): string => join(root, 'docs', 'adapters', `${basename(dir)}.md`)
+
+/**
+ * The examples of today's README and manual. The API reference shows declarations, not programs. The programs of the
+ * adapters and the recipes need other libraries, so adapters/harness runs them.
+ */
 export function todaysExamples(): Example[] {
-  const readmes = readdirSync(join(root, 'packages')).map((name) => `packages/${name}/README.md`)
   const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.md') && !/^(api|jobs)\b/.test(file))
+    .filter((file) => file.endsWith('.md') && !/^(adapters|api|jobs)[/\\]/.test(file))
     .map((file) => `docs/${file}`)
-  return ['README.md', ...readmes, ...pages].flatMap((file) => examplesOf(join(root, file), file))
+  return ['README.md', ...pages].flatMap((file) => examplesOf(join(root, file), file))
 }
 
 /** Where examples say a cluster of `coppice dev` is. */

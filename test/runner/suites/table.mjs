@@ -46,7 +46,7 @@ export async function writeTable(suites) {
     throw new Error(`docs/adapters.md lacks the markers of the table: ${BEGIN.trim()} … ${END}`)
   const columns = suites.some(({ underKills }) => underKills !== undefined) ? 6 : 5
   const rows = suites.map(({ adapter, suite, tests, passed, underKills }) => {
-    const name = SHARED_FOLDERS.includes(adapter) ? 'all' : `[${adapter}](../adapters/${adapter}/README.md)`
+    const name = SHARED_FOLDERS.includes(adapter) ? 'all' : `[${adapter}](adapters/${adapter}.md)`
     return [name, suite, authorOf(suite), tests, passed, underKills ?? '']
   })
   const head = ['adapter', 'suite', 'written by', 'tests', 'passed', 'passed under kills']
