@@ -19,7 +19,7 @@ const PROGRAMS = [
   'sim/seed-worker',
 ]
 /** As an input, it gets a chunk of its own, which is evaluated before the library that needs it. */
-const LEND_REQUIRE = join(root, 'packages/runtime/src/websocket/lend-require.ts')
+const LEND_REQUIRE = join(root, 'packages/runtime/src/network/websocket/lend-require.ts')
 const CHUNK = /(["']\.[./]*\/(?:chunks\/)?[A-Z0-9]{8})\.js(["'])/g
 const LATE_CHUNK = /\bimport\(\s*("\.[^"]+\.cjs")\s*\)/g
 

@@ -1,7 +1,7 @@
 // The rules for origins and methods that hold for every path of a server's port.
 import { startEmbedded } from '@coppice/embedded'
 import { afterAll, expect, test } from 'vitest'
-import { senderOf } from '../../packages/runtime/src/http/origin.js'
+import { senderOf } from '../../packages/runtime/src/network/http/origin.js'
 import { overHttp1, overHttp2 } from './http-kit.js'
 
 const cluster = await startEmbedded({ listen: true, replicas: 1 })

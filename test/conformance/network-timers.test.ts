@@ -10,7 +10,7 @@ import { PutRequest } from '../../packages/etcd-api/src/schema/kv.js'
 import { equip, TestCluster } from '../integration/authority/kit.js'
 
 const pending = vi.hoisted(() => new Map<unknown, { readonly run: () => void; readonly delayMs: number }>())
-vi.mock(import('../../packages/runtime/src/time/timers.js'), async (load) => {
+vi.mock(import('../../packages/runtime/src/process/time/timers.js'), async (load) => {
   const real = await load()
   return {
     ...real,

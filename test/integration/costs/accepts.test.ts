@@ -2,11 +2,16 @@
 import { PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { hasBacklog } from '../../../packages/runtime/src/time/backlog.js'
-import { afterInput, onAccepted, PacedReads, turnToReply } from '../../../packages/runtime/src/time/paced-reads.js'
+import { hasBacklog } from '../../../packages/runtime/src/process/time/backlog.js'
+import {
+  afterInput,
+  onAccepted,
+  PacedReads,
+  turnToReply,
+} from '../../../packages/runtime/src/process/time/paced-reads.js'
 
 const clock = vi.hoisted(() => ({ now: 1 }))
-vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => clock.now,
 }))

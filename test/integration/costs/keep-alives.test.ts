@@ -7,10 +7,10 @@ import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.js'
 import { CallersAccess } from '../../../packages/replica/src/shell/host/callers-access.js'
 import { leaseMethods } from '../../../packages/etcd-api/src/services/lease.js'
 import type { StreamingMethod } from '../../../packages/etcd-api/src/services/method.js'
-import { hasBacklog } from '../../../packages/runtime/src/time/backlog.js'
+import { hasBacklog } from '../../../packages/runtime/src/process/time/backlog.js'
 import { KeepAlives } from '../../../packages/etcd-api/src/store/keep-alives.js'
 
-vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => Date.now(),
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),

@@ -3,7 +3,7 @@
 import { Socket } from 'node:net'
 import type { Channel, ChannelOwner, Transport } from '@coppice/runtime'
 import { vi } from 'vitest'
-import { FrameReader } from '../../../packages/runtime/src/websocket/frame-reader.js'
+import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.js'
 import { count } from './counts.js'
 
 const KINDS = new Map([

@@ -14,7 +14,7 @@ import { counts } from './counts.js'
 import { metered, watchProcess } from './meter.js'
 import { letTimeGo, stopTime } from './still-time.js'
 
-vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => {
+vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => {
   const { stillTimers } = await import('./still-time.js')
   return stillTimers(await original())
 })

@@ -23,7 +23,7 @@ import {
 import { asRetried } from '../../../packages/etcd-api/src/grpc/retries.js'
 import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
 import { ClientCertificates } from '../../../packages/replica/src/shell/host/client-certificates.js'
-import { issuerOf } from '../../../packages/runtime/src/tls/user-cas.js'
+import { issuerOf } from '../../../packages/runtime/src/network/tls/user-cas.js'
 import { TestCa } from '../../conformance/tls-kit.js'
 
 test('equal passwords have different hashes', async () => {

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { ValueReads } from '../../../packages/replica/src/shell/values/value-reads.js'
 
 const clock = vi.hoisted(() => ({ now: 1 }))
-vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => clock.now,
 }))

@@ -9,7 +9,7 @@ import { cpuLoad } from '../../../packages/runtime/src/process/cpu-load.js'
 import { tuneCollector } from '../../../packages/runtime/src/process/gc-tuning.js'
 
 const state = vi.hoisted(() => ({ now: 0, clockReads: 0, waitedNs: 0, flags: [] as string[] }))
-vi.mock('../../../packages/runtime/src/time/timers.js', () => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.js', () => ({
   monotonicMs: () => {
     state.clockReads++
     return state.now

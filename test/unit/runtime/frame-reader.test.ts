@@ -3,7 +3,7 @@
 import { crc32 } from 'node:zlib'
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { FrameReader } from '../../../packages/runtime/src/websocket/frame-reader.js'
+import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.js'
 import { Prng } from '../../../packages/sim/src/kernel/prng.js'
 
 const BINARY = 0x82

@@ -1,6 +1,6 @@
 // Finds a route for an HTTP request to a server whose advertised address may not be reachable from this host.
 // Connections that use the Coppice protocol find their routes from the servers' handshake messages
-// (runtime/src/link/routes.ts), but HTTP has no such handshake.
+// (runtime/src/network/link/routes.ts), but HTTP has no such handshake.
 import { within } from '@coppice/protocol'
 import { systemClock, askHttp, relayPath, type Connect } from '@coppice/runtime'
 import type { Settings } from './settings.js'

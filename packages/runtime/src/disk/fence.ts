@@ -2,9 +2,9 @@
 // directory. The file has a line with the fence's kind, for programs, and then the reason, for people.
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { kindOfReleasedFence } from '../migrations/fence-kinds.js'
+import { kindOfReleasedFence } from './migrations/fence-kinds.js'
 import { StartupError } from '../process/startup-error.js'
-import { replaceSecret } from '../tls/secret-file.js'
+import { replaceSecret } from '../network/tls/secret-file.js'
 
 const FENCE_FILE = 'FENCED'
 

@@ -3,7 +3,7 @@
 // and behind symbolic links.
 import { watch, type FSWatcher } from 'node:fs'
 import { dirname } from 'node:path'
-import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
+import { clearTimeout, setTimeout, type Timer } from '../process/time/timers.js'
 
 /**
  * The delay between a file change and the check, in ms. The delay allows time for the other files of the same update to

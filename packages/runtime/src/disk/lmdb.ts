@@ -21,7 +21,7 @@ import { LmdbReader, type LmdbKey, type LmdbTableReader } from './lmdb-reader.js
 import { repeatable } from './lmdb-refusals.js'
 import { LmdbDamaged } from './lmdb-tree.js'
 import { explainNoSpace } from './no-space.js'
-import { setImmediate } from '../time/timers.js'
+import { setImmediate } from '../process/time/timers.js'
 
 export type { LmdbKey }
 

@@ -2,7 +2,7 @@
 import { statfsSync } from 'node:fs'
 import { constants } from 'node:os'
 import { dirname } from 'node:path'
-import { setTimeout } from '../time/timers.js'
+import { setTimeout } from '../process/time/timers.js'
 
 const RETRY_MS = 500
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { bodyOf, noticeSchema, successionFileSchema } from '@coppice/protocol'
 import type { GroupName, Signed, SuccessionFile, SuccessionNotice } from '@coppice/protocol'
 import { StartupError } from '../process/startup-error.js'
-import { replaceSecret } from '../tls/secret-file.js'
+import { replaceSecret } from '../network/tls/secret-file.js'
 
 const FILE = 'succession.json'
 

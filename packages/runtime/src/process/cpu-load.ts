@@ -1,7 +1,7 @@
 // Measures how this process fares on the host's processors. Timers alone do not reveal an overloaded host: the
 // scheduler wakes a mostly idle process promptly, while a process that has work to do crawls.
 import { readFileSync } from 'node:fs'
-import { monotonicMs } from '../time/timers.js'
+import { monotonicMs } from './time/timers.js'
 
 const EVERY_MS = 1_000
 /** The amount of work for which `waitMs` is stated, in ms of processor time. */

@@ -5,7 +5,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setFlagsFromString } from 'node:v8'
 import { OVERLOAD_STALL_MS } from '@coppice/protocol'
-import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../time/timers.js'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from './time/timers.js'
 import { cpuLoadListeners, type CpuLoad } from './cpu-load.js'
 
 interface Growth {

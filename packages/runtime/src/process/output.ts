@@ -1,7 +1,7 @@
 // A server's stdout and stderr. Output never stops a server: what a destination does not take at once is queued up to a
 // bound, and further lines are dropped and counted.
 import { fstatSync, write } from 'node:fs'
-import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../time/timers.js'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from './time/timers.js'
 import { writeAvailable } from './write-available.js'
 
 /** The bound of each stream's queue. */

@@ -1,6 +1,6 @@
 // The requirements of RFC 7541 for a decoder. node-http2.test.ts compares both tables with those of nghttp2.
 import { expect, test } from 'vitest'
-import { encodeHeaders, HeaderDecoder } from '../../../../packages/runtime/src/core/http2/hpack.js'
+import { encodeHeaders, HeaderDecoder } from '../../../../packages/runtime/src/network/http2/core/hpack.js'
 import { bytes, text, type Bytes } from './peer.js'
 
 const NEWEST = 0x80 | 62

@@ -2,8 +2,8 @@
 // The requirements for TLS are tested in test/process/etcd/etcd-tls.test.ts.
 import { Writer } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { ServerConnection } from '../../../../packages/runtime/src/core/http2/connection.js'
-import { HeaderDecoder } from '../../../../packages/runtime/src/core/http2/hpack.js'
+import { ServerConnection } from '../../../../packages/runtime/src/network/http2/core/connection.js'
+import { HeaderDecoder } from '../../../../packages/runtime/src/network/http2/core/hpack.js'
 import { EtcdError } from '../../../../packages/etcd-api/src/errors.js'
 import { errorBlock, OK_TRAILERS, RESPONSE_HEADERS } from '../../../../packages/etcd-api/src/grpc/status.js'
 import { ACK, block, bytes, CONTINUATION, DATA, dataBytesIn, END_HEADERS, END_STREAM, errorsIn } from './peer.js'

@@ -1,0 +1,115 @@
+// One HTTP request to a server's port, over a connection of the caller's choice.
+import { request } from 'node:http'
+import { connect as connectPlain } from 'node:net'
+import { constants } from 'node:os'
+import { readBody } from './body.js'
+import { parseHostPort, whenAborted } from '@coppice/protocol'
+import type { IncomingMessage, Socket } from '../../process/node-types.js'
+import { lookup } from '../dns/lookup.js'
+import { endpointOf } from '../dns/own-addresses.js'
+import { clearTimeout, setTimeout } from '../../process/time/timers.js'
+
+/**
+ * Opens a socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error.
+ * Those that links use let `signal` limit a TLS handshake in place of the usual timeout.
+ * @internal
+ */
+export type Connect = (address: string, signal?: AbortSignal) => Promise<Socket>
+
+/** @internal The body and headers of a request. */
+export interface HttpQuestion {
+  /** A body that is sent as JSON in a POST request. */
+  readonly question?: object | undefined
+  /** A body that is sent unchanged in a POST request, instead of `question`. */
+  readonly bytes?: Uint8Array | undefined
+  readonly headers?: Readonly<Record<string, string>> | undefined
+}
+/** @internal The status and body of a response. */
+export interface HttpAnswer {
+  readonly status: number
+  readonly body: string
+}
+
+/** Without this limit, an address that drops packets would keep the process alive for minutes, in ms. */
+const CONNECT_MS = 5_000
+
+/** @internal A connection without TLS. */
+export const plainConnect: Connect = (address) => {
+  const at = endpointOf(address)
+  if (at === undefined) return Promise.reject(new Error(`'${address}' is not a valid address; use host:port`))
+  return new Promise((resolve, reject) => {
+    const socket = connectPlain({ ...at, lookup })
+    const timer = setTimeout(
+      () => socket.destroy(new Error(`${address} did not accept a connection in time`)),
+      CONNECT_MS,
+    )
+    socket.once('close', () => clearTimeout(timer))
+    socket.once('error', reject)
+    socket.once('connect', () => {
+      clearTimeout(timer)
+      // Ignore socket errors for now, because the caller adds its own error handler only after this promise has
+      // resolved.
+      socket.off('error', reject).on('error', () => undefined)
+      resolve(socket)
+    })
+  })
+}
+
+/** @internal Sends a request and reads the response. Rejects if the response is not complete within the timeout. */
+export async function askHttp(
+  address: string,
+  path: string,
+  connect: Connect,
+  { withinMs, ...asked }: HttpQuestion & { readonly withinMs: number },
+): Promise<HttpAnswer> {
+  const timeout = AbortSignal.timeout(withinMs)
+  try {
+    const response = await openHttp(address, path, connect, timeout, asked)
+    return { status: response.statusCode ?? 0, body: await textOf(response) }
+  } catch (cause) {
+    if (!timeout.aborted) throw cause
+    // Node reports an aborted request, which callers would take for an interruption by the user.
+    const error = new Error(`the request timed out after ${withinMs / 1000} s`, { cause })
+    throw Object.assign(error, { code: 'ETIMEDOUT', errno: -constants.errno.ETIMEDOUT })
+  }
+}
+
+/** @internal Like `askHttp`, but returns the response as a stream of any length. `signal` aborts it. */
+export async function openHttp(
+  address: string,
+  path: string,
+  connect: Connect,
+  signal: AbortSignal,
+  { question, bytes, headers }: HttpQuestion = {},
+): Promise<IncomingMessage> {
+  const socket = await inTime(connect(address), signal)
+  const body = question === undefined ? bytes : JSON.stringify(question)
+  const type = question === undefined ? 'application/octet-stream' : 'application/json'
+  const all = {
+    // Send `localhost` as the Host header instead of the real host name, because the server rejects host names that it
+    // does not know.
+    host: `localhost:${parseHostPort(address)!.port}`,
+    ...headers,
+    ...(body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) }),
+  }
+  const method = body === undefined ? 'GET' : 'POST'
+  return new Promise((resolve, reject) => {
+    request({ createConnection: () => socket, path, method, headers: all, signal }, resolve)
+      .once('error', reject)
+      .end(body)
+  })
+}
+
+function inTime(made: Promise<Socket>, signal: AbortSignal): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => reject(signal.reason as Error)
+    const stop = whenAborted(signal, giveUp)
+    if (signal.aborted) giveUp()
+    made.then((socket) => (signal.aborted ? void socket.destroy() : resolve(socket)), reject).finally(stop)
+  })
+}
+
+/** @internal Reads the whole body of a response. */
+export async function textOf(response: IncomingMessage): Promise<string> {
+  return (await readBody(response, Infinity))!
+}
