@@ -1,7 +1,8 @@
 // Runs one random seed or scenario of the simulator inside a test.
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runSeed, type Plan, type Scenario } from '@coppice/sim'
+import { runSeed, type Plan } from '@coppice/sim'
 import { expect } from 'vitest'
+import type { Scenario } from './kit/scenario.js'
 
 const ports = { bytes: nodeBytes, text: nodeText }
 

@@ -1,7 +1,9 @@
 // An intact majority serves without an operator, and writes that a group lacks are kept and reported.
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { allSequences, NAMED_SEQUENCES, runSequence } from '@coppice/sim'
 import { expect, test } from 'vitest'
+import { allSequences } from './majority/generate.js'
+import { NAMED_SEQUENCES } from './majority/named.js'
+import { runSequence } from './majority/run-sequence.js'
 import { runCleanSequences } from './majority-tests.js'
 
 const ports = { bytes: nodeBytes, text: nodeText }

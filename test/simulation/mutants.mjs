@@ -105,7 +105,9 @@ async function createBundler(dir) {
   let bundles = 0
   let previous = Promise.resolve()
   const setup = ({ onLoad }) =>
-    onLoad({ filter: /@coppice/ }, ({ path }) => (edited.has(path) ? { contents: edited.get(path) } : undefined))
+    onLoad({ filter: /@coppice|majority/ }, ({ path }) =>
+      edited.has(path) ? { contents: edited.get(path), loader: 'default' } : undefined,
+    )
   const esbuild = await context({
     entryPoints: [join(dir, 'play.mjs')],
     write: false,
@@ -144,8 +146,8 @@ async function copyPackages(dir) {
     if (name.startsWith('.') || name === '@coppice') continue
     await symlink(join(ROOT, 'node_modules', name), join(dir, 'node_modules', name))
   }
-  for (const name of ['mutants', 'scenarios'])
-    await cp(new URL(name, import.meta.url), join(dir, name), { recursive: true })
+  // Edits name their files relative to packages/, so the tests lie beside the copied packages.
+  await cp(new URL('.', import.meta.url), join(scope, '../test/simulation'), { recursive: true })
   await writeFile(join(dir, 'play.mjs'), PLAY)
 }
 
@@ -155,9 +157,11 @@ async function copyPackages(dir) {
  */
 const PLAY = `
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runSeed, runSequence, NAMED_SEQUENCES } from '@coppice/sim'
-import { MUTANTS } from './mutants/index.ts'
-import { MUTANT_SCENARIOS } from './scenarios/index.ts'
+import { runSeed } from '@coppice/sim'
+import { NAMED_SEQUENCES } from 'test/simulation/majority/named.ts'
+import { runSequence } from 'test/simulation/majority/run-sequence.ts'
+import { MUTANTS } from 'test/simulation/mutants/index.ts'
+import { MUTANT_SCENARIOS } from 'test/simulation/scenarios/index.ts'
 const { list, scenario: name, first = 1, seeds } = JSON.parse(process.argv[2])
 if (list) {
   console.log(JSON.stringify(MUTANTS))

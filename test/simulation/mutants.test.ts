@@ -1,7 +1,7 @@
 // The list of mutants is complete and current, and the simulator catches those of the central safety rules.
 import { readFileSync } from 'node:fs'
-import { NAMED_SEQUENCES } from '@coppice/sim'
 import { expect, test } from 'vitest'
+import { NAMED_SEQUENCES } from './majority/named.js'
 import { CENTRAL_MUTANTS, testMutants, testScenariosOf } from './mutant-tests.js'
 import { MUTANTS } from './mutants/index.js'
 import { MUTANT_SCENARIOS } from './scenarios/index.js'

@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs'
 import { OLDEST_PROTOCOL, PREVIOUS, previousReads } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import { SCENARIOS } from '@coppice/sim'
 import { machineVersionsOf, planOf, Prng, VERSIONS } from '@coppice/sim/internal/kit'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
+import { SCENARIOS } from './directed/index.js'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
 import { VERSION_SCENARIOS } from './scenarios/versions.js'
 

@@ -1,8 +1,10 @@
 // Seeds that have found a fault, and the scenarios that were made from such seeds or stand for a feature. Any change to the
 // code can lead a seed elsewhere, so each checks that its situation still occurs. If it does not, find another seed for
 // that situation, or direct it in a scenario.
-import { randomSickness, SCENARIOS, type Scenario } from '@coppice/sim'
 import { expect, test } from 'vitest'
+import { SCENARIOS } from './directed/index.js'
+import { randomSickness } from './directed/sickness.js'
+import type { Scenario } from './kit/scenario.js'
 import { runCleanScenario } from './clean-run.js'
 import { MUTANT_SCENARIOS } from './scenarios/index.js'
 import { OLD_ROLLBACK_SCENARIOS } from './scenarios/old-rollbacks.js'

@@ -1,6 +1,6 @@
 // Standbys that an operator has asked for keep their rules (PROTOCOL 2.9).
-import { SCENARIOS } from '@coppice/sim'
 import { test } from 'vitest'
+import { SCENARIOS } from './directed/index.js'
 import { runCleanScenario } from './clean-run.js'
 import { MUTANTS } from './mutants/index.js'
 import { MUTANT_SCENARIOS } from './scenarios/index.js'

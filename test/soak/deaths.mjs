@@ -10,8 +10,12 @@ import { writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { isMainThread, parentPort, Worker } from 'node:worker_threads'
 import { nodeBytes, nodeText } from '../../packages/runtime/dist/index.js'
-import { ARROWS, DEATHS, DISTURBANCES, runSeed } from '../../packages/sim/dist/index.js'
+import { runSeed } from '../../packages/sim/dist/index.js'
+import { importTypeScript } from '../kit/typescript.mjs'
 
+const { ARROWS, DEATHS, DISTURBANCES } = await importTypeScript(
+  new URL('../simulation/deaths/index.ts', import.meta.url),
+)
 const ports = { bytes: nodeBytes, text: nodeText }
 const SCENARIOS = [...DEATHS, ...DISTURBANCES]
 /** Each moment of a cell uses its own seeds, so that the cell covers as many clusters as possible. */

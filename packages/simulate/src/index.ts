@@ -1,9 +1,8 @@
 // @coppice/simulate: tests a user-defined machine under crashes, partitions, pauses and upgrades, in simulated time.
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import type { MachineToSimulate, Simulated, SimulateOptions } from '@coppice/sim'
-import { simulateWith } from '@coppice/sim/internal/engine'
+import { simulateWith, type MachineToSimulate, type Simulated, type SimulateOptions } from '@coppice/sim'
 
-export { FAULTS, SimulationError } from '@coppice/sim/internal/engine'
+export { FAULTS, SimulationError } from '@coppice/sim'
 export type { ClientContext, Fault, MachineToSimulate, Simulated, SimulateOptions } from '@coppice/sim'
 
 /**

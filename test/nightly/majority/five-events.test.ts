@@ -1,5 +1,5 @@
 // A rotating share of the sequences of five events on three hosts.
-import { allSequences } from '@coppice/sim'
+import { allSequences } from '../../simulation/majority/generate.js'
 import { rotatingShare } from '../../kit/index.mjs'
 import { testSequences } from '../../simulation/majority-tests.js'
 

@@ -1,5 +1,5 @@
 // Every sequence of four events on three hosts.
-import { allSequences } from '@coppice/sim'
+import { allSequences } from '../../simulation/majority/generate.js'
 import { testSequences } from '../../simulation/majority-tests.js'
 
 testSequences(allSequences(4))

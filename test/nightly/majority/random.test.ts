@@ -1,7 +1,6 @@
 // Longer sequences with up to five hosts, spares, several groups and evictions. Every night tries new ones.
-import { randomSequence } from '@coppice/sim'
-import { randomLosses } from '../../../packages/sim/dist/majority/generate.js'
 import { test } from 'vitest'
+import { randomLosses, randomSequence } from '../../simulation/majority/generate.js'
 import { firstNewSeed, rounds } from '../../kit/index.mjs'
 import { runCleanSequences } from '../../simulation/majority-tests.js'
 

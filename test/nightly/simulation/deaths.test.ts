@@ -1,8 +1,9 @@
 // Whichever host fails at whichever message of a reconfiguration, the group recovers and no invariant breaks. `node
 // test/soak/deaths.mjs` runs the whole table. Here each host fails once at each message, at a moment and in a way that
 // vary, and each message is lost once and delayed once.
-import { DEATHS, DISTURBANCES, type Death } from '@coppice/sim'
 import { describe, test } from 'vitest'
+import { DEATHS, type Death } from '../../simulation/deaths/deaths.js'
+import { DISTURBANCES } from '../../simulation/deaths/disturbances.js'
 import { runCleanScenario } from '../../simulation/clean-run.js'
 
 /** One death of each cell. Moments and falls go round, so that each of them meets each arrow. */

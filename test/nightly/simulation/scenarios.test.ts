@@ -1,7 +1,7 @@
 // Every directed scenario of the simulator, with seeds that differ in delays: no invariant
 // breaks, and the cluster is back at three members that answer.
-import { SCENARIOS } from '@coppice/sim'
 import { describe, expect, test } from 'vitest'
+import { SCENARIOS } from '../../simulation/directed/index.js'
 import { rounds } from '../../kit/index.mjs'
 import { runCleanScenario } from '../../simulation/clean-run.js'
 

@@ -1,6 +1,6 @@
 // Random seeds of the simulator in which servers are sick rather than dead (PROTOCOL 2.8).
-import { randomSickness } from '@coppice/sim'
 import { test } from 'vitest'
+import { randomSickness } from '../../simulation/directed/sickness.js'
 import { rounds } from '../../kit/index.mjs'
 import { runCleanScenario } from '../../simulation/clean-run.js'
 

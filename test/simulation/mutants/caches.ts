@@ -1,5 +1,5 @@
 // Mutants of the client cache (PROTOCOL 9).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const CACHE_MUTANTS: readonly Mutant[] = [
   {

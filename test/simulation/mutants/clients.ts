@@ -1,6 +1,6 @@
 // Mutants of the KV store's clients: what a connection releases when it is closed, and how updates of one key are
 // ordered.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {

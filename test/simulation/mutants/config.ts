@@ -1,5 +1,5 @@
 // Mutants of the config service (PROTOCOL 1–3).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 

@@ -1,5 +1,5 @@
 // Mutants of the rules for moved and copied stores (PROTOCOL M1 to M8, P5).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const COPY_MUTANTS: readonly Mutant[] = [
   {

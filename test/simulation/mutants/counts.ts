@@ -1,5 +1,5 @@
 // Mutants of increments, of writes that keep or set a ttl, and of `transact`.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const SCENARIO = 'numbers-are-added-to'
 

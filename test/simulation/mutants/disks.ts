@@ -1,5 +1,5 @@
 // Mutants of a group's automatic handling of full and slow disks.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const DISK_MUTANTS: readonly Mutant[] = [
   {

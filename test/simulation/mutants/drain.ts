@@ -1,5 +1,5 @@
 // Mutants of planned changes (PROTOCOL 2.2).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const CORE = 'replica/dist/core'
 

@@ -1,5 +1,5 @@
 // Mutants of the etcd operations.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 function mutant(name: string, file: string, find: string, replace: string): Mutant {
   const edits = [{ file: `vkv/dist/core/${file}.js`, find, replace }]

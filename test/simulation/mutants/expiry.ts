@@ -1,5 +1,5 @@
 // Mutants of expiry by the log's time (PROTOCOL 6, expiry by log position; the sessions and idempotency keys of vKV).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const ENDING_MUTANTS: readonly Mutant[] = [
   {

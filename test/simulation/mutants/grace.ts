@@ -1,5 +1,5 @@
 // Mutants of the rule for expiry (PROTOCOL 6, rules G1 to G3).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const GRACE = 'vkv/dist/core/store/grace.js'
 const TIMES = 'vkv/dist/core/store/trouble-times.js'

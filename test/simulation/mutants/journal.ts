@@ -1,5 +1,5 @@
 // Mutants of the journal: when it is durable, where it continues after a restart, and how it reaches a new member.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const CRASHES = 'journal-is-torn-by-crashes'
 const TRANSFER = 'journal-arrives-with-a-snapshot'

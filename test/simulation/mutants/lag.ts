@@ -1,5 +1,5 @@
 // Mutants of the lag rule and of its allowances for load (PROTOCOL 2.8, S4 and S7).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 

@@ -1,5 +1,5 @@
 // Mutants of learning (PROTOCOL 2.2).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const LEARN_MUTANTS: readonly Mutant[] = [
   {

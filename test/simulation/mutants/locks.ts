@@ -1,5 +1,5 @@
 // Mutants of locks (PROTOCOL 9).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const HOLD = 'vkv/dist/client/calls/hold.js'
 const HELD_LOCK = 'vkv/dist/client/locks/held-lock.js'

@@ -1,5 +1,5 @@
 // Mutants of the rules by which a majority serves, and writes that it lacks are kept (PROTOCOL 2, M2, M6, M4, M9, M10, P9).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
@@ -213,7 +213,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: 'M4',
     edits: [
       {
-        file: 'sim/dist/majority/supervised-host.js',
+        file: '../test/simulation/majority/supervised-host.ts',
         find: 'withConfirmed(residences.confirmed, learned)',
         replace: 'residences.confirmed',
       },

@@ -1,5 +1,5 @@
 // Mutants of merges in the store.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const SCENARIO = 'copies-merge'
 

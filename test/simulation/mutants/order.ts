@@ -1,5 +1,5 @@
 // Mutants of the rules that keep streams and writes in order (O1 to O4).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const STREAMS = 'protocol/dist/codec/streams.js'
 const BARRIER = 'replica/dist/core/parts/writes/write-order.js'

@@ -1,5 +1,5 @@
 // Mutants of the handling of overload (PROTOCOL 5 R9). They violate only the progress invariants.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const INBOX = 'replica/dist/core/parts/inbox/inbox.js'
 const WINDOW = 'replica/dist/core/parts/inbox/write-window.js'

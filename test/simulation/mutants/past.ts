@@ -1,5 +1,5 @@
 // Mutants of the KV store's history of earlier versions.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const SCENARIO = 'past-is-read'
 

@@ -1,5 +1,5 @@
 // Mutants of the rules that keep the pause after a server's exit short, and copies out of the way of commits.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const PACE = 'replica/dist/core/parts/transfer/copy-pace.js'
 const BULK = 'replica/dist/core/services/bulk-pace.js'

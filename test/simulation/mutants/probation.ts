@@ -1,5 +1,5 @@
 // Mutants of probation (PROTOCOL 2.8, S5).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 

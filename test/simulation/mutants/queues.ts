@@ -1,5 +1,5 @@
 // Mutants of the queues, in the store and in the worker.
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const JOBS = 'vkv/dist/core/store/queues/jobs.js'
 const WORKERS = 'vkv/dist/core/store/queues/workers.js'

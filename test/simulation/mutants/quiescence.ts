@@ -1,5 +1,5 @@
 // Mutants of quiescent groups (PROTOCOL 2).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const GROUP = 'configsvc/dist/core/group'
 const REPORT = 'replica/dist/core/parts/health/report.js'

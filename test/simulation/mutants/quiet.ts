@@ -1,5 +1,5 @@
 // Mutants of the rules for clients with one connection (PROTOCOL 6, rules K2 and K3).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const POLICY = 'clerk/dist/client/routing/connection.js'
 const FORWARDER = 'replica/dist/core/parts/quiet-clerks/forwarder.js'

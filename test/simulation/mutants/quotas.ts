@@ -1,5 +1,5 @@
 // Mutants of the quotas of prefixes.
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const ADMISSION = 'replica/dist/core/parts/writes/operations.js'
 const ofQuotas = (name: string, file: string, find: string, replace: string): Mutant =>

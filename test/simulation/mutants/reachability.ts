@@ -1,5 +1,5 @@
 // Mutants of the rule that the primary can be dialed (PROTOCOL 2.8, S8).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 const SCENARIO = 'peers-cannot-dial-the-primary'

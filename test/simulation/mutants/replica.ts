@@ -1,5 +1,5 @@
 // Mutants of the replica core and the clerk (PROTOCOL 2.7, 4, 5, 6).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const CORE = 'replica/dist/core'
 

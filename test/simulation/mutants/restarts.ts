@@ -1,5 +1,5 @@
 // Mutants of the snapshots that keep a restart short (PROTOCOL 7).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 function mutant(name: string, scenario: string, file: string, find: string, replace: string): Mutant {
   return {

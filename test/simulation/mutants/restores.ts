@@ -1,5 +1,5 @@
 // Mutants of restores and recoveries (PROTOCOL P7, P8).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const RESTORE_MUTANTS: readonly Mutant[] = [
   {

@@ -1,5 +1,5 @@
 // Mutants of the rules by which a write costs one round trip, and few messages (PROTOCOL R12, C1, C3).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const WRITES = 'replica/dist/core/parts/writes'
 const PACING = `${WRITES}/pacing.js`

@@ -1,5 +1,5 @@
 // Mutants of the rules that keep read leases from prolonging a failover (PROTOCOL 3).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 

@@ -1,5 +1,5 @@
 // Mutants of the slicing of long work.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 function mutant(name: string, file: string, find: string, replace: string, scenario: string): Mutant {
   return { name, rule: 'R10', edits: [{ file: `replica/dist/core/${file}.js`, find, replace }], scenario, seeds: 1 }

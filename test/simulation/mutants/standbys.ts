@@ -1,5 +1,5 @@
 // Mutants of preferred members, and of the standbys that an operator has asked for (PROTOCOL P9, 2.9).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const GROUP = 'configsvc/dist/core/group'
 const PARTS = 'replica/dist/core/parts'

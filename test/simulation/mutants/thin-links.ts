@@ -1,5 +1,5 @@
 // Mutants of the rules that let records and copies cross thin links (PROTOCOL R6).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 

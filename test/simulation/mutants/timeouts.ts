@@ -1,5 +1,5 @@
 // Mutants of the timeouts, and of the rules that keep a failover prompt (PROTOCOL 2.8, S1 to S3, S6 and P5).
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const CORE = 'configsvc/dist/core'
 

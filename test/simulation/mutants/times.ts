@@ -1,5 +1,5 @@
 // Mutants of the log's time while there is no primary (PROTOCOL 6), and of true time (PROTOCOL 3).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 export const TIME_MUTANTS: readonly Mutant[] = [
   {

@@ -1,5 +1,5 @@
 // Mutants of access tokens (PROTOCOL 10), in which a server keeps serving a revoked token.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const CORE = 'replica/dist/core'
 const CUT_OFF = 'token-is-revoked-behind-those-cut-off'

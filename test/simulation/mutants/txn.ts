@@ -1,5 +1,5 @@
 // Mutants of the atomicity of transactions (PROTOCOL 6, 9).
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const FILE = 'vkv/dist/core/native/apply-txn.js'
 const WRITE = 'return writeKeys(txn.stepsOf(branch, new StepCursor()), index, b, store, changes);'

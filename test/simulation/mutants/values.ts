@@ -1,5 +1,5 @@
 // Mutants of the value files: when values are durable, that they are verified, and which of them are kept.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const STORE = 'journal/values/value-store'
 const REPAIR = 'values-are-repaired'

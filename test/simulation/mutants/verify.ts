@@ -1,6 +1,6 @@
 // A mutant that computes a member's state hash at the wrong log index (I9). Operators compare these hashes between
 // members. Separate tests of the tables check that the hash is correct under concurrent changes.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 const SCENARIO = 'verified-while-written'
 

@@ -1,5 +1,5 @@
 // Mutants of a change of the group's version.
-import { mutant, type Mutant } from '@coppice/sim/internal/kit'
+import { mutant, type Mutant } from './mutant.js'
 
 const SCENARIO = 'rolling-upgrade'
 

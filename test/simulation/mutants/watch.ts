@@ -1,5 +1,5 @@
 // Mutants of watches: which changes are sent, what a checkpoint carries, and how a watcher resumes.
-import type { Mutant } from '@coppice/sim/internal/kit'
+import type { Mutant } from './mutant.js'
 
 /** Each mutant disables one rule of watches. */
 export const WATCH_MUTANTS: readonly Mutant[] = [

@@ -1,6 +1,8 @@
 // Directed scenarios about the client cache (PROTOCOL 9). An answer from the cache must equal what a read would return.
 import { type Cache, Db } from '@coppice/vkv/core'
-import { check, type Scenario, type Script, type Scripted, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, type Scripted, scripted } from '../kit/script.js'
 
 const KEY = 'q'
 const LEASE_MS = 500

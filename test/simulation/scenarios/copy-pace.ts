@@ -1,5 +1,8 @@
 // Directed scenarios in which a spare copies a long log while the group is in use (PROTOCOL 5 R11).
-import { check, type Scenario, type Script, steady, SteadyWriter, untilDone } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import type { Script } from '../kit/script.js'
+import { steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
 
 const MiB = 1024 * 1024
 const LOG_BYTES = 12 * MiB

@@ -1,5 +1,7 @@
 // A directed scenario in which several processes increment numbers while members restart.
-import { check, type Scenario, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { scripted } from '../kit/script.js'
 
 export const COUNT_SCENARIOS: readonly Scenario[] = [
   scripted(

@@ -1,7 +1,9 @@
 // Directed scenarios about full and slow disks, which the group must detect and handle automatically.
 import { CoppiceError, FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
-import { check, FREE_BYTES, type Scenario, scripted } from '@coppice/sim/internal/kit'
+import { check, FREE_BYTES } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { scripted } from '../kit/script.js'
 
 function codeOf(error: unknown): string {
   if (error instanceof CoppiceError) return error.code

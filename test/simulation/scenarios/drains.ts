@@ -1,7 +1,9 @@
 // Directed scenarios about the drain of a planned change (PROTOCOL 2): what a drained primary must not do, and what
 // ends a drain.
 import type { Message } from '@coppice/protocol'
-import { check, type Scenario, scripted, type Scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { scripted, type Scripted } from '../kit/script.js'
 
 /** Writes continuously, several puts at a time, until it is stopped. Every put must succeed. */
 function writeOn(client: Scripted): () => Promise<void> {

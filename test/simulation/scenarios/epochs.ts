@@ -1,14 +1,9 @@
 // Directed scenarios about the state with which an epoch starts (PROTOCOL 2.1, 2.3, 2.4, 5 D). They cover what an ENTER
 // message may change, which replica may be the source of the state, and up to where two logs agree.
 import { NEW_GROUP_PARAMS, type Message } from '@coppice/protocol'
-import {
-  ReplicaDisk,
-  type ReplicaHost,
-  ReplicaStore,
-  type Scenario,
-  type Script,
-  scripted,
-} from '@coppice/sim/internal/kit'
+import { ReplicaDisk, type ReplicaHost, ReplicaStore } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 
 /**
  * Saves the disk and returns a function that restores it, like a host restored from an old image. The oracle then no

@@ -1,5 +1,7 @@
 // Scenarios in which disks are rolled back while the one with the newest writes is away (PROTOCOL 2, M6, M9, M10).
-import type { Copies, ReplicaHost, Scenario, Script } from '@coppice/sim/internal/kit'
+import type { Copies, ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import type { Script } from '../kit/script.js'
 import { DECIDED_MS, expect, withCopies, type Three } from './copies.js'
 
 /**

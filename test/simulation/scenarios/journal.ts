@@ -1,7 +1,9 @@
 // Directed scenarios about the journal: crashes while it is being written, transfers, and a damaged disk.
 import { Db } from '@coppice/vkv/core'
 import { purgeHistory } from '@coppice/vkv/internal'
-import { check, refusalOf, type ReplicaHost, type Scenario, type Script, scripted } from '@coppice/sim/internal/kit'
+import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { refusalOf, type Script, scripted } from '../kit/script.js'
 
 /** Blocks hold about 40 puts, nearly all are on the disk, and none is dropped. */
 const PLAN = { changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 20_000 }

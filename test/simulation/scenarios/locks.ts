@@ -10,7 +10,9 @@ import {
   encodeRelease,
   END_REVOKED,
 } from '@coppice/vkv/internal'
-import { check, type Scenario, type Script, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 
 const LOCK = 'told'
 /** A waiter must hold the lock within this many ms of the lock becoming free. The time allows for a few round trips. */

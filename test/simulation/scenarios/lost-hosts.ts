@@ -1,6 +1,8 @@
 // Scenarios in which an operator removes lost replicas from the register (PROTOCOL 1 P7).
 import type { AdminResult, NodeId } from '@coppice/protocol'
-import { check, type Scenario, type Script, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 
 /**
  * Repeats the request to unregister the replicas, as `coppice host remove` does, until the config service no longer

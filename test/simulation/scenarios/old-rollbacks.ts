@@ -1,6 +1,8 @@
 // A scenario in which a group cannot do without a rolled-back member, while a spare runs the previous release (M8).
 import { OLDEST_PROTOCOL } from '@coppice/protocol'
-import type { Copies, ReplicaHost, Scenario, Script } from '@coppice/sim/internal/kit'
+import type { Copies, ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import type { Script } from '../kit/script.js'
 import { DECIDED_MS, expect, withCopies, type Three } from './copies.js'
 import { restart } from './versions.js'
 

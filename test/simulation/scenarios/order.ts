@@ -2,17 +2,9 @@
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
 import { Db, encodeCondPut, type Kv } from '@coppice/vkv/core'
 import { FLAG_PATTERN, MAX_PARSED_BYTES } from '@coppice/vkv/internal'
-import {
-  type Begun,
-  check,
-  checkOrder,
-  outcomeOf,
-  QUIET,
-  type Scenario,
-  type Script,
-  type Scripted,
-  scripted,
-} from '@coppice/sim/internal/kit'
+import { type Begun, check, checkOrder, outcomeOf } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { QUIET, type Script, type Scripted, scripted } from '../kit/script.js'
 
 const FRAMED = { fragmentBytes: 200 }
 /** A value whose fragments fill the connection's send window several times. */

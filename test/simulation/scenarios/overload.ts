@@ -2,21 +2,11 @@
 // invariants.
 import { Db, decodeWriteReply, encodePut } from '@coppice/vkv/core'
 import { encodeRenew } from '@coppice/vkv/internal'
-import {
-  check,
-  checkGoodput,
-  checkLatency,
-  checkNoFailover,
-  checkStillHeld,
-  outcomeOf,
-  repeat,
-  type Scenario,
-  type Script,
-  type Scripted,
-  steady,
-  SteadyWriter,
-  untilDone,
-} from '@coppice/sim/internal/kit'
+import { check, outcomeOf } from '@coppice/sim/internal/kit'
+import { checkGoodput, checkLatency, checkNoFailover, checkStillHeld } from '../kit/progress.js'
+import type { Scenario } from '../kit/scenario.js'
+import type { Script, Scripted } from '../kit/script.js'
+import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
 
 const TIMEOUT_MS = 5_000
 /** With this speed, a put takes about a millisecond. */

@@ -1,5 +1,7 @@
 // Directed scenarios in which workers run jobs while members fail, and restart from snapshots.
-import { check, type Scenario, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { scripted } from '../kit/script.js'
 
 const scenario = (name: string, valueFiles: boolean): Scenario =>
   scripted(

@@ -1,18 +1,11 @@
 // Directed scenarios about an idle group that becomes quiescent, while another group proves the liveness of its servers
 // (PROTOCOL 2).
 import type { NodeId } from '@coppice/protocol'
-import {
-  check,
-  FREE_BYTES,
-  repeat,
-  type Scenario,
-  type Script,
-  scripted,
-  steady,
-  SteadyWriter,
-  toggleAffinity,
-  untilDone,
-} from '@coppice/sim/internal/kit'
+import { check, FREE_BYTES } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
+import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import { toggleAffinity } from './paxos.js'
 
 /**
  * The most messages that a quiescent cluster may send in two seconds. For comparison, a cluster that renews its leases

@@ -1,5 +1,7 @@
 // A directed scenario in which processes fill their quotas while members restart from snapshots.
-import { check, type Scenario, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { scripted } from '../kit/script.js'
 
 export const QUOTA_SCENARIOS: readonly Scenario[] = [
   scripted(

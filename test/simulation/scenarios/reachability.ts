@@ -1,7 +1,9 @@
 // Scenarios in which a member can dial out, but cannot be dialed (PROTOCOL 2.8, S8). The script reports the failed dials,
 // as the replicas' shells do.
 import { DEFAULT_GROUP, DIAL_AGAIN_MS, type NodeId } from '@coppice/protocol'
-import { check, type ReplicaHost, type Scenario, type Script, scripted } from '@coppice/sim/internal/kit'
+import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 
 async function failToDial(s: Script, witnesses: readonly ReplicaHost[], id: NodeId, rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) {

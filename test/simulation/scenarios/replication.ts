@@ -1,6 +1,7 @@
 // Directed scenarios about the log of one epoch: durability, acknowledgements, duplicates, and a single proposing
 // incarnation (PROTOCOL 2.7, 5, 6).
-import { type Scenario, type Script, scripted, type Scripted } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted, type Scripted } from '../kit/script.js'
 
 /** Writes continuously, several puts at a time, until it is stopped. */
 function writeOn(s: Script, client: Scripted): () => void {

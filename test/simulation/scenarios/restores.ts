@@ -1,16 +1,10 @@
 // Directed scenarios about restores, and about what `coppice recover` reports of the completeness of a survivor's log
 // (PROTOCOL P7, P8).
 import { INDEXES_OF_A_LIFE } from '@coppice/protocol'
-import {
-  check,
-  type Cluster,
-  restoreInto,
-  scenario,
-  type Scenario,
-  scripted,
-  stateIn,
-  when,
-} from '@coppice/sim/internal/kit'
+import { check, type Cluster } from '@coppice/sim/internal/kit'
+import { restoreInto, stateIn } from '../kit/rebuild.js'
+import { scenario, type Scenario, when } from '../kit/scenario.js'
+import { scripted } from '../kit/script.js'
 
 const RESTORED_AT = INDEXES_OF_A_LIFE + 77
 

@@ -2,14 +2,9 @@
 import { AdminClient } from '@coppice/clerk/core'
 import { DEFAULT_GROUP, type ScrubReport } from '@coppice/protocol'
 import type { NamedValue } from '@coppice/replica'
-import {
-  check,
-  damagedValuesOf,
-  type ReplicaHost,
-  type Scenario,
-  type Script,
-  scripted,
-} from '@coppice/sim/internal/kit'
+import { check, damagedValuesOf, type ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 
 const PLAN = {
   valueFiles: true,

@@ -1,7 +1,9 @@
 // Directed scenarios for long work (PROTOCOL 5 R10): one entry removes so many keys that it takes seconds.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
-import { check, type Scenario, type Script, type Scripted, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, type Scripted, scripted } from '../kit/script.js'
 
 const KEYS = 400
 const LEASE = 7n

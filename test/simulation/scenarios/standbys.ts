@@ -1,15 +1,10 @@
 // Scenarios about preferred members and the standbys that an operator has asked for (PROTOCOL P9, 2.9).
-import {
-  check,
-  type Plan,
-  readStale,
-  type ReplicaHost,
-  type Scenario,
-  type Script,
-  scripted,
-} from '@coppice/sim/internal/kit'
+import { check, type Plan, type ReplicaHost } from '@coppice/sim/internal/kit'
 import { Db } from '@coppice/vkv/core'
 import { purgeHistory } from '@coppice/vkv/internal'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
+import { readStale } from '../kit/stale-readers.js'
 
 const SHORT_LOG: Partial<Plan> = { snapshotEveryBytes: 2_000, minLogBytesKept: 500 }
 

@@ -1,5 +1,7 @@
 // A scenario in which a sick member is replaced while one of the spares has a thin link (PROTOCOL 2.8).
-import { check, checkOnlySickRemoved, repeat, SteadyWriter, untilDone } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import { checkOnlySickRemoved } from '../kit/progress.js'
+import { repeat, SteadyWriter, untilDone } from '../kit/slow-kit.js'
 
 const VALUE_BYTES = 400
 

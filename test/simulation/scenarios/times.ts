@@ -2,7 +2,9 @@
 // as measured by the clocks that kept running. The log's time must never run ahead of real time. The true time that
 // servers report (PROTOCOL 3) must never go backwards.
 import { Db } from '@coppice/vkv/core'
-import { check, type ReplicaHost, type Scenario, type Script, scripted } from '@coppice/sim/internal/kit'
+import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 
 const SECOND = 1_000
 const HOUR = 3_600 * SECOND

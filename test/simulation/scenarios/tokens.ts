@@ -11,7 +11,9 @@ import {
   encodeCacheOpen,
   KEEP_DONE,
 } from '@coppice/vkv/internal'
-import { askOnce, check, opsOf, type Scenario, type Script, scripted, type TokenOwner } from '@coppice/sim/internal/kit'
+import { askOnce, check, opsOf, type TokenOwner } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 
 /** After a revocation, every holder tries its token at every server for this many ms. */
 const TRIED_MS = 700

@@ -1,7 +1,9 @@
 // Directed scenarios about entries that need a value which is cold, damaged or lost (V3).
 import { encodeCondPut, encodeDelete, encodeGet, encodeOnce } from '@coppice/vkv/core'
 import { encodeTxn, EXISTS, STEP_DELETE, STEP_GET } from '@coppice/vkv/internal'
-import { check, type ReplicaHost, type Scenario, type Script, type Scripted, scripted } from '@coppice/sim/internal/kit'
+import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, type Scripted, scripted } from '../kit/script.js'
 
 const PLAN = {
   valueFiles: true,

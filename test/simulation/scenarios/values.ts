@@ -1,14 +1,9 @@
 // Directed scenarios about the value files: crashes, transfers, conversion, and disks that are damaged, full or slow.
 import { FREE_DISK_WATERMARK_BYTES, MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
-import {
-  check,
-  damagedValuesOf,
-  type ReplicaHost,
-  type Scenario,
-  type Script,
-  scripted,
-} from '@coppice/sim/internal/kit'
+import { check, damagedValuesOf, type ReplicaHost } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, scripted } from '../kit/script.js'
 import { JOURNAL_SCENARIOS } from './journal.js'
 import { VALUE_LOAD_SCENARIOS } from './value-loads.js'
 import { SCRUB_SCENARIOS } from './scrub.js'

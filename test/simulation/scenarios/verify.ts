@@ -1,6 +1,7 @@
 // A directed scenario about comparing states. Records arrive late and out of order, and clients write continuously
 // while an operator compares.
-import { type Scenario, scripted } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { scripted } from '../kit/script.js'
 
 export const VERIFY_SCENARIOS: readonly Scenario[] = [
   scripted(

@@ -2,7 +2,9 @@
 // another member.
 import { CompactedError } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
-import { check, type Scenario, type Script, type Scripted, scripted } from '@coppice/sim/internal/kit'
+import { check } from '@coppice/sim/internal/kit'
+import type { Scenario } from '../kit/scenario.js'
+import { type Script, type Scripted, scripted } from '../kit/script.js'
 
 /** Writes `count` bursts of several keys. */
 async function bursts(s: Script, client: Scripted, count: number): Promise<void> {

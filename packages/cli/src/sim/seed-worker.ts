@@ -1,7 +1,7 @@
 // One thread of `coppice sim`: runs its share of the seeds.
 import { parentPort, workerData } from 'node:worker_threads'
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runSeed } from '@coppice/sim/internal/engine'
+import { runSeed } from '@coppice/sim'
 import type { WorkerTask } from './run-seeds.js'
 
 const { first, end, stride, forMs } = workerData as WorkerTask

@@ -26,7 +26,7 @@ has passed (1). A history that cannot be read is a usage error (2) that names th
     .action(async (file: string, _flags, command: Command) => {
       const settings = settingsFor(command)
       const text = readText(file)
-      const { checkHistory, HistoryError, parseHistory } = await import('@coppice/sim/internal/engine')
+      const { checkHistory, HistoryError, parseHistory } = await import('@coppice/sim')
       let operations
       try {
         operations = parseHistory(text)

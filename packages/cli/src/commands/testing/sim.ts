@@ -58,7 +58,7 @@ Examples:
 
 async function replay(seed: number, json: boolean): Promise<number> {
   const { nodeBytes, nodeText } = await import('@coppice/runtime')
-  const { runSeed } = await import('@coppice/sim/internal/engine')
+  const { runSeed } = await import('@coppice/sim')
   const result = await runSeed(seed, { ports: { bytes: nodeBytes, text: nodeText }, trace: true })
   if (json) printJson(result)
   else {
@@ -80,7 +80,7 @@ async function runMany(flags: SimFlags, json: boolean): Promise<number> {
   const progress = new Progress('seeds')
   const begun = performance.now()
   const failed: RunResult[] = []
-  const { EXPECTED_COVERAGE } = await import('@coppice/sim/internal/engine')
+  const { EXPECTED_COVERAGE } = await import('@coppice/sim')
   const covered = Object.fromEntries(EXPECTED_COVERAGE.map((name) => [name, 0]))
   const totals = { seeds: 0, simulatedMs: 0, steps: 0, operations: 0, epochs: 0, crashes: 0 }
   await runSeeds({ from, runs, untilMs: flags.until, workers: flags.workers }, (result) => {
