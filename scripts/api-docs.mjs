@@ -33,10 +33,10 @@ const declarations = new Declarations((specifier) => modules.get(specifier)?.typ
 compile('-b', ...workspaceDirs())
 const documented = workspaceDirs()
   .map((dir) => {
-    const { name, description } = manifestOf(dir)
-    const own = entryPoints().filter((entry) => entry.dir === dir)
-    const entries = own.map((entry) => ({ specifier: entry.name, file: entry.types, source: entry.source }))
-    return { name, description, page: `${basename(dir)}.md`, rank: MAIN_PACKAGES.indexOf(basename(dir)), entries }
+    const own = entryPoints().filter((entry) => !entry.isAdapter && packageOf(entry) === basename(dir))
+    const entries = own.map(({ specifier, types, source }) => ({ specifier, file: types, source }))
+    const { description } = manifestOf(dir)
+    return { description, page: `${basename(dir)}.md`, rank: MAIN_PACKAGES.indexOf(basename(dir)), entries }
   })
   .filter(({ entries }) => entries.length > 0)
 const mainPackages = documented.filter(({ rank }) => rank >= 0).sort((a, b) => a.rank - b.rank)
@@ -93,9 +93,10 @@ function sectionsOf(entry, places) {
   return exportsByKind(entry).flatMap(([, some]) => some.filter(isHere))
 }
 
-/** The path by which users import an entry point of a package. */
-function importPathOf(specifier) {
-  return specifier === '@coppice/vkv' ? 'coppice' : specifier.slice(1)
+/** The package on whose page an entry point is: the one that its path names, or else the one that has its module. */
+function packageOf({ specifier, dir }) {
+  const [, named] = specifier.split('/')
+  return workspaceDirs().some((each) => basename(each) === named) ? named : basename(dir)
 }
 
 /** The exports of an entry point without the internal ones. */
@@ -111,10 +112,10 @@ function isOf(page, file) {
   return file.startsWith(join(root, 'packages', page.slice(0, -3), 'dist'))
 }
 
-function pageOf({ name, description, page, entries }) {
-  const parts = [`# ${importPathOf(name)}`, GENERATED, description]
+function pageOf({ description, page, entries }) {
+  const parts = [`# ${entries[0].specifier}`, GENERATED, description]
   for (const entry of entries) {
-    parts.push(`## ${importPathOf(entry.specifier)}`, headOf(entry.source))
+    parts.push(`## ${entry.specifier}`, headOf(entry.source))
     for (const [title, some] of exportsByKind(entry)) {
       if (some.length > 0)
         parts.push(`${title}: ${some.map(([shown, found]) => linkTo(found, page, shown)).join(', ')}`)
@@ -179,7 +180,7 @@ function sourceOf(file) {
 
 function overview() {
   const rowOf = ({ description, page, entries }) =>
-    `| ${entries.map(({ specifier }) => `[\`${importPathOf(specifier)}\`](${page})`).join(', ')} | ${description} |`
+    `| ${entries.map(({ specifier }) => `[\`${specifier}\`](${page})`).join(', ')} | ${description} |`
   const tableOf = (some) => ['| import | contents |', '| --- | --- |', ...some.map(rowOf)].join('\n')
   return [
     '# API reference',

@@ -44,8 +44,8 @@ export function typeFiles(entries, modules, declarations) {
     for (const file of used)
       for (const [, , , specifier] of textOf(file).matchAll(IMPORT)) used.add(targetOf(file, specifier))
     // In a user's declaration files, TypeScript names a type only by an entry point that the program has loaded.
-    const loaded = entries.filter(({ types }) => used.has(types))
-    const isNeeded = (other) => loaded.some(({ name }) => name === other.name || name.startsWith(`${other.name}/`))
+    const loaded = entries.map(namesakeOf).filter((name) => used.has(modules.get(name)?.types))
+    const isNeeded = (other) => loaded.some((name) => `${name}/`.startsWith(`${namesakeOf(other)}/`))
     const others = entries.filter((other) => other !== entry && isNeeded(other))
     for (const format of FORMATS) {
       const link = (from, to) => specifierOf(from, copyOf(to, format)).replace(/\.d\.ts$/, '.js')
@@ -66,6 +66,9 @@ export function typeFiles(entries, modules, declarations) {
   }
   return files
 }
+
+/** The module that has the name of an entry point. The entry point is that module, or adds to it. */
+const namesakeOf = ({ name, path, specifier }) => (path === '.' ? name : `@${specifier}`)
 
 /** Leaves out the doc comments that no user can see, which are more than half of the types' size. */
 function withoutInternalDocs(text, hasPublicNames) {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, constants } from 'node:http2'
 import { promisify } from 'node:util'
-import { Authority, changeNames } from '@coppice/authority'
+import { Authority, changeNames } from '@coppice/server/authority'
 import { startEmbedded } from '@coppice/embedded'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeFrame } from '../../packages/etcd-api/src/grpc/frames.js'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
-import { changeClientTrust } from '@coppice/authority/internal/helpers'
+import { changeClientTrust } from '@coppice/server/internal/authority'
 import { expect, onTestFinished, test } from 'vitest'
 import { TestCluster } from './kit.js'
 

@@ -1,5 +1,5 @@
 // How machines get certificates from a config server: the secret, the names, and whom they tell it.
-import { Authority, enrol } from '@coppice/authority'
+import { Authority, enrol } from '@coppice/server/authority'
 import { Credentials } from '@coppice/runtime'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

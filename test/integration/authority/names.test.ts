@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { askServer, changedNames, changeNames, currentNames, enrol, replaceAuthority } from '@coppice/authority'
+import { askServer, changedNames, changeNames, currentNames, enrol, replaceAuthority } from '@coppice/server/authority'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { newDataDir, TestCluster } from './kit.js'

@@ -1,5 +1,5 @@
 // How certificates are followed by others, in time and by command, and how the CA itself is.
-import { askServer, Authority, enrol, renewIdle, replaceAuthority, shownCertificate } from '@coppice/authority'
+import { askServer, Authority, enrol, renewIdle, replaceAuthority, shownCertificate } from '@coppice/server/authority'
 import { certificatesIn, Credentials } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import type { ServerResponse } from 'node:http'

@@ -1,15 +1,22 @@
 // No server signs with a CA that it does not trust, and only voters hold the CA's key.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { askServer, Authority, newRequest, readAuthority, replaceAuthority, writeAuthority } from '@coppice/authority'
-import { giveUpAuthority, reissueOutdated } from '@coppice/authority/internal/helpers'
+import {
+  askServer,
+  Authority,
+  newRequest,
+  readAuthority,
+  replaceAuthority,
+  writeAuthority,
+} from '@coppice/server/authority'
+import { giveUpAuthority, reissueOutdated } from '@coppice/server/internal/authority'
 import { REPLICA_PORT_OFFSET } from '@coppice/protocol/internal/helpers'
 import { Credentials } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
-import { exchange } from '../../../packages/authority/src/ca/hand-over.js'
-import { askToRenew } from '../../../packages/authority/src/issuing/renewal.js'
+import { exchange } from '../../../packages/server/src/security/authority/ca/hand-over.js'
+import { askToRenew } from '../../../packages/server/src/security/authority/issuing/renewal.js'
 import { until } from '../../kit/index.mjs'
 import { equip, TestCluster } from './kit.js'
 

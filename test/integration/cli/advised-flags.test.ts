@@ -21,8 +21,8 @@ const REACHED_BY: Record<string, string[]> = {
   'cli/src/convention/hints.ts': ['kv'],
   'cli/src/convention/prefix.ts': ['kv', 'locks'],
   'cli/src/convention/synonyms.ts': ['kv', 'group', 'init', 'recover'],
-  'server/src/backup/backup-file.ts': ['backup'],
-  'server/src/backup/encryption.ts': ['backup', 'restore', 'init', 'dev'],
+  'server/src/backup/storage/backup-file.ts': ['backup'],
+  'server/src/backup/storage/encryption.ts': ['backup', 'restore', 'init', 'dev'],
   // Only servers that were given --cert report its conflicts.
   'server/src/security/server-security.ts': ['server'],
   'server/src/start/replica.ts': ['server'],

@@ -10,14 +10,14 @@ import { makeDirectory } from '@coppice/runtime'
 import { afterEach, expect, test, vi } from 'vitest'
 import { withBackups } from '../../../packages/cli/src/backup/read-backups.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import type * as Files from '../../../packages/server/src/backup/backup-file.js'
+import type * as Files from '../../../packages/server/src/backup/storage/backup-file.js'
 import { rounds } from '../../kit/index.mjs'
 import { clusterBytes, releasedName, type FileFacts } from '../../unit/cli/backup-files.js'
 import fc from '../../unit/seeded-fast-check.js'
 
 const KILLED = new Error('killed')
 const faults = vi.hoisted(() => ({ beforeRemoval: (): void => undefined }))
-vi.mock('../../../packages/server/src/backup/backup-file.js', async (original) => {
+vi.mock('../../../packages/server/src/backup/storage/backup-file.js', async (original) => {
   const real = await original<typeof Files>()
   return { ...real, removeFile: (path: string) => (faults.beforeRemoval(), real.removeFile(path)) }
 })

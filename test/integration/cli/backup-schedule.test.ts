@@ -10,8 +10,8 @@ import {
   type ScheduleOptions,
 } from '@coppice/server/internal/backup'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { OwnBackups } from '../../../packages/server/src/backup/own-backups.js'
-import { holdAfterRelocation } from '../../../packages/server/src/backup/relocated-schedule.js'
+import { OwnBackups } from '../../../packages/server/src/backup/schedule/own-backups.js'
+import { holdAfterRelocation } from '../../../packages/server/src/backup/schedule/relocated-schedule.js'
 import { Placement } from '../../../packages/server/src/start/placement.js'
 import { clusterBytes, groupBytes, releasedName } from '../../unit/cli/backup-files.js'
 

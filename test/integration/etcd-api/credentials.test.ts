@@ -9,7 +9,7 @@ import {
   restoredTrust,
   withdrawForFormer,
   type TrustItems,
-} from '../../../packages/authority/src/settings/client-trust.js'
+} from '../../../packages/server/src/security/authority/settings/client-trust.js'
 import { hashPassword, Passwords } from '../../../packages/etcd-api/src/auth/passwords.js'
 import {
   Code,

@@ -9,7 +9,7 @@ import { readBackupHead, startReplica, type RunningReplica, type StartReplicaOpt
 import { createLogger } from '@coppice/runtime/server'
 import { vkvParts } from '@coppice/vkv/server'
 import { expect, test } from 'vitest'
-import { backupAt, targetAt } from '../../../packages/server/src/backup/backup-file.js'
+import { backupAt, targetAt } from '../../../packages/server/src/backup/storage/backup-file.js'
 import { fetchBackup } from '../../../packages/cli/src/backup/fetch-backup.js'
 import { planBackup } from '../../../packages/cli/src/backup/plan-backup.js'
 import { httpWayTo } from '../../../packages/cli/src/base/ask-http.js'

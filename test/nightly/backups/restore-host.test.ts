@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { currentNames, readNames } from '@coppice/authority'
+import { currentNames, readNames } from '@coppice/server/authority'
 import { Credentials } from '@coppice/runtime'
 import { readMachine } from '@coppice/server/internal/host'
 import { connect } from '@coppice/vkv'

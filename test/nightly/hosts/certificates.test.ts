@@ -10,7 +10,7 @@ import {
   newRequest,
   replaceAuthority,
   shownCertificate,
-} from '@coppice/authority'
+} from '@coppice/server/authority'
 import { connectAdmin } from '@coppice/clerk'
 import { startConfigServer } from '@coppice/configsvc/server'
 import { Credentials, secureDial } from '@coppice/runtime'

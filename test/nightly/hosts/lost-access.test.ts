@@ -1,7 +1,7 @@
 // Each way to lose access, crossed with each kind of open stream that such a caller can have.
 import { request } from 'node:https'
 import { join } from 'node:path'
-import { changeClientTrust } from '@coppice/authority/internal/helpers'
+import { changeClientTrust } from '@coppice/server/internal/authority'
 import { certificateToken, certificatesIn, secureDial, type Credentials } from '@coppice/runtime'
 import { open } from '@coppice/vkv'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'

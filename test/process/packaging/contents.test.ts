@@ -121,8 +121,9 @@ test('each entry point exports the names of the API reference, and no others', a
 })
 
 test('nothing else can be imported', async () => {
-  const others = [...ownModules().keys()].filter((name) => !entries.some((entry) => entry.name === name))
-  const specifiers = [...others.map((name) => name.slice(1)), 'coppice/vkv', 'coppice/dist/entries/index.js']
+  const paths = [...ownModules().keys()].map((name) => name.slice(1))
+  const others = paths.filter((path) => !entries.some((entry) => entry.specifier === path))
+  const specifiers = [...others, 'coppice/dist/entries/index.js']
   expect(specifiers).toContain('coppice/protocol/internal/helpers')
   const codes = await printedBy(`const codeOf = (name) => import(name).then(() => name, (error) => error.code)
     console.log(JSON.stringify(await Promise.all(${JSON.stringify(specifiers)}.map(codeOf))))`)

@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { Authority } from '@coppice/authority'
+import { Authority } from '@coppice/server/authority'
 import { Credentials } from '@coppice/runtime'
 import { readMachine } from '@coppice/server/internal/host'
 import { expect } from 'vitest'

@@ -11,7 +11,7 @@ import { pipeline, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { after, beforeEach, test } from 'node:test'
 import { backupAt, filesBelow, targetAt } from '@coppice/server/internal/backup'
-import { proxyFor } from '../../../packages/server/dist/backup/http-request.js'
+import { proxyFor } from '../../../packages/server/dist/backup/storage/http-request.js'
 
 assert.deepEqual(Object.keys(networkInterfaces()), ['lo'], 'these checks need a namespace that has only loopback')
 

@@ -16,7 +16,7 @@ export async function localAuthority(settings: Settings): Promise<Pick<BackupMan
   const credentials = ownCredentials(settings)
   const ca = [...(settings.ca ?? credentials?.rootFingerprints ?? [])]
   if (credentials?.rootFingerprints.some((each) => ca.includes(each)) !== true) return { ca }
-  const { Authority } = await import('@coppice/authority')
+  const { Authority } = await import('@coppice/server/authority')
   // Search the parent directory too. A scheduled backup passes the replica's directory, which is a subdirectory of the
   // host's.
   for (const dir of [data, ...configDirsIn(data), ...configDirsIn(dirname(data))]) {

@@ -1,8 +1,8 @@
 // Gives a recovered host a CA: its own, the cluster's from a backup file, or a new one.
 import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { Authority, currentNames, readNames, storeNames, writeAuthority } from '@coppice/authority'
-import { readClientTrust, storeClientTrust } from '@coppice/authority/internal/helpers'
+import { Authority, currentNames, readNames, storeNames, writeAuthority } from '@coppice/server/authority'
+import { readClientTrust, storeClientTrust } from '@coppice/server/internal/authority'
 import { parseHostPort, type BackupManifest } from '@coppice/protocol'
 import { certificatesIn } from '@coppice/runtime'
 import { isDirectory } from '@coppice/server/internal/backup'

@@ -1,8 +1,8 @@
 // `coppice init --restore`: uses backup files to create the replica's data, the config server's data and the CA on a
 // new cluster's first host.
 import { join } from 'node:path'
-import { readNames, storeNames, writeAuthority } from '@coppice/authority'
-import { readClientTrust, storeClientTrust } from '@coppice/authority/internal/helpers'
+import { readNames, storeNames, writeAuthority } from '@coppice/server/authority'
+import { readClientTrust, storeClientTrust } from '@coppice/server/internal/authority'
 import { DEFAULT_GROUP, successorId, type BackupManifest, type ClusterId } from '@coppice/protocol'
 import { DEFAULT_CLUSTER_SIZE, sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import { ExitError, EXIT } from '@coppice/server/internal/base'

@@ -55,11 +55,11 @@ export async function restoreFiles(
   })
   if (first?.certificateNames !== undefined) {
     // The replica passes the names to the config servers as soon as the cluster has certificates.
-    const { changedNames, storeNames } = await import('@coppice/authority')
+    const { changedNames, storeNames } = await import('@coppice/server/authority')
     storeNames(target.directory, changedNames([], first.certificateNames))
   }
   if (head.clientTrust !== undefined) {
-    const { restoredTrust, storeClientTrust } = await import('@coppice/authority/internal/helpers')
+    const { restoredTrust, storeClientTrust } = await import('@coppice/server/internal/authority')
     storeClientTrust(target.directory, restoredTrust(head.clientTrust))
   }
   for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { JoinLine } from '@coppice/authority'
+import type { JoinLine } from '@coppice/server/authority'
 import { parseHostPort } from '@coppice/protocol'
 import { hostOfAddress, isLoopback } from '@coppice/protocol/internal/helpers'
 import { randomId, type Credentials } from '@coppice/runtime'
@@ -63,12 +63,12 @@ export class AddressProof {
     if (!this.#isPostponed) return
     this.#credentials = credentials
     this.#begunAt = undefined
-    const { askFirst } = await import('@coppice/authority/internal/helpers')
+    const { askFirst } = await import('@coppice/server/internal/authority')
     await askFirst(this.#line.configServers, (peer) => this.require(peer), RETRY_MS.stranger)
   }
 
   async #whileListening(run: (proof: string) => Promise<void>): Promise<void> {
-    const { selfSigned } = await import('@coppice/authority/internal/helpers')
+    const { selfSigned } = await import('@coppice/server/internal/authority')
     const [proof, certificate] = [randomId(), await selfSigned()]
     const listeners: Server[] = []
     // `closeAllConnections` would miss the sockets that have not finished their handshake.
@@ -119,8 +119,8 @@ export class AddressProof {
 
   /** Returns no outcomes if the server refuses the join line. */
   async #ask(peer: string, proof: string): Promise<readonly DialOutcome[]> {
-    const { askServer } = await import('@coppice/authority')
-    const { isRefusal } = await import('@coppice/authority/internal/helpers')
+    const { askServer } = await import('@coppice/server/authority')
+    const { isRefusal } = await import('@coppice/server/internal/authority')
     const { ca, secret } = this.#line
     const question = { secret, addresses: this.#addresses, proof }
     const [credentials] = this.#credentials

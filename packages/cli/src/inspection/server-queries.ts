@@ -157,7 +157,7 @@ export class ServerQueries {
       authModeAt(address, ca === undefined ? undefined : { ca }, settings),
       // A certificate cannot be seen through a relay or a proxy.
       trust &&
-        import('@coppice/authority').then(({ shownCertificate }) =>
+        import('@coppice/server/authority').then(({ shownCertificate }) =>
           shownCertificate(address, trust).catch(() => undefined),
         ),
     ])

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { requestClientCertificate } from '@coppice/authority'
+import { requestClientCertificate } from '@coppice/server/authority'
 import type { NewToken, Tokens, TokenSecret } from '@coppice/clerk/core'
 import { isName } from '@coppice/protocol'
 import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'

@@ -15,7 +15,7 @@ export async function readClientCa(file: string, flag = '--etcd-client-ca'): Pro
 /** If the file of --etcd-client-ca is gone, returns the CAs that this replica has stored from it, if there are any. */
 export async function storedClientCa(file: string, dataDir: string, id: string): Promise<string | undefined> {
   if (existsSync(file)) return undefined
-  const { casNamedBy, readClientTrust } = await import('@coppice/authority/internal/helpers')
+  const { casNamedBy, readClientTrust } = await import('@coppice/server/internal/authority')
   return casNamedBy(readClientTrust(dataDir), id) || undefined
 }
 

@@ -1,7 +1,7 @@
 // The line with which a host joins: `coppice://…?ca=…#join-…`. The line holds a secret, so it is read from a file, the
 // environment or stdin, and never from an argument.
 import { createInterface } from 'node:readline'
-import type { JoinLine } from '@coppice/authority'
+import type { JoinLine } from '@coppice/server/authority'
 import { parseClusterUrl } from '@coppice/clerk'
 import type { AdminClient } from '@coppice/clerk'
 import type { Credentials } from '@coppice/runtime'

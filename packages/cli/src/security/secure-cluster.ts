@@ -1,7 +1,7 @@
 // Secures a running cluster from the host of a config server, whose directory stores the CA. First every server gets a
 // certificate and accepts both plain and TLS connections; then the servers start to require TLS. Each step checks the
 // current state, so it can be repeated.
-import type { Authority } from '@coppice/authority'
+import type { Authority } from '@coppice/server/authority'
 import { parseHostPort } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, type Credentials } from '@coppice/runtime'
@@ -67,7 +67,7 @@ export async function closeAll(
   authModes: readonly ServerAuthMode[],
   onDone: (id: string) => void,
 ): Promise<void> {
-  const { askServer } = await import('@coppice/authority')
+  const { askServer } = await import('@coppice/server/authority')
   for (const { id, address, authMode } of authModes) {
     if (typeof authMode === 'string' || authMode.door !== 'both') continue
     await askServer(address, { credentials }, '/close', {}, securityAnswerSchema).catch((error: Error) => {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { backoffMs } from '@coppice/protocol'
 import { fenceOf, type DataDirLock } from '@coppice/runtime/server'
-import type { FencedHost } from '../backup/stranded-writes.js'
+import type { FencedHost } from '../backup/recover/stranded-writes.js'
 import { ExitError, EXIT } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { shellWord } from '../base/shell-word.js'
@@ -95,7 +95,7 @@ function fenceIn({ replicaDir, configDir = replicaDir }: FencedHost): string | u
 export async function refuseFencedHost(host: FencedHost, code: ExitError['exitCode']): Promise<void> {
   const fence = fenceIn(host)
   if (fence === undefined) return
-  const explanation = await (await import('../backup/stranded-writes.js')).explainFence(host)
+  const explanation = await (await import('../backup/recover/stranded-writes.js')).explainFence(host)
   const message =
     explanation === undefined ? fence : [explanation.cause, explanation.effect, explanation.next].join('. ')
   throw new FencedError(code, message, host, explanation?.reportAgain)

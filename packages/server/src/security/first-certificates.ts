@@ -20,7 +20,9 @@ export async function certify(
   authMode: AuthMode,
   names: readonly string[] = [],
 ): Promise<Credentials[]> {
-  const { Authority, changedNames, newRequest, storeNames } = await import('@coppice/authority')
+  const { Authority } = await import('./authority/ca/authority.js')
+  const { changedNames, storeNames } = await import('./authority/settings/names.js')
+  const { newRequest } = await import('./authority/x509/request.js')
   for (const { dataDir } of servers) storeNames(dataDir, changedNames([], names))
   const authority = await Authority.create(servers[0]!.dataDir, randomBytes(8).toString('hex'))
   return Promise.all(
@@ -34,7 +36,7 @@ export async function certify(
 
 /** Throws a usage error unless a certificate can carry these names. */
 export async function checkTlsSan(names: readonly string[]): Promise<void> {
-  const { changedNames } = await import('@coppice/authority')
+  const { changedNames } = await import('./authority/settings/names.js')
   try {
     changedNames([], names)
   } catch (error) {

@@ -3,8 +3,8 @@
 import { finished } from 'node:stream/promises'
 import { describeFinding } from '@coppice/monitoring/diagnostics'
 import { isReachable, openTo } from '@coppice/monitoring/internal/helpers'
-import type { KeptCertificates } from '@coppice/authority'
-import type { SharedClientTrust } from '@coppice/authority/internal/helpers'
+import type { KeptCertificates } from './authority/keep-certificates.js'
+import type { SharedClientTrust } from './authority/settings/share-client-trust.js'
 import type { AdminClient } from '@coppice/clerk'
 import { parseHostPort, type ConfigState } from '@coppice/protocol'
 import { Credentials, secureDial, type CertificateName, type Transport } from '@coppice/runtime'
@@ -135,8 +135,8 @@ export class ServerSecurity {
   }
 
   async #keep(credentials: Credentials): Promise<void> {
-    const { keepCertificates } = await import('@coppice/authority')
-    const { SharedClientTrust } = await import('@coppice/authority/internal/helpers')
+    const { keepCertificates } = await import('./authority/keep-certificates.js')
+    const { SharedClientTrust } = await import('./authority/settings/share-client-trust.js')
     const { connectAdmin } = await import('@coppice/clerk')
     const { dataDir, logger, certificates, etcdClientCa, etcdClientCertAuth } = this.#options
     const log = (message: string): void => logger.warn(message)
@@ -255,5 +255,7 @@ function validating<T extends z.ZodType>(
   schema: T,
   answer: (body: z.infer<T>, peer: CertificateName | undefined) => Promise<object>,
 ): Endpoint {
-  return jsonEndpoint(async (body, peer) => (await import('@coppice/authority')).answering(schema, answer)(body, peer))
+  return jsonEndpoint(async (body, peer) =>
+    (await import('./authority/http-answers.js')).answering(schema, answer)(body, peer),
+  )
 }

@@ -1,7 +1,7 @@
 // Runs sequences of the manual's procedures on secured hosts. What a procedure leaves behind often shows only at the next
 // renewal or restart, so each sequence ends with both.
 import { rmSync } from 'node:fs'
-import { readAuthority } from '@coppice/authority'
+import { readAuthority } from '@coppice/server/authority'
 import type { Finding } from '@coppice/monitoring/diagnostics'
 import { describe, expect, test } from 'vitest'
 import { TestCa } from '../../../conformance/tls-kit.js'

@@ -1,5 +1,5 @@
 // coppice certs: shows the certificates of a cluster's servers, and rotates their CA.
-import type { ShownCertificate } from '@coppice/authority'
+import type { ShownCertificate } from '@coppice/server/authority'
 import type { GroupView } from '@coppice/clerk'
 import type { Credentials } from '@coppice/runtime'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
@@ -95,7 +95,7 @@ function requireCredentials(settings: Settings): Credentials {
 
 async function changeOrListNames(settings: Settings, change: NamesFlags): Promise<void> {
   const credentials = requireCredentials(settings)
-  const { changeNames } = await import('@coppice/authority')
+  const { changeNames } = await import('@coppice/server/authority')
   const { state } = await groupOf(settings)
   const configServers = state.configServers.map(({ address }) => address)
   const replicas = state.servers.map(({ address }) => address)
@@ -115,7 +115,7 @@ async function changeOrListNames(settings: Settings, change: NamesFlags): Promis
 }
 
 async function list(settings: Settings): Promise<void> {
-  const { shownCertificate } = await import('@coppice/authority')
+  const { shownCertificate } = await import('@coppice/server/authority')
   const trust = trustOf(settings)
   if (trust === undefined)
     throw new ExitError(
@@ -197,7 +197,7 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
       EXIT.usage,
       `--data: ${settings.data} is not the directory of a config server with a certificate; the CA is stored only on the hosts of config servers`,
     )
-  const { replaceAuthority } = await import('@coppice/authority')
+  const { replaceAuthority } = await import('@coppice/server/authority')
   const { state } = await groupOf(settings)
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
   // An unknown id causes only a warning, because an idle config server has a certificate although the config service

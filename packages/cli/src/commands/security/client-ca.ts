@@ -38,7 +38,7 @@ Example:
 }
 
 async function changeOrList(settings: Settings, credentials: Credentials, flags: Flags): Promise<void> {
-  const { changeClientTrust } = await import('@coppice/authority/internal/helpers')
+  const { changeClientTrust } = await import('@coppice/server/internal/authority')
   const { certificatesIn, fingerprintOf } = await import('@coppice/runtime')
   const { checkServerIsNoUser } = await import('@coppice/server/internal/security')
   const isKept = flags.add?.startsWith('sha256:') === true

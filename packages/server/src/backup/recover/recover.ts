@@ -18,13 +18,13 @@ import {
   writeSuccession,
 } from '@coppice/runtime/server'
 import * as z from 'zod'
-import { ExitError, EXIT } from '../base/exit.js'
-import { readStateFile, writeStateFile } from '../base/state-file.js'
-import { serverCredentials } from '../security/external-certificates.js'
-import { missingInState, missingItemSchema, type MissingItem } from './missing-keys.js'
+import { ExitError, EXIT } from '../../base/exit.js'
+import { readStateFile, writeStateFile } from '../../base/state-file.js'
+import { serverCredentials } from '../../security/external-certificates.js'
+import { missingInState, missingItemSchema, type MissingItem } from '../read/missing-keys.js'
 import { surveyCluster, type RecoveryPlan, type Survivor } from './recovery-plan.js'
-import { foundedGroups, moveStaged, restoreGroups } from './restore-groups.js'
-import type { GroupSource, RestoredGroup, RestoreOptions } from './restore-groups.js'
+import { foundedGroups, moveStaged, restoreGroups } from '../restore/restore-groups.js'
+import type { GroupSource, RestoredGroup, RestoreOptions } from '../restore/restore-groups.js'
 import { isInterrupted, successionOf } from './stranded-writes.js'
 
 /** The message of the fence during a recovery. */

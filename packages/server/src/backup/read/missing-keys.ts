@@ -3,8 +3,8 @@ import { isUtf8 } from 'node:buffer'
 import type { ClusterId, GroupName } from '@coppice/protocol'
 import type { Loss, LostValue } from '@coppice/replica/internal/helpers'
 import * as z from 'zod'
-import { ExitError, EXIT } from '../base/exit.js'
-import { jsonText } from '../base/terminal.js'
+import { ExitError, EXIT } from '../../base/exit.js'
+import { jsonText } from '../../base/terminal.js'
 
 /** One key, or the index of a write that needed a lost value. An item with neither is a key that only a restore can name. */
 export const missingItemSchema = z.object({

@@ -1,6 +1,6 @@
 // The few S3 operations that backups need.
 import { createHash } from 'node:crypto'
-import { ExitError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../../base/exit.js'
 import { variable } from './http-request.js'
 import { inParts } from './parts.js'
 import { backOff, S3Client, S3Error, valuesOf } from './s3-client.js'

@@ -6,7 +6,7 @@ import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { whenAborted } from '@coppice/protocol'
 import { HttpProxyAgent } from 'http-proxy-agent'
 import { HttpsProxyAgent } from 'https-proxy-agent'
-import { ExitError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../../base/exit.js'
 
 /** The timeout for each piece of a request's body, for the headers of the response, and for each read of its body. */
 const TIMEOUT_MS = 120_000

@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_TIMER_MS, type ClusterId } from '@coppice/protocol'
 import { makeDirectory } from '@coppice/runtime'
-import { EXIT, exitCodeOf, messageOf } from '../base/exit.js'
-import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from './backup-file.js'
-import { contentOf, expiredFiles, highestSequence, lastWritten, parseFileName } from './catalog.js'
-import type { BackupContent, ScheduledFile } from './catalog.js'
-import { LostValuesError } from './missing-keys.js'
+import { EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
+import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from '../storage/backup-file.js'
+import { contentOf, expiredFiles, highestSequence, lastWritten, parseFileName } from '../storage/catalog.js'
+import type { BackupContent, ScheduledFile } from '../storage/catalog.js'
+import { LostValuesError } from '../read/missing-keys.js'
 
 export interface ScheduleOptions {
   /** A directory or an S3 prefix, which other schedules may share. */

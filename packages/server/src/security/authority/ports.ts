@@ -1,4 +1,4 @@
-// The interfaces that this package requires from its callers.
+// The interfaces that the authority requires from its callers.
 import type { ConfigState } from '@coppice/protocol'
 
 /** @internal A server's client of its own cluster: an `AdminClient` that presents the server's certificate. */

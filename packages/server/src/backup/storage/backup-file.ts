@@ -5,7 +5,7 @@ import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { whenAborted } from '@coppice/protocol'
 import { explainNoSpace, syncDirectory } from '@coppice/runtime/server'
-import { ExitError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../../base/exit.js'
 import { inParts } from './parts.js'
 import type { S3Location } from './s3.js'
 

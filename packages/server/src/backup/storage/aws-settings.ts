@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { certificateProblem } from '@coppice/runtime/server'
-import { ExitError, EXIT, messageOf } from '../base/exit.js'
+import { ExitError, EXIT, messageOf } from '../../base/exit.js'
 import { variable } from './http-request.js'
 
 export class AwsSettings {

@@ -2,13 +2,13 @@
 // so compression and encryption never block the replica.
 import type { BackupStatus } from '@coppice/monitoring'
 import { clusterNameOf, DEFAULT_GROUP, type ClusterId, type NodeId } from '@coppice/protocol'
-import { EXIT, exitCodeOf, messageOf } from '../base/exit.js'
-import { serverNote } from '../base/server-note.js'
-import type { Placement } from '../start/placement.js'
-import { checkLocation, isS3 } from './backup-file.js'
+import { EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
+import { serverNote } from '../../base/server-note.js'
+import type { Placement } from '../../start/placement.js'
+import { checkLocation, isS3 } from '../storage/backup-file.js'
 import { BackupProcess } from './backup-process.js'
-import { folderOf, lastWritten, unrelatedClusters, type ScheduledFile } from './catalog.js'
-import { encrypterFor } from './encryption.js'
+import { folderOf, lastWritten, unrelatedClusters, type ScheduledFile } from '../storage/catalog.js'
+import { encrypterFor } from '../storage/encryption.js'
 import { holdAfterRelocation } from './relocated-schedule.js'
 import { Schedule } from './schedule.js'
 
@@ -145,5 +145,5 @@ export class OwnBackups {
 
 async function goesToS3AsPlaintext({ dir, encryptTo }: BackupOptions): Promise<boolean> {
   if (!isS3(dir) || encryptTo !== undefined) return false
-  return Object.keys((await import('./s3.js')).encryptionHeaders()).length === 0
+  return Object.keys((await import('../storage/s3.js')).encryptionHeaders()).length === 0
 }

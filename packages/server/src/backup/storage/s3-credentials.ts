@@ -3,8 +3,8 @@
 import { within } from '@coppice/protocol'
 import type * as Providers from '@aws-sdk/credential-providers'
 import { systemClock, monotonicMs } from '@coppice/runtime'
-import { ExitError, EXIT, messageOf } from '../base/exit.js'
-import { serverNote } from '../base/server-note.js'
+import { ExitError, EXIT, messageOf } from '../../base/exit.js'
+import { serverNote } from '../../base/server-note.js'
 import type { AwsSettings } from './aws-settings.js'
 import { agentFor, variable } from './http-request.js'
 

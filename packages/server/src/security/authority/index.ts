@@ -1,4 +1,4 @@
-// The cluster's own certificate authority, for servers and the CLI. Clients never load this package.
+// The cluster's own certificate authority, for servers and the CLI. Clients never load it.
 export { Authority, type ServerName } from './ca/authority.js'
 export { readAuthority, writeAuthority } from './ca/authority-files.js'
 export type { AuthorityTexts } from './ca/authority-texts.js'
