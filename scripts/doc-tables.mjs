@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { format, resolveConfig } from 'prettier'
 import { alertRules } from '../packages/cli/dist/alerts/rules.js'
 import { SERVER_SETTINGS } from '../packages/cli/dist/settings/table.js'
-import { AUDIT_ACTIONS } from '../packages/monitoring/dist/audit/audit-actions.js'
+import { AUDIT_ACTIONS } from '../packages/protocol/dist/monitoring/audit-actions.js'
 import { DEFAULT_PARAMS } from '../packages/protocol/dist/index.js'
 
 /** Replaces the first table below a heading. */

@@ -8,9 +8,9 @@ import { manifestOf, specifierOf } from './files.mjs'
 /** Returns the path and the content of each file. `declarations` are those of the compiled workspaces. */
 export function bundleForBrowsers(entries, declarations) {
   const replacements = new Map(workspaceDirs().flatMap(replacementsIn))
-  const inputs = entries.map(({ browserFile, name, source, types, values }) => {
+  const inputs = entries.map(({ browserFile, name, specifier, source, types, values }) => {
     const available = declarations.exportsOf(replacements.has(source) ? join(types, '../browser.d.ts') : types)
-    return [browserFile, inputOf({ name, values: values.filter((value) => available.has(value)) })]
+    return [browserFile, inputOf({ name, specifier, values: values.filter((value) => available.has(value)) })]
   })
   const edit = (code, source) =>
     replacements.has(source)

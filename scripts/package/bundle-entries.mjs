@@ -30,9 +30,9 @@ const LATE_CHUNK = /\bimport\(\s*("\.[^"]+\.cjs")\s*\)/g
 const REACH_SERVERS = "import {} from '@coppice/embedded'"
 const SERVER_ENTRY = /\/(server|authority|etcd-api|monitoring)$/
 
-export function inputOf({ name, values }) {
+export function inputOf({ name, specifier, values }) {
   const exports = `export { ${values.join(', ')} } from '${name}'`
-  return { contents: SERVER_ENTRY.test(name) ? `${exports}\n${REACH_SERVERS}` : exports }
+  return { contents: SERVER_ENTRY.test(specifier) ? `${exports}\n${REACH_SERVERS}` : exports }
 }
 
 /** Only server code imports our own modules dynamically. */

@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { startConfigServer } from '@coppice/configsvc/server'
 import { createLogger } from '@coppice/runtime/server'
+import { startConfigServer } from '@coppice/server/configsvc'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 
 const FILES = fileURLToPath(new URL('../../packages/dashboard/static', import.meta.url))

@@ -1,9 +1,9 @@
 // One server: either the config server c1, or a replica that hosts the KV store and the state machine.
 import { fileURLToPath } from 'node:url'
-import { startConfigServer } from '@coppice/configsvc/server'
 import { hostIsolated } from '@coppice/machine'
-import { startReplica } from '@coppice/replica/server'
 import { createLogger } from '@coppice/runtime/server'
+import { startConfigServer } from '@coppice/server/configsvc'
+import { startReplica } from '@coppice/server/replica'
 import { vkvParts } from '@coppice/vkv/server'
 import { reportOwnUsage, type Question } from './self.js'
 

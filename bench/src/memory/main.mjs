@@ -37,7 +37,7 @@ async function serve(role, id, listen, dataDir, config, wanted) {
   tuneCollector()
   let server
   if (role === 'config') {
-    const { startConfigServer } = await import('@coppice/configsvc/server')
+    const { startConfigServer } = await import('@coppice/server/configsvc')
     server = await startConfigServer({ dataDir, id, listen, peers, wanted: Number(wanted), logger })
   } else {
     const { startVkvReplica } = await import('@coppice/vkv/server')

@@ -1,7 +1,7 @@
 // etcd's route /health, and the alarm that it reports. A probe does not load the rest of this package.
-import { sendJson, type Route } from '@coppice/monitoring'
 import { whyNoReads } from '@coppice/monitoring/internal/helpers'
 import type { GroupAccess } from '@coppice/replica/server'
+import { sendJson, type Route } from '@coppice/runtime/server'
 
 /** The only alarm is NOSPACE. It concerns the whole group, and ends by itself when there is space again. */
 export function alarmOf(access: Pick<GroupAccess, 'stats'>): 'NOSPACE' | undefined {

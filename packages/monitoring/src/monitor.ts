@@ -1,6 +1,7 @@
 // The HTTP interface of one server: it routes requests, authorises them, and keeps the events, history and
 // audit log that it serves.
 import { DEFAULT_GROUP, type Configuration, type Liveness } from '@coppice/protocol'
+import type { EntryAge } from '@coppice/protocol/internal/helpers'
 import { wallMs } from '@coppice/runtime'
 import { NEEDS_CERTIFICATE, isServer } from '@coppice/runtime/internal/helpers'
 import type {
@@ -11,8 +12,21 @@ import type {
   OnRequest,
   CallerCredentials,
   WebSocketOffer,
+  AttachMonitor,
+  ServerMonitor,
 } from '@coppice/runtime/server'
-import { HttpError, requireOwnPage, router, statusOf, urlOf, type Exchange } from '@coppice/runtime/server'
+import {
+  HttpError,
+  requireOwnPage,
+  router,
+  statusOf,
+  urlOf,
+  HTTP2_PATH,
+  type Exchange,
+  type Route,
+  type ObservedServer,
+} from '@coppice/runtime/server'
+import { itself, configurationOf } from './ask-itself.js'
 import { actorOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'
@@ -23,11 +37,9 @@ import { EventRing } from './events/event-ring.js'
 import { shownTo } from './metrics/hidden-names.js'
 import { statsOf, type ServerStats } from './metrics/stats.js'
 import { EpochTimes } from './history/epoch-times.js'
-import type { EntryAge } from './history/entry-age.js'
 import { Sampler } from './history/sampler.js'
 import { fileRoute } from './dashboard-api/files.js'
 import { pageRoutes } from './dashboard-api/routes.js'
-import { HTTP2_PATH, type Route } from './http/route.js'
 import { auditRoute, clientsRoute, tokensRoute } from './routes/audit.js'
 import { backupRoute } from './routes/backup.js'
 import { backupSourceRoute } from './routes/backup-source.js'
@@ -40,13 +52,14 @@ import { livenessOf, livenessRoute } from './routes/liveness.js'
 import { metricsRoute } from './routes/metrics.js'
 import { processRoute } from './routes/process.js'
 import { statusRoute } from './routes/status.js'
-import { itself, configurationOf, type ObservedServer } from './observed-server.js'
 import { addressOf, lacksCertificate, passwordIn, refusalOf, shownBy } from './http/callers.js'
 import { LoginFailed, Users } from './http/users.js'
 
-/** @internal The HTTP interface of one server, or of one group in a process that hosts several. */
-export class Monitor {
-  /** Handles an HTTP request that arrives at the server's port. */
+/** @internal Gives a server its HTTP interface. */
+export const attachMonitor: AttachMonitor = (server) => new Monitor(server)
+
+/** The HTTP interface of one server, or of one group in a process that hosts several. */
+class Monitor implements ServerMonitor {
   readonly requests: OnRequest
   readonly #server: ObservedServer
   /** The Monitor of this process's first group. That instance owns the audit log and the client registry. */
@@ -107,7 +120,8 @@ export class Monitor {
     this.requests = Object.assign(requests, { http2, webSocket })
   }
 
-  /** Wraps the server's logger, so that its events are served over HTTP as well. */
+  readonly forGroup: AttachMonitor = (server) => new Monitor(server, this)
+
   hearing(logger: Logger): Logger {
     this.#logger = logger
     const recordingLogger = this.#memory.epochs.hearing(this.#memory.events.hearing(logger))
@@ -120,27 +134,22 @@ export class Monitor {
     }
   }
 
-  /** Records a sample of the server's statistics if one is due. The server calls this several times a second. */
   beat(): void {
     this.#memory.sampler.beat()
   }
 
-  /** The config leader's view of all servers; undefined when this server cannot reach a leader. */
   liveness(): Promise<Liveness | undefined> {
     return livenessOf(this.#server)
   }
 
-  /** The configuration of the server's group, as far as the server knows it. */
   configuration(): Promise<Configuration | undefined> {
     return configurationOf(this.#server)
   }
 
-  /** @internal Estimates how long ago a log entry was committed. Undefined while the replica is loading. */
   entryAge(index: number): EntryAge | undefined {
     return this.#memory.sampler.entryAge(index)
   }
 
-  /** Audits one client connection of the wire protocol. */
   readonly observe = (client: ObservedClient): ClientObserver =>
     new Auditor(client, (entry) => this.#record(entry), this.#clients)
 
@@ -202,7 +211,6 @@ export class Monitor {
     return statsOf(this.#server, this.#epochs.stats, known.length === 0 ? undefined : Math.max(...known))
   }
 
-  /** Records a call that arrived over a protocol other than HTTP/1.1. `from` is the caller's address. */
   recordCall(
     who: CallerCredentials,
     from: string,

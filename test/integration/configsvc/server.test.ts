@@ -4,10 +4,12 @@ import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, truncateSync, w
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { ClientToConfig, ConfigToClient } from '@coppice/protocol'
-import { hostConfigServer, openRegisterStore, startConfigServer } from '@coppice/configsvc/server'
+import { hostConfigServer, openRegisterStore } from '@coppice/configsvc/server'
 import type { RunningConfigServer } from '@coppice/configsvc/server'
+import { attachMonitor } from '@coppice/monitoring'
 import { wsDialer } from '@coppice/runtime'
 import { createLogger, wsTransport } from '@coppice/runtime/server'
+import { startConfigServer } from '@coppice/server/configsvc'
 import { afterEach, describe, expect, it } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { startConfigWire, stopAllWires } from '../../conformance/wire-kit.js'
@@ -118,7 +120,9 @@ describe('startConfigServer', () => {
       },
     }
     const store = await openRegisterStore(directory(), 'c1')
-    servers.push(await hostConfigServer({ id: 'c1', listen: peers[0]!.address, peers, logger, store, transport }))
+    servers.push(
+      await hostConfigServer({ id: 'c1', listen: peers[0]!.address, peers, logger, store, transport }, attachMonitor),
+    )
     const answer = new Promise((resolve) => (links[0]!.onMessage = resolve))
     links[0]!.send({ kind: 'getConfig', requestId: 1, group: 'main' })
     expect(await answer).toMatchObject({ kind: 'denied', why: 'missing' })

@@ -9,8 +9,8 @@ import {
   readBackup,
   readBackupHead,
   restoreReplica,
-  startReplica,
 } from '@coppice/replica/server'
+import { startReplica } from '@coppice/server/replica'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import fc from '../../unit/seeded-fast-check.js'

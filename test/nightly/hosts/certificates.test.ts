@@ -12,9 +12,9 @@ import {
   shownCertificate,
 } from '@coppice/server/authority'
 import { connectAdmin } from '@coppice/clerk'
-import { startConfigServer } from '@coppice/configsvc/server'
 import { Credentials, secureDial } from '@coppice/runtime'
 import { createLogger, secureTransport } from '@coppice/runtime/server'
+import { startConfigServer } from '@coppice/server/configsvc'
 import { connect } from '@coppice/vkv'
 import { startVkvReplica } from '@coppice/vkv/server'
 import { afterEach, expect, test } from 'vitest'

@@ -1,8 +1,8 @@
 // Serves a backup file from this process, which is much cheaper than starting further ones.
 import { createReadStream, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { startConfigServer } from '@coppice/configsvc/server'
 import { createLogger } from '@coppice/runtime/server'
+import { startConfigServer } from '@coppice/server/configsvc'
 import { connect } from '@coppice/vkv'
 import { restoreVkvReplica, startVkvReplica } from '@coppice/vkv/server'
 import { freeAddress } from '../../kit/ports.mjs'

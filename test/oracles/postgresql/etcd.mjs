@@ -4,10 +4,10 @@
 //
 //   etcd --data-dir DIR        other options are ignored
 import { join } from 'node:path'
-import { startConfigServer } from '@coppice/configsvc/server'
 import { withEtcdApi } from '@coppice/etcd-api'
-import { startReplica } from '@coppice/replica/server'
 import { createLogger, onShutdownSignals } from '@coppice/runtime/server'
+import { startConfigServer } from '@coppice/server/configsvc'
+import { startReplica } from '@coppice/server/replica'
 import { vkvParts } from '@coppice/vkv/server'
 
 const dir = process.argv[process.argv.indexOf('--data-dir') + 1]

@@ -1,9 +1,9 @@
 // One process of the cluster. It is started in advance, and then takes the role that its parent assigns: a config
 // server, a replica that hosts both state machines, or the mailer, which executes the shop's effects.
 import { connectClerk } from '@coppice/clerk'
-import { startConfigServer } from '@coppice/configsvc/server'
-import { startReplica } from '@coppice/replica/server'
 import { createLogger } from '@coppice/runtime/server'
+import { startConfigServer } from '@coppice/server/configsvc'
+import { startReplica } from '@coppice/server/replica'
 import { bank } from './bank.mjs'
 import { shop } from './shop.mjs'
 

@@ -1,8 +1,8 @@
 // The answers of the Maintenance service and of the probes that depend on a full disk or on a large backup file.
 import { readFileSync } from 'node:fs'
 import { Duplex } from 'node:stream'
-import type { Route } from '@coppice/monitoring'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
+import type { Route } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
 import { healthRoute } from '../../../packages/etcd-api/src/probes.js'
 import { METHODS } from '../../../packages/etcd-api/src/services/index.js'

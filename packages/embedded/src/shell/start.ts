@@ -1,8 +1,9 @@
 // Starts all servers of a cluster in this process and waits until its group runs. The replicas host the same state
 // machine and routes as production servers. Their disks, network and lifecycle are replaced, so that tests can inject faults.
 import { hostConfigServer } from '@coppice/configsvc/server'
+import { attachMonitor } from '@coppice/monitoring'
 import { CoppiceError, type EventName, type NodeId } from '@coppice/protocol'
-import { hostReplica } from '@coppice/replica/server'
+import { hostReplica, type HostReplicaOptions } from '@coppice/replica/server'
 import { clearTimeout, setTimeout } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
 import { storeParts } from '@coppice/server/internal/store'
@@ -115,12 +116,13 @@ class Launcher {
   async #launchConfig(id: NodeId): Promise<Process> {
     const { params, election, wanted, configServers } = this.#settings
     const store = await this.#disks.openRegister(id)
-    return hostConfigServer({ ...this.#common(id), store, peers: this.#named(configServers), params, election, wanted })
+    const peers = this.#named(configServers)
+    return hostConfigServer({ ...this.#common(id), store, peers, params, election, wanted }, attachMonitor)
   }
 
   async #launchReplica(id: NodeId, { name, machine }: Group): Promise<Process> {
     const { configServers, storage } = this.#settings
-    return hostReplica({
+    const options: HostReplicaOptions = {
       ...this.#common(id),
       ...(storage === 'memory' ? MEMORY_LOG : {}),
       store: await this.#disks.openReplica(id, name),
@@ -131,7 +133,8 @@ class Launcher {
       group: name,
       configServers: this.#named(configServers),
       ...(machine === undefined ? storeParts({}) : { machine: machine.inDevelopment ?? machine }),
-    })
+    }
+    return hostReplica(options, attachMonitor)
   }
 
   #common(id: NodeId) {

@@ -1,7 +1,7 @@
 // Counts and times the calls of both protocols, under the names of etcd's gRPC metrics. etcd counts a JSON request as the
 // gRPC call into which it is translated.
-import type { Metric } from '@coppice/monitoring'
 import { Durations, type Millis } from '@coppice/protocol'
+import type { Metric } from '@coppice/protocol/internal/helpers'
 import { monotonicMs } from '@coppice/runtime'
 import type { Method } from '../services/method.js'
 

@@ -1,6 +1,7 @@
 // A replica's statistics under the names that etcd's standard alerts use. A value that is not known is left out.
-import { counter, gauge, histogram, type Metric } from '@coppice/monitoring'
+import { counter, gauge, histogram } from '@coppice/monitoring'
 import { usableBytesOf, type ReplicaStats } from '@coppice/protocol'
+import type { Metric } from '@coppice/protocol/internal/helpers'
 import { dbSizeOf } from '../services/db-size.js'
 import type { Gateway } from '../services/method.js'
 

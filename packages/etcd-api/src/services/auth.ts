@@ -8,7 +8,7 @@ import {
   type UsersAnswer,
   type UsersRequest,
 } from '@coppice/protocol'
-import type { AuditAction } from '@coppice/monitoring'
+import type { AuditAction } from '@coppice/protocol/internal/helpers'
 import { tokenHash } from '@coppice/runtime'
 import { logIn } from '../auth/login.js'
 import { addUser, encodeRequest, etcdPermission, requestFor, storedPermission, storedRange } from '../auth/requests.js'

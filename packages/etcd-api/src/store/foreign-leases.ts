@@ -1,9 +1,9 @@
 // Renews a lease for a token that does not own it, but may write all of its keys (PROTOCOL 10). A proxy renews the leases
 // of its clients in that way. The state machine lets a token renew only its own leases, so the gateway checks the token
 // and renews the lease as a server, which works with every version of the state machine.
-import type { Rights } from '@coppice/monitoring'
 import { askingFor } from '@coppice/monitoring/internal/helpers'
 import { CoppiceError } from '@coppice/protocol'
+import type { Rights } from '@coppice/protocol/internal/helpers'
 import { askHttp, pathOfGroup } from '@coppice/runtime'
 import { identityOf } from '@coppice/runtime/internal/helpers'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, QUERY_ETCD_LEASE, readLeaseInfo, type EtcdReply } from '@coppice/vkv/etcd'

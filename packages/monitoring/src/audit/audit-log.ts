@@ -2,9 +2,9 @@
 import { appendFileSync, renameSync, statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { AuditAction } from '@coppice/protocol/internal/helpers'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
-import type { AuditAction } from './audit-actions.js'
 import { keyOfActor, type AuditEntry } from './audit-entry.js'
 
 /** A file is rotated at this size, and one older file is kept. */

@@ -2,18 +2,16 @@
 // needs, so a poll costs one request per server.
 import type { ConfigState, GroupName, Liveness, NodeId, ProcessStatus, ReplicaStats } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
-import type { CallerCredentials } from '@coppice/runtime/server'
+import { sendJson, type CallerCredentials, type Route, type ObservedServer } from '@coppice/runtime/server'
 import { isNearLimit } from '../diagnosis/resources/limits.js'
 import type { Vitals } from '../diagnosis/view/inspection.js'
 import type { EventRing } from '../events/event-ring.js'
 import { describeEvent } from '../events/event-messages.js'
 import type { EpochTimes } from '../history/epoch-times.js'
 import type { Sampler } from '../history/sampler.js'
-import { sendJson, type Route } from '../http/route.js'
 import type { ReportedEvent } from '../routes/events.js'
 import { withHiddenNames } from '../metrics/hidden-names.js'
 import { vitalsOf } from '../routes/process.js'
-import type { ObservedServer } from '../observed-server.js'
 
 /** The number of events in the first summary of a server. */
 const NEWEST_EVENTS = 100

@@ -1,6 +1,6 @@
 // Caches one view per group, which all viewers of that group share.
 import type { GroupName } from '@coppice/protocol'
-import type { ObservedServer } from '../observed-server.js'
+import type { ObservedServer } from '@coppice/runtime/server'
 import { ClusterView } from './cluster-view.js'
 import type { Memory } from './summary.js'
 

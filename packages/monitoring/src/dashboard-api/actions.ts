@@ -1,8 +1,8 @@
 // /page/do: performs the actions of the dashboard's buttons, in development clusters only.
 import { readBody } from '@coppice/runtime'
 import { nodeIdSchema } from '@coppice/protocol'
-import { sendText, type Route } from '../http/route.js'
-import type { DashboardAction, ServerSupervisor } from '../observed-server.js'
+import type { DashboardAction, ServerSupervisor } from '@coppice/protocol/internal/helpers'
+import { sendText, type Route } from '@coppice/runtime/server'
 
 const ACTIONS: readonly DashboardAction['what'][] = ['kill', 'pause', 'resume', 'handover']
 const MAX_BYTES = 1_000

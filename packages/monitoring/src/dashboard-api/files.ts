@@ -1,8 +1,8 @@
 // Serves the dashboard's files and its chart library. The dashboard loads nothing from other origins, and
 // other pages may not embed it in a frame.
 import type { Asset } from '@coppice/dashboard'
-import { sendText, type Call, type Route } from '../http/route.js'
-import { itself, type ObservedServer } from '../observed-server.js'
+import { sendText, type Call, type Route, type ObservedServer } from '@coppice/runtime/server'
+import { itself } from '../ask-itself.js'
 
 /** Any file at /page/NAME. */
 export const fileRoute: Route = {

@@ -1,10 +1,9 @@
 // /page/past: the history of all replicas of the group, for the dashboard's charts. `?span=MS` sets the
 // time range.
 import { askHttp, pathOfGroup, type Connect } from '@coppice/runtime'
+import { sendJson, type Route, type ObservedServer } from '@coppice/runtime/server'
 import type { Place } from '../cluster/known-server.js'
 import type { Views } from '../cluster/views.js'
-import { sendJson, type Route } from '../http/route.js'
-import type { ObservedServer } from '../observed-server.js'
 
 const TIMEOUT_MS = 3_000
 

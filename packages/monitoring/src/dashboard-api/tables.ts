@@ -1,10 +1,8 @@
 // The dashboard's lists and changes: forwards each request to a member of the group, with the viewer's token.
 import { askHttp, pathOfGroup, randomId, readBody, type HttpAnswer } from '@coppice/runtime'
-import { HttpError } from '@coppice/runtime/server'
+import { HttpError, sendText, type Call, type Route, type ObservedServer } from '@coppice/runtime/server'
 import type { IncomingMessage } from '../http/node-types.js'
 import type { Views } from '../cluster/views.js'
-import { sendText, type Call, type Route } from '../http/route.js'
-import type { ObservedServer } from '../observed-server.js'
 import { askingFor } from '../http/callers.js'
 import { askAnyMember, type Member } from './forward.js'
 

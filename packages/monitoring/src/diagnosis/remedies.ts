@@ -1,8 +1,9 @@
 // Builds the advice that accompanies findings. A command is suggested only if it can succeed in the cluster's current
 // state. Each command includes the options that select the inspected cluster and group.
 import { DEFAULT_GROUP, isName, type GroupName, type NodeId } from '@coppice/protocol'
+import type { StartedBy } from '@coppice/protocol/internal/helpers'
 import type { Finding } from './finding.js'
-import type { ServerSummary, StartedBy } from './view/server-summary.js'
+import type { ServerSummary } from './view/server-summary.js'
 
 /** The context that every finding needs to build its advice. */
 export interface Context {

@@ -1,14 +1,7 @@
 // Estimates when a log entry was committed, from the samples of the commit index. The store keeps no such times.
 import type { Index, Millis } from '@coppice/protocol'
+import type { EntryAge } from '@coppice/protocol/internal/helpers'
 import { COLUMNS } from './columns.js'
-
-/** @internal */
-export interface EntryAge {
-  /** The entry is at least this old, and older by at most the distance between two samples. */
-  readonly ms: Millis
-  /** True if the entry may be much older, because this server did not see it being committed. */
-  readonly isLowerBound: boolean
-}
 
 type Row = readonly number[]
 

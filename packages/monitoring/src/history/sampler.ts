@@ -1,9 +1,10 @@
 // Samples a replica's statistics once a second, for the dashboard's charts.
 import type { Index, ReplicaStats } from '@coppice/protocol'
+import type { EntryAge } from '@coppice/protocol/internal/helpers'
 import { monotonicMs, wallMs } from '@coppice/runtime'
-import type { ObservedServer } from '../observed-server.js'
+import type { ObservedServer } from '@coppice/runtime/server'
 import { COLUMNS, rowOf } from './columns.js'
-import { entryAge, type EntryAge } from './entry-age.js'
+import { entryAge } from './entry-age.js'
 import { History } from './history.js'
 
 const EVERY_MS = 1_000

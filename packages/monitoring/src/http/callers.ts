@@ -11,15 +11,9 @@ import {
   presentedIn,
   showsServerCertificate,
 } from '@coppice/runtime/internal/helpers'
-import type { Asker, CallerCredentials } from '@coppice/runtime/server'
-import { itself, type ObservedServer } from '../observed-server.js'
+import type { Asker, CallerCredentials, ObservedServer, HttpRefusal } from '@coppice/runtime/server'
+import { itself } from '../ask-itself.js'
 import type { IncomingMessage } from './node-types.js'
-
-/** @internal The HTTP status and the message of a refusal. */
-export interface HttpRefusal {
-  readonly status: 401 | 403 | 503
-  readonly words: string
-}
 
 /**
  * The HTTP header in which a server passes on a caller's token when it forwards that caller's request. The forwarded

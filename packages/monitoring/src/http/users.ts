@@ -1,8 +1,8 @@
 // Asks a member of the group about a user who calls the HTTP routes, because config servers and spares store no users.
 import type { GroupName } from '@coppice/protocol'
 import { askHttp, pathOfGroup, type HttpAnswer } from '@coppice/runtime'
-import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
-import { itself, type ObservedServer } from '../observed-server.js'
+import { HttpError, type CallerCredentials, type ObservedServer } from '@coppice/runtime/server'
+import { itself } from '../ask-itself.js'
 import { askingFor, FROM } from './callers.js'
 
 /** After a restart, a login may wait for those of a whole fleet. */

@@ -1,7 +1,7 @@
 // The metrics of config servers: the health of all groups and servers, and the cost of epoch changes.
-import { failureTolerance } from '@coppice/protocol/internal/helpers'
+import { failureTolerance, type Labels, type Metric } from '@coppice/protocol/internal/helpers'
 import type { ConfigStats, EpochStats, GroupStats, Liveness, ServerLiveness } from '@coppice/protocol'
-import { each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
+import { each, FSYNC_HELP, gauge, histogram } from './metric.js'
 import { standbyGroups } from './standby-groups.js'
 
 type Values = readonly (readonly [Labels, number])[]

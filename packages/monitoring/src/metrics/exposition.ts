@@ -1,7 +1,8 @@
 // Formats metrics for Prometheus. The values are counted elsewhere; prom-client only serialises them.
 import { DURATION_BOUNDS_MS, type CountedDurations } from '@coppice/protocol'
+import type { Labels, Metric } from '@coppice/protocol/internal/helpers'
 import { Registry, type Metric as RegistryMetric } from 'prom-client'
-import type { LabelledMetrics, Labels, Metric } from './metric.js'
+import type { LabelledMetrics } from './metric.js'
 
 export const CONTENT_TYPE: string = Registry.PROMETHEUS_CONTENT_TYPE
 

@@ -2,9 +2,8 @@
 // so that a full quota or a dead job is still reported.
 import type { LimitUse, QueueStats } from '@coppice/protocol'
 import { isServer } from '@coppice/runtime/internal/helpers'
-import type { CallerCredentials } from '@coppice/runtime/server'
+import type { CallerCredentials, ObservedServer } from '@coppice/runtime/server'
 import { HIDDEN } from '../diagnosis/resources/limits.js'
-import type { ObservedServer } from '../observed-server.js'
 
 interface Named {
   readonly limits?: readonly LimitUse[] | undefined

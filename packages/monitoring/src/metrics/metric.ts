@@ -1,23 +1,6 @@
-// A metric before it is serialised: its name, its help text, and its values by label.
+// Builds metrics: a name, a help text, and values by label.
 import type { CountedDurations } from '@coppice/protocol'
-
-export type Labels = Readonly<Record<string, string>>
-
-/** @internal */
-export type Metric =
-  | {
-      readonly type: 'gauge' | 'counter'
-      readonly name: string
-      readonly help: string
-      readonly values: readonly (readonly [Labels, number])[]
-    }
-  | {
-      readonly type: 'histogram'
-      readonly name: string
-      readonly help: string
-      readonly durations: CountedDurations
-      readonly labels?: Labels
-    }
+import type { Labels, Metric } from '@coppice/protocol/internal/helpers'
 
 /** Metrics, and the labels that all of their samples carry. */
 export interface LabelledMetrics {

@@ -1,8 +1,9 @@
 // The metrics of one server process, and the labels that they carry.
 import { clusterNameOf } from '@coppice/protocol'
-import type { BackupStatus, Certificate, ServerStats } from './stats.js'
+import type { BackupStatus, Certificate, Labels, Metric } from '@coppice/protocol/internal/helpers'
+import type { ServerStats } from './stats.js'
 import { configMetrics, epochMetrics } from './config-metrics.js'
-import { counter, gauge, histogram, type LabelledMetrics, type Labels, type Metric } from './metric.js'
+import { counter, gauge, histogram, type LabelledMetrics } from './metric.js'
 import { replicaMetrics } from './replica-metrics.js'
 
 /**

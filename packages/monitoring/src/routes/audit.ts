@@ -2,10 +2,9 @@
 import type { TokenUsage } from '@coppice/protocol'
 import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
 import { identityOf, isServer } from '@coppice/runtime/internal/helpers'
+import { sendJson, sendText, type Route, type ObservedServer } from '@coppice/runtime/server'
 import type { AuditLog } from '../audit/audit-log.js'
 import type { ClientRegistry } from '../audit/client-registry.js'
-import { sendJson, sendText, type Route } from '../http/route.js'
-import type { ObservedServer } from '../observed-server.js'
 import type { Users } from '../http/users.js'
 
 const DEFAULT_LIMIT = 1_000

@@ -1,7 +1,7 @@
 // /backup/source: what the command must know to choose the replica that supplies a group's backup. The admin of the
 // cluster may ask it here, although the group's own connections do not accept that token.
-import { configurationOf, type ObservedServer } from '../observed-server.js'
-import { sendJson, sendText, type Route } from '../http/route.js'
+import { sendJson, sendText, type ObservedServer, type Route } from '@coppice/runtime/server'
+import { configurationOf } from '../ask-itself.js'
 
 export function backupSourceRoute(server: ObservedServer): Route {
   return {

@@ -1,8 +1,7 @@
 // /backup: streams one group of this server as a backup file. With ?lost=list, lost values are listed in the file, and
 // do not fail it. With ?history=none, the file has no key history. A trailer says if damage has cost it any.
 import { pipeline } from 'node:stream/promises'
-import type { ObservedServer } from '../observed-server.js'
-import { sendText, type Route } from '../http/route.js'
+import { sendText, type ObservedServer, type Route } from '@coppice/runtime/server'
 
 /** `taken` is called when a complete backup has been sent. */
 export function backupRoute(server: ObservedServer, taken: () => void): Route {

@@ -1,10 +1,9 @@
 // /events: the server's recent events, as JSON. `?after=NUMBER&run=RUN` returns only the events after event NUMBER of
 // the process with id RUN. `&wait` waits up to 30 seconds for a new event.
 import { clearTimeout, setTimeout, wallMs } from '@coppice/runtime'
+import { sendJson, type ObservedServer, type Route } from '@coppice/runtime/server'
 import type { EventRing, HappenedEvent } from '../events/event-ring.js'
 import { describeEvent } from '../events/event-messages.js'
-import type { ObservedServer } from '../observed-server.js'
-import { sendJson, type Route } from '../http/route.js'
 
 const WAIT_MS = 30_000
 

@@ -1,8 +1,8 @@
 // /livez and /readyz, for supervisors and load balancers, with the single checks that etcd has below them. A lost quorum
 // makes a server unready but does not fail /livez, because a restart would not help.
 import { historyHolders, type GroupLiveness } from '@coppice/protocol'
-import { sendText, type Route } from '../http/route.js'
-import { configurationOf, itself, type ObservedServer } from '../observed-server.js'
+import { sendText, type Route, type ObservedServer } from '@coppice/runtime/server'
+import { configurationOf, itself } from '../ask-itself.js'
 import { whyNoReads } from './forwarded-reads.js'
 import { livenessOf } from './liveness.js'
 

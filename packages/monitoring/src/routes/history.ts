@@ -1,7 +1,7 @@
 // /history: this server's samples as rows of numbers. `?span=MS` sets the time range.
+import { sendJson, type Route } from '@coppice/runtime/server'
 import { COLUMNS } from '../history/columns.js'
 import type { Sampler } from '../history/sampler.js'
-import { sendJson, type Route } from '../http/route.js'
 
 const DAY_MS = 24 * 3_600_000
 

@@ -3,8 +3,8 @@
 // cluster.
 import type { ConfigStats, Liveness } from '@coppice/protocol'
 import { askHttp, type Connect } from '@coppice/runtime'
-import { sendJson, sendText, type Route } from '../http/route.js'
-import { configurationOf, type ObservedServer } from '../observed-server.js'
+import { sendJson, sendText, type Route, type ObservedServer } from '@coppice/runtime/server'
+import { configurationOf } from '../ask-itself.js'
 
 const TIMEOUT_MS = 1_000
 

@@ -1,9 +1,8 @@
 // /metrics: the statistics of all groups of this process in Prometheus format. `?group=NAME` selects one group.
-import type { CallerCredentials } from '@coppice/runtime/server'
+import type { Metric } from '@coppice/protocol/internal/helpers'
+import type { CallerCredentials, Route } from '@coppice/runtime/server'
 import type { ServerStats } from '../metrics/stats.js'
-import type { Metric } from '../metrics/metric.js'
 import { labelledMetricsOf } from '../metrics/server-metrics.js'
-import type { Route } from '../http/route.js'
 
 const MEMORY = 'process_resident_memory_bytes'
 

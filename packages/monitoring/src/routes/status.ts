@@ -1,6 +1,5 @@
 // /status: a line of "coppice status", as JSON.
-import type { ObservedServer } from '../observed-server.js'
-import { sendJson, type Route } from '../http/route.js'
+import { sendJson, type ObservedServer, type Route } from '@coppice/runtime/server'
 
 export function statusRoute(server: ObservedServer): Route {
   return {

@@ -1,10 +1,11 @@
 // The HTTP routes of a replica that hosts a user-defined machine, through which the dashboard lists, cancels and retries
 // pending work. A caller can do here what its token lets it do with the library.
 import type { Clerk } from '@coppice/clerk'
-import { sendJson, sendText, ViewerClients, type Route } from '@coppice/monitoring'
+import { ViewerClients } from '@coppice/monitoring'
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
 import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
+import { sendJson, sendText, type Route } from '@coppice/runtime/server'
 
 /** The maximum number of entries in a response, which is meant for people to read. */
 const MAX_ENTRIES = 100

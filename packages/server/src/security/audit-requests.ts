@@ -1,6 +1,7 @@
 // Audits the HTTP requests that change a server's certificates, its authentication mode or the CAs of users.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { actorOf, AuditLog, type AuditAction } from '@coppice/monitoring'
+import { actorOf, AuditLog } from '@coppice/monitoring'
+import type { AuditAction } from '@coppice/protocol/internal/helpers'
 import { certificatesIn, fingerprintOf, type CertificateName } from '@coppice/runtime'
 import { urlOf, type ClientTrust, type Logger } from '@coppice/runtime/server'
 

@@ -2,7 +2,8 @@
 // additional groups, certificates and scheduled backups.
 import { dirname, join } from 'node:path'
 import { DEFAULT_GROUP, type Release } from '@coppice/protocol'
-import type { RunningReplica } from '@coppice/replica/server'
+import type { RunningReplica, StartReplicaOptions } from '@coppice/replica/server'
+import type { Transport } from '@coppice/runtime'
 import { createLogger, type Logger } from '@coppice/runtime/server'
 import type { Mergeable } from '@coppice/vkv/core'
 import { makeDataDir } from '@coppice/runtime/internal/helpers'
@@ -80,6 +81,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   const logger = options.logger ?? loggerOf(group)
   // Import lazily, so that a process that runs only a config server does not load the replica's code.
   const { startReplica } = await import('@coppice/replica/server')
+  const { attachMonitor } = await import('@coppice/monitoring')
   const { storeParts } = await import('./store.js')
   const store = (): ReturnType<typeof storeParts> => storeParts(options)
   const placement = new Placement(dataDir, options.configServers)
@@ -106,36 +108,35 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   }
   const parts = own === undefined ? store() : { machine: own, routes: workRoutes }
   let clusterAtStart = ''
-  const replica = await security.through((transport) =>
-    startReplica({
-      ...parts,
-      dataDir,
-      id,
-      group,
-      listen,
-      configServers,
-      logger,
-      transport,
-      supervisor: {
-        ...supervisorOfProcess(),
-        configServer: supervisorOfProcess().by === 'run' ? readMachine(dirname(dataDir))?.configServer.id : undefined,
-        backupAtMs: () => backups?.status.lastSuccessAtMs,
-        backups: () => backups?.status,
-      },
-      holdVersion: options.holdVersion,
-      hasBallast: !loading.inDevelopment,
-      nonVoting: options.standby,
-      valueCacheBytes: options.valueCacheBytes,
-      adoptGroups: options.adoptGroups ?? true,
-      createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
-      storage: (opened) => {
-        clusterAtStart = opened.meta.clusterId
-        placement.onOpened(opened.meta.configServers ?? [], configServers)
-        return opened
-      },
-      ...optional,
-    }),
-  )
+  const optionsWith = (transport: Transport | undefined): StartReplicaOptions => ({
+    ...parts,
+    dataDir,
+    id,
+    group,
+    listen,
+    configServers,
+    logger,
+    transport,
+    supervisor: {
+      ...supervisorOfProcess(),
+      configServer: supervisorOfProcess().by === 'run' ? readMachine(dirname(dataDir))?.configServer.id : undefined,
+      backupAtMs: () => backups?.status.lastSuccessAtMs,
+      backups: () => backups?.status,
+    },
+    holdVersion: options.holdVersion,
+    hasBallast: !loading.inDevelopment,
+    nonVoting: options.standby,
+    valueCacheBytes: options.valueCacheBytes,
+    adoptGroups: options.adoptGroups ?? true,
+    createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
+    storage: (opened) => {
+      clusterAtStart = opened.meta.clusterId
+      placement.onOpened(opened.meta.configServers ?? [], configServers)
+      return opened
+    },
+    ...optional,
+  })
+  const replica = await security.through((transport) => startReplica(optionsWith(transport), attachMonitor))
   const { address, advertised = address, stopped } = replica
   void backups?.run({ address: advertised, stopped }, clusterAtStart, replica.configServers!, placement)
   return replica

@@ -1,18 +1,9 @@
 // The HTTP routes of the dashboard's key browser. Every query and change runs with the caller's token, so a caller can do
 // here exactly what it can do with the library.
-import {
-  readPageRequest,
-  sendJson,
-  sendText,
-  ViewerClients,
-  type Call,
-  type KeyAction,
-  type KeyAnswers,
-  type Route,
-} from '@coppice/monitoring'
+import { readPageRequest, ViewerClients, type KeyAction, type KeyAnswers } from '@coppice/monitoring'
 import { CoppiceError, MAX_KEY_BYTES, type ErrorCode } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { HttpError } from '@coppice/runtime/server'
+import { HttpError, sendJson, sendText, type Call, type Route } from '@coppice/runtime/server'
 import { isServer, showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { Db } from '../client/db.js'
 import { earlier, head, history, list, readerOf, valueOf, type Read } from './key-queries.js'

@@ -1,7 +1,7 @@
 // The HTTP routes from which the dashboard gets the counts of queues and their dead jobs. They run with the caller's token.
-import { sendJson, type DeadJobEntry, type Listing, type QueueEntry, type Route } from '@coppice/monitoring'
+import type { DeadJobEntry, Listing, QueueEntry } from '@coppice/monitoring'
 import type { ReadAs } from '@coppice/replica/server'
-import { HttpError } from '@coppice/runtime/server'
+import { HttpError, sendJson, type Route } from '@coppice/runtime/server'
 import { MAX_QUEUE_NAME_BYTES } from '../core/wire/queues/job-names.js'
 import { decodeDeadJobs, decodeQueues, encodeQueueQuery } from '../core/wire/queues/queue-queries.js'
 import { QUERY_DEAD_JOBS, QUERY_QUEUES } from '../core/wire/queues/queue-queries.js'

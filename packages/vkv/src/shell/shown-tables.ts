@@ -1,7 +1,7 @@
 // The HTTP routes /locks and /sessions of a replica, for callers that are authorized to list them.
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { sendJson, type Route } from '@coppice/monitoring'
 import { nodeText } from '@coppice/runtime'
+import { sendJson, type Route } from '@coppice/runtime/server'
 import { queueOfSemaphore, readLocks, waitersOf } from '../client/locks/list-locks.js'
 import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'

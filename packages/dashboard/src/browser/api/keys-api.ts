@@ -1,10 +1,5 @@
 // The messages between the key browser and a replica. Keys and values are in hexadecimal, because they can be any bytes.
-
-/** @internal The rights of a viewer. Without prefixes, they cover all keys. A user may have `view`: `read` without locks. */
-export interface Rights {
-  readonly scopes: readonly string[]
-  readonly prefixes: readonly string[]
-}
+import type { Rights } from '@coppice/protocol/internal/helpers'
 
 /** The session that a key ends with. */
 interface KeySession {

@@ -1,5 +1,5 @@
 // What the viewer's token allows. The page neither offers nor requests anything else, so it causes no refusals.
-import type { Rights } from '../api/keys-api.js'
+import type { Rights } from '@coppice/protocol/internal/helpers'
 import { ask, RequestError } from './requests.js'
 import { names } from './text.js'
 import { hexOf } from './value-text.js'

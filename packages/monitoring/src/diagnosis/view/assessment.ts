@@ -1,17 +1,10 @@
 // The condition of a cluster, from the servers' status and from the config leader's view. Pure.
 import { DEFAULT_GROUP, findCondition, type ConfigState, type Liveness } from '@coppice/protocol'
+import type { StartedBy } from '@coppice/protocol/internal/helpers'
 import type { Context } from '../remedies.js'
 import { healthOfGroups, type GroupHealth, type SeenGroup } from './group-health.js'
 import type { InspectedCluster, InspectedServer } from './inspection.js'
-import {
-  countOf,
-  quorumOf,
-  reconciled,
-  summarize,
-  type Count,
-  type ServerSummary,
-  type StartedBy,
-} from './server-summary.js'
+import { countOf, quorumOf, reconciled, summarize, type Count, type ServerSummary } from './server-summary.js'
 
 /** The condition of a cluster, from which the findings are derived. */
 export interface Assessment {

@@ -1,8 +1,8 @@
 // Authorizes requests for all of a replica's data, such as a backup (PROTOCOL 10). A secured cluster grants this access
 // to its servers, to an operator with a server's certificate, and to a token with the scope admin.
-import { isServer, type HttpRefusal } from '@coppice/monitoring'
 import type { UsersRequest } from '@coppice/protocol'
-import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
+import { isServer } from '@coppice/runtime/internal/helpers'
+import type { HostWire, CallerCredentials, HttpRefusal } from '@coppice/runtime/server'
 
 /** Only administrators may make this query, and every member answers it. */
 const ADMIN_QUERY = JSON.stringify({ kind: 'status' } satisfies UsersRequest)

@@ -1,9 +1,8 @@
 // Serves the stored code of a group's state machine at /backup/code, so that a backup file can include it.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/monitoring'
 import type { MachineCode } from '@coppice/protocol'
-import type { CallerCredentials } from '@coppice/runtime/server'
+import { sendJson, sendText, type CallerCredentials, type HttpRefusal, type Route } from '@coppice/runtime/server'
 
 const STORED_FILE = /^[^/\\]+-\d+\.(mjs|json)$/
 

@@ -1,9 +1,16 @@
 // /groups lists and changes the groups that this process hosts. It is open only to callers that may access everything
 // that the server stores.
 import { readBody } from '@coppice/runtime'
-import { sendJson, sendText, type AuditAction, type HttpRefusal, type Route } from '@coppice/monitoring'
 import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
-import { mediaTypeOf, type CallerCredentials } from '@coppice/runtime/server'
+import type { AuditAction } from '@coppice/protocol/internal/helpers'
+import {
+  mediaTypeOf,
+  sendJson,
+  sendText,
+  type CallerCredentials,
+  type HttpRefusal,
+  type Route,
+} from '@coppice/runtime/server'
 import { GroupRefused, type ReplicaProcess } from './replica-process.js'
 
 const MAX_BYTES = 10_000

@@ -1,6 +1,6 @@
 // The client certificates in use at a replica, for the warning before one expires. The group cannot list them: it does
 // not know which tokens stand for certificates, and other CAs issue those of users.
-import type { ClientCertificate } from '@coppice/monitoring'
+import type { ClientCertificate } from '@coppice/protocol/internal/helpers'
 
 /** A certificate counts as in use for this long after its last connection, which covers a job that runs daily. */
 const REMEMBERED_MS = 25 * 3_600_000

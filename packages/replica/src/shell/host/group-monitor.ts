@@ -1,7 +1,7 @@
-// The HTTP interface of a replica: the figures for health checks and metrics, backups, and the routes of its state machine.
-import { Monitor, type OwnStats, type ReplicaVitals } from '@coppice/monitoring'
+// What a replica shows its monitor: the figures for health checks and metrics, backups, and its state machine's routes.
 import { Durations } from '@coppice/protocol'
-import { wsTransport, type CallerCredentials } from '@coppice/runtime/server'
+import type { OwnStats, ReplicaVitals } from '@coppice/protocol/internal/helpers'
+import { wsTransport, type CallerCredentials, type ServerMonitor, type AttachMonitor } from '@coppice/runtime/server'
 import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
 import { refusalOfAll } from '../backup/authorization.js'
 import { backupOf } from '../backup/backup-of.js'
@@ -27,7 +27,7 @@ export interface ObservedReplica {
   readonly warn: (message: string) => void
 }
 
-export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica): Monitor {
+export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica, attach: AttachMonitor): ServerMonitor {
   const { id, group, store, supervisor, routes, transport = wsTransport } = options
   const { access, process, runner } = replica
   const wire = () => process().wire
@@ -62,42 +62,39 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica)
       visit: (who, onAnswer) => wire().visit(who, onAnswer),
       rightsOf: (who) => rightsAt(core(), who, wire().authMode),
     })
-  const monitor: Monitor = new Monitor(
-    {
-      ...shared,
-      role: 'replica',
-      id,
-      group,
-      supervisor,
-      dataDir: options.dataDir,
-      tokens: {
-        all: () => core()?.tokens ?? [],
-        nameOf: (fingerprint) => core()?.tokenWith(fingerprint)?.id,
-        refusalOf,
-        isUnconfined: (who) => {
-          const rights = rightsAt(core(), who, wire().authMode)
-          return rights !== undefined && rights.scopes.length > 0 && rights.prefixes.length === 0
-        },
+  const monitor: ServerMonitor = attach({
+    ...shared,
+    role: 'replica',
+    id,
+    group,
+    supervisor,
+    dataDir: options.dataDir,
+    tokens: {
+      all: () => core()?.tokens ?? [],
+      nameOf: (fingerprint) => core()?.tokenWith(fingerprint)?.id,
+      refusalOf,
+      isUnconfined: (who) => {
+        const rights = rightsAt(core(), who, wire().authMode)
+        return rights !== undefined && rights.scopes.length > 0 && rights.prefixes.length === 0
       },
-      clusterId: () => store.meta.clusterId,
-      authMode: shared.authMode,
-      figures: () => statsOf(replica),
-      foreignMetrics: () => access.metrics(),
-      certificate: () => wire().certificate,
-      links: () => wire().links,
-      boundAddress: replica.boundAddress,
-      stranded: () => process().stranded,
-      guard: () => process().guard,
-      replica: () => vitalsOf(options, replica),
-      ask: (who, question) => wire().ask(who, question),
-      connect: transport.connect,
-      routes: new Map([
-        ['/backup/code', machineCodeRoute(options.dataDir, refusalOf)],
-        ...(routes?.((who, query) => readAs(wire(), who, query), groupAccess()) ?? []),
-      ]),
     },
-    options.sharedHost?.monitor,
-  )
+    clusterId: () => store.meta.clusterId,
+    authMode: shared.authMode,
+    figures: () => statsOf(replica),
+    foreignMetrics: () => access.metrics(),
+    certificate: () => wire().certificate,
+    links: () => wire().links,
+    boundAddress: replica.boundAddress,
+    stranded: () => process().stranded,
+    guard: () => process().guard,
+    replica: () => vitalsOf(options, replica),
+    ask: (who, question) => wire().ask(who, question),
+    connect: transport.connect,
+    routes: new Map([
+      ['/backup/code', machineCodeRoute(options.dataDir, refusalOf)],
+      ...(routes?.((who, query) => readAs(wire(), who, query), groupAccess()) ?? []),
+    ]),
+  })
   return monitor
 }
 

@@ -2,9 +2,8 @@
 // servers. The first group creates them, and they end with it. Every group receives a `GroupProcess`.
 import { isRelocation, replicaFactsOf, usableConfigServers } from '@coppice/protocol'
 import type { Configuration, EventName, ListHistory, Millis, ServerAddress } from '@coppice/protocol'
-import type { Monitor } from '@coppice/monitoring'
 import { reachableAddress, ServerWire, SuccessorCheck, wsTransport } from '@coppice/runtime/server'
-import type { GroupOnWire, HostWire, LogFields, ServerLife } from '@coppice/runtime/server'
+import type { GroupOnWire, HostWire, LogFields, ServerLife, ServerMonitor } from '@coppice/runtime/server'
 import type { ReplicaOptions } from '../../core/options.js'
 import { BackupPace } from '../backup/backup-pace.js'
 import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
@@ -21,7 +20,7 @@ const REST_AFTER_MS = 10_000
 export interface GroupParts {
   readonly options: HostReplicaOptions
   readonly onWire: GroupOnWire<'replica'>
-  readonly monitor: Monitor
+  readonly monitor: ServerMonitor
   readonly cluster: ClusterCheck
   readonly halt: ServerLife['halt']
   /** Passes the latest measurements to the group's core. */

@@ -1,7 +1,6 @@
 // Runs one query on this process's state machine, with the permissions of an HTTP caller.
-import type { HttpRefusal } from '@coppice/monitoring'
 import { readU32, writeU32 } from '@coppice/protocol'
-import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
+import type { HostWire, CallerCredentials, HttpRefusal } from '@coppice/runtime/server'
 
 /** @internal Queries this replica's state machine with the given credentials. */
 export type ReadAs = (who: CallerCredentials, query: Uint8Array) => Promise<Uint8Array | HttpRefusal>

@@ -1,10 +1,18 @@
 // The replica of one group in this process. It connects the store, the network, the core (core-runner.ts) and the HTTP
 // routes (group-monitor.ts), and starts and stops them in order.
-import type { HttpRefusal, Monitor } from '@coppice/monitoring'
 import type { EventName, Millis } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
 import { ServerLife, VERSION } from '@coppice/runtime/server'
-import type { CallerCredentials, GroupOnWire, LivingServer, LogFields, Logger } from '@coppice/runtime/server'
+import type {
+  CallerCredentials,
+  GroupOnWire,
+  LivingServer,
+  LogFields,
+  Logger,
+  HttpRefusal,
+  ServerMonitor,
+  AttachMonitor,
+} from '@coppice/runtime/server'
 import { refusalOfAll } from '../backup/authorization.js'
 import { StallMeter } from '../monitor/stall-meter.js'
 import type { HostedReplica, HostReplicaOptions, SharedHost } from '../options.js'
@@ -12,7 +20,7 @@ import type { ReplicaStorage } from '../store/storage.js'
 import { CallersAccess } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
 import { CoreRunner } from './core-runner.js'
-import { monitorOf } from './group-monitor.js'
+import { monitorOf, type ObservedReplica } from './group-monitor.js'
 import { processFor, type GroupProcess } from './group-process.js'
 import { internalDials } from './internal-dials.js'
 import { Leadership } from './leadership.js'
@@ -33,10 +41,10 @@ export class ReplicaHost implements LivingServer {
   readonly #commitTotals = () => this.#runner.core?.end.commits
   readonly #access = new CallersAccess()
   readonly #cluster: ClusterCheck
-  readonly #monitor: Monitor
+  readonly #monitor: ServerMonitor
   readonly #leadership: Leadership
 
-  constructor(options: HostReplicaOptions) {
+  constructor(options: HostReplicaOptions, attachMonitor: AttachMonitor) {
     const { group, store } = options
     const { configServers, life } = this
     const warn = (message: string): void => this.logger.warn(message)
@@ -45,7 +53,7 @@ export class ReplicaHost implements LivingServer {
     const dials = internalDials(options, configServers, () => this.#process.shared)
     this.store = store
     this.dataDir = options.dataDir
-    this.#monitor = monitorOf(options, {
+    const observed: ObservedReplica = {
       access: this.#access,
       dials,
       configServers,
@@ -54,7 +62,8 @@ export class ReplicaHost implements LivingServer {
       boundAddress: () => this.#address,
       hasEnded: () => life.ended,
       warn,
-    })
+    }
+    this.#monitor = monitorOf(options, observed, attachMonitor)
     this.logger = this.#monitor.hearing(options.logger)
     this.#options = { ...options, logger: this.logger }
     this.#leadership = new Leadership(options.machine, { group, configServers, dial: dials.dialAsServer, warn })

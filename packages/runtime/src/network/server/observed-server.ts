@@ -1,4 +1,5 @@
-// The interface through which the HTTP routes reach their server.
+// The two interfaces between a server and its monitor. The program that starts a server attaches the monitor, so a
+// replica and a config server know nothing of health checks, metrics, the audit log or the dashboard.
 import type {
   ClientToConfig,
   ClientToReplica,
@@ -6,50 +7,37 @@ import type {
   ConfigToClient,
   Configuration,
   GroupName,
-  Millis,
   NodeId,
   ReplicaToClient,
   StrandedReport,
   TokenUsage,
   CopiedStore,
+  Liveness,
 } from '@coppice/protocol'
-import type { Connect } from '@coppice/runtime'
-import type { PeerLink, ServerRole, CallerCredentials } from '@coppice/runtime/server'
-import type { BackupStatus, Certificate, OwnStats } from './metrics/stats.js'
-import type { ReplicaVitals } from './diagnosis/view/inspection.js'
-import type { StartedBy } from './diagnosis/view/server-summary.js'
-import type { Metric } from './metrics/metric.js'
-import type { Route } from './http/route.js'
-import type { HttpRefusal } from './http/callers.js'
+import type {
+  AuditAction,
+  EntryAge,
+  ServerSupervisor,
+  Certificate,
+  OwnStats,
+  ReplicaVitals,
+  Metric,
+} from '@coppice/protocol/internal/helpers'
+import type { Logger } from '../../process/logger.js'
+import type { Connect } from '../http/client.js'
+import type { OnRequest } from '../http/request.js'
+import type { Route, HttpRefusal } from '../http/route.js'
+import type { PeerLink } from '../link/peer.js'
+import type { CallerCredentials } from './caller.js'
+import type { ObservedClient, ClientObserver } from './client-observer.js'
+import type { ServerRole } from './wire-types.js'
 
 /** @internal The client requests that both config servers and replicas accept. */
 export type Question = Extract<ClientToConfig, ClientToReplica>
 /** @internal The response to a `Question`. */
 export type Answer = ConfigToClient | ReplicaToClient
 
-/** A fault or handover that the dashboard of a development cluster can request. */
-export interface DashboardAction {
-  readonly what: 'kill' | 'pause' | 'resume' | 'handover'
-  readonly id: NodeId
-}
-
-/** The supervisor that started this server. */
-export interface ServerSupervisor {
-  readonly by: StartedBy
-  /** The id of the config server that runs on the same host, if the supervisor runs both. */
-  readonly configServer?: NodeId | undefined
-  /**
-   * Performs an action that was requested on the dashboard. Resolves with a description of what was done, or rejects
-   * with the reason for the failure. Present only in development clusters.
-   */
-  readonly carryOut?: ((action: DashboardAction) => Promise<string>) | undefined
-  /** The time of the newest scheduled backup of this server, in ms since 1970. */
-  readonly backupAtMs?: (() => Millis | undefined) | undefined
-  /** The state of the server's scheduled backups; undefined when none are scheduled. */
-  readonly backups?: (() => BackupStatus | undefined) | undefined
-}
-
-/** @internal The interface through which the HTTP routes reach their server. */
+/** @internal The interface through which a monitor reaches its server. */
 export interface ObservedServer {
   readonly role: ServerRole
   readonly id: NodeId
@@ -119,13 +107,34 @@ export interface ObservedServer {
   readonly routes?: ReadonlyMap<string, Route> | undefined
 }
 
-/** The credentials with which a server sends requests to itself. */
-export function itself({ role, id, group }: ObservedServer): CallerCredentials {
-  return { peer: { cluster: '', role, id }, secure: true, token: '', group }
+/** @internal The interface through which a server reaches its monitor. */
+export interface ServerMonitor {
+  /** Handles an HTTP request that arrives at the server's port. */
+  readonly requests: OnRequest
+  /** Audits one client connection of the wire protocol. */
+  readonly observe: (client: ObservedClient) => ClientObserver
+  /** Attaches a monitor to an additional group of the same process. */
+  readonly forGroup: AttachMonitor
+  /** Wraps the server's logger, so that its events are served over HTTP as well. */
+  hearing(logger: Logger): Logger
+  /** Records a sample of the server's statistics if one is due. The server calls this several times a second. */
+  beat(): void
+  /** The config leader's view of all servers; undefined when this server cannot reach a leader. */
+  liveness(): Promise<Liveness | undefined>
+  /** The configuration of the server's group, as far as the server knows it. */
+  configuration(): Promise<Configuration | undefined>
+  /** Estimates how long ago a log entry was committed. Undefined while the replica is loading. */
+  entryAge(index: number): EntryAge | undefined
+  /** Audits a call that arrived over a protocol other than HTTP/1.1. `from` is the caller's address. */
+  recordCall(
+    who: CallerCredentials,
+    from: string,
+    action: AuditAction,
+    outcome: 'ok' | 'denied' | 'failed' | 'unknown',
+    details?: Readonly<Record<string, string>>,
+  ): void
+  close(): void
 }
 
-/** The newest configuration that the server has received. */
-export async function configurationOf(server: ObservedServer): Promise<Configuration | undefined> {
-  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
-  return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
-}
+/** @internal Creates the monitor of a server. It is called before the server listens. */
+export type AttachMonitor = (server: ObservedServer) => ServerMonitor

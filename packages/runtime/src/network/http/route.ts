@@ -1,7 +1,14 @@
 // An HTTP route on a server's port.
-import type { Http2Connection, CallerCredentials, WebSocketOffer } from '@coppice/runtime/server'
-import type { AuditAction } from '../audit/audit-actions.js'
-import type { IncomingMessage, ServerResponse } from './node-types.js'
+import type { AuditAction } from '@coppice/protocol/internal/helpers'
+import type { IncomingMessage, ServerResponse } from '../../process/node-types.js'
+import type { CallerCredentials } from '../server/caller.js'
+import type { Http2Connection, WebSocketOffer } from './request.js'
+
+/** @internal The HTTP status and the message of a refusal. */
+export interface HttpRefusal {
+  readonly status: 401 | 403 | 503
+  readonly words: string
+}
 
 /** @internal One request. */
 export interface Call {
@@ -55,5 +62,3 @@ export interface Route {
  * @internal
  */
 export const HTTP2_PATH = '*'
-
-export { sendJson, sendText } from '@coppice/runtime/server'

@@ -1,0 +1,14 @@
+// The requests that a monitor sends to its own server.
+import type { Configuration } from '@coppice/protocol'
+import type { CallerCredentials, ObservedServer } from '@coppice/runtime/server'
+
+/** The credentials with which a server sends requests to itself. */
+export function itself({ role, id, group }: ObservedServer): CallerCredentials {
+  return { peer: { cluster: '', role, id }, secure: true, token: '', group }
+}
+
+/** The newest configuration that the server has received. */
+export async function configurationOf(server: ObservedServer): Promise<Configuration | undefined> {
+  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
+  return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
+}
