@@ -6,9 +6,9 @@
 // installed is skipped.
 //
 //   npm run bench -- locks [-- --rounds 5] [--ttl 2]
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,6 +19,7 @@ import { isInstalled, startEtcd, stop } from '../../../test/kit/servers.mjs'
 import { supervise } from '../../../test/kit/command.mjs'
 import { Dev } from '../../../test/kit/dev.mjs'
 import { freePorts, pause, until } from '../../../test/kit/index.mjs'
+import { installClients } from '../../dist/peers/clients.js'
 
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 /** The number of increments by the other worker while the first one is stopped. */
@@ -123,20 +124,8 @@ async function coppiceTarget() {
   return { target: dev.url, close: () => dev.remove() }
 }
 
-/** Installs the clients of the other systems, in the versions of their lock file. */
-function installClients() {
-  const lock = readFileSync(join(HERE, 'package-lock.json'), 'utf8')
-  const stamp = join(HERE, 'node_modules/.installed-lock.json')
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === lock) return
-  console.error('installing the clients of the other systems …')
-  const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']
-  const { status, error } = spawnSync('npm', args, { cwd: HERE, stdio: ['ignore', 'ignore', 'inherit'] })
-  if (error !== undefined || status !== 0) throw new Error(`npm ci in bench/locks failed ${error?.message ?? ''}`)
-  writeFileSync(stamp, lock)
-}
-
 try {
-  installClients()
+  installClients(HERE)
   const rows = []
   for (const [name, start] of [
     ['redlock', startRedis],

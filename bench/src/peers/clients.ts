@@ -8,18 +8,19 @@ import { ROOT } from '../base/coppice.js'
 import { note } from '../base/tool.js'
 
 const FOLDER = join(ROOT, 'bench/clients')
-/** Copy of the lock file that was installed. */
-const STAMP = join(FOLDER, 'node_modules/.installed-lock.json')
 
-export function installClients(): void {
-  const lock = readFileSync(join(FOLDER, 'package-lock.json'), 'utf8')
-  if (existsSync(STAMP) && readFileSync(STAMP, 'utf8') === lock) return
+/** Installs the packages of a folder's lock file, unless they are installed already. */
+export function installClients(folder = FOLDER): void {
+  const lock = readFileSync(join(folder, 'package-lock.json'), 'utf8')
+  // This is a copy of the lock file that was installed.
+  const stamp = join(folder, 'node_modules/.installed-lock.json')
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === lock) return
   note('installing the clients of the other stores …')
   const npm = process.platform === 'win32' ? 'npm.cmd' : 'npm'
   const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']
-  const { status, error } = spawnSync(npm, args, { cwd: FOLDER, stdio: ['ignore', 'ignore', 'inherit'] })
-  if (error !== undefined || status !== 0) throw new Error(`npm ci in bench/clients failed ${error?.message ?? ''}`)
-  writeFileSync(STAMP, lock)
+  const { status, error } = spawnSync(npm, args, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] })
+  if (error !== undefined || status !== 0) throw new Error(`npm ci in ${folder} failed ${error?.message ?? ''}`)
+  writeFileSync(stamp, lock)
 }
 
 /**

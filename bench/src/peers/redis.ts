@@ -14,10 +14,18 @@ const REPLICATED_STORE = new URL('./replicated-redis-store.js', import.meta.url)
 const DURABLE = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', '']
 const COPIES = 2
 
+export async function startDurableRedis(
+  atEnd: AtEnd,
+  program: string,
+  dir: string,
+): Promise<Started & { port: number }> {
+  const [port] = (await freePorts(1)) as [number]
+  return { port, ...(await startOne(atEnd, program, dir, port)) }
+}
+
 /** Returns the same server twice, once for each client setting. The faster one counts. */
 export async function startRedis(atEnd: AtEnd, program: string, dir: string): Promise<Side[]> {
-  const [port] = (await freePorts(1)) as [number]
-  const { pid, stop } = await startOne(atEnd, program, dir, port)
+  const { port, pid, stop } = await startDurableRedis(atEnd, program, dir)
   return [false, true].map((autoPipelining) => {
     const options: RedisOptions = { port, autoPipelining }
     return {

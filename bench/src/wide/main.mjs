@@ -1,0 +1,71 @@
+// npm run bench -- wide: every interface that users call, beside what a Node user would pick instead. It covers the SDK,
+// the adapters, machines, mergeable values and the command. A figure is the CPU time of the client and all its servers for
+// one operation. Coppice and etcd have three members, and Redis is one server with "appendfsync always".
+// It needs Linux, and redis-server, etcd and etcdctl on the PATH.
+//
+//   --rows PATTERN   a regular expression that selects rows by name; "none" lists the names
+//   --ms 1000        the length of a run. Shorter runs leave the servers' code cold.
+//   --runs 5         the runs of each side, after a warm-up. The sides alternate, and each figure is the median.
+//   --keys 100000    the size of the large stores and states, a multiple of 1000
+//   --release DIR    also measures the package and the servers of this built clone
+//   -o json
+import { resolve } from 'node:path'
+import { isInstalled } from '../../../test/kit/servers.mjs'
+import { ROOT } from '../../dist/base/coppice.js'
+import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
+import { startClient } from './client.mjs'
+import { measureSides } from './measure.mjs'
+import { tableOf } from './report.mjs'
+import { GROUPS } from './rows/index.mjs'
+import { linkLibraries, startBuild, startEtcdPeer, startRedisPeer } from './systems.mjs'
+
+await runTool(async (atEnd) => {
+  const defaults = { rows: '', ms: '1000', runs: '5', keys: '100000', release: '' }
+  const options = optionsOf('See npm run bench -- wide --help.', defaults)
+  const [ms, runs, keys] = ['ms', 'runs', 'keys'].map((name) => numberOf(name, options[name]))
+  if (keys % 1_000 !== 0) throw new UsageError(`--keys: ${keys} is not a multiple of 1000`)
+  const all = Object.entries(GROUPS).flatMap(([group, rows]) =>
+    rows.map((row, place) => ({ ...row, group, place, name: `${group}: ${row.name}` })),
+  )
+  if (options.rows === 'none') return console.log(all.map(({ name }) => name).join('\n'))
+  const selected = all.filter(({ name }) => new RegExp(options.rows, 'i').test(name))
+  if (selected.length === 0) throw new UsageError(`--rows: no row matches ${options.rows}; --rows none lists them`)
+  const needsEtcd = selected.some(({ peer }) => peer.servers === 'etcd')
+  const missing = ['redis-server', ...(needsEtcd ? ['etcd', 'etcdctl'] : [])].filter((name) => !isInstalled(name))
+  if (missing.length > 0) throw new UsageError(`${missing.join(' and ')} must be on the PATH`)
+
+  const dir = tempDir(atEnd)
+  linkLibraries(dir)
+  const redis = await startRedisPeer(atEnd, dir)
+  const etcd = needsEtcd ? await startEtcdPeer(atEnd, dir) : undefined
+  const builds = { coppice: await startBuild(atEnd, dir, 'coppice', ROOT) }
+  if (options.release !== '') builds.release = await startBuild(atEnd, dir, 'release', resolve(options.release))
+
+  const results = {}
+  for (const group of new Set(selected.map((row) => row.group))) {
+    // Each group has new client processes, so that no library slows down another.
+    const clients = {}
+    for (const [name, build] of Object.entries(builds))
+      clients[name] = startClient(atEnd, { ...build, keys, redisPort: redis.port, etcdUrl: etcd?.url })
+    for (const row of selected.filter((each) => each.group === group)) {
+      note(`measuring: ${row.name}`)
+      const sideOf = (build, kind, servers) => ({
+        client: clients[build],
+        kind,
+        pids: { coppice: builds[build], redis, etcd }[servers]?.pids ?? [],
+      })
+      const ours = row.isLocal ? undefined : 'coppice'
+      const sides = { coppice: sideOf('coppice', 'ours', ours), peer: sideOf('coppice', 'peer', row.peer.servers) }
+      if ('release' in builds && !row.isNew) sides.release = sideOf('release', 'ours', ours)
+      try {
+        results[row.name] = { peerName: row.peer.name, ...(await measureSides(row, sides, { ms, runs })) }
+      } catch (error) {
+        note(`${row.name} has failed: ${error.message}`)
+        process.exitCode = 1
+      }
+      await Promise.all(Object.values(clients).map((client) => client.ask('endRow')))
+    }
+    await Promise.all(Object.values(clients).map((client) => client.stop()))
+  }
+  console.log(options.output === 'json' ? JSON.stringify(results) : tableOf(results))
+})

@@ -1,0 +1,21 @@
+// The table of the benchmark's results.
+import { markdownTable, short } from '../../dist/base/markdown.js'
+import { median } from '../../dist/base/stats.js'
+
+export function tableOf(results) {
+  const hasRelease = Object.values(results).some((sides) => 'release' in sides)
+  const rows = Object.entries(results).map(([name, { peerName, coppice, peer, release }]) => [
+    name,
+    peerName,
+    short(median(coppice.cpu)),
+    ratioOf(coppice.cpu, peer.cpu),
+    ratioOf(coppice.elapsed, peer.elapsed),
+    ...(hasRelease ? [release === undefined ? '-' : ratioOf(coppice.cpu, release.cpu)] : []),
+  ])
+  const headings = ['row', 'peer', 'CPU µs', 'CPU ÷ peer', 'time ÷ peer', ...(hasRelease ? ['CPU ÷ last release'] : [])]
+  return markdownTable(headings, rows, 2)
+}
+
+function ratioOf(ours, theirs) {
+  return short(median(ours) / median(theirs))
+}
