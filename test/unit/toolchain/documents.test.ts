@@ -114,3 +114,12 @@ test('the table of settings has every environment variable of Coppice', () => {
   const page = read('docs/command.md')
   expect([...quoted, ...derived].filter((name) => !page.includes(`\`${name}\``))).toEqual([])
 })
+
+test("the manual's index leads to every page, directly or through the index of its folder", () => {
+  const linksOf = (page: string): string[] =>
+    [...read(page).matchAll(/\]\(([^)#\s]+\.md)/g)].map(([, file]) => join(dirname(page), file!))
+  const direct = linksOf('docs/README.md')
+  const indexes = direct.filter((page) => /^docs.(adapters|\w+.README)\.md$/.test(page))
+  const reached = new Set(['docs/README.md', ...direct, ...indexes.flatMap(linksOf)].map((page) => join(page)))
+  expect(under('docs', '.md').filter((page) => !reached.has(join(page)))).toEqual([])
+})
