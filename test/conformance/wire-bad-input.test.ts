@@ -141,21 +141,6 @@ test('an incomplete handshake times out', async () => {
   expect(closed).toEqual({ code: 1002, reason: 'no handshake within 3 s' })
 })
 
-test('an unknown store is refused with the reason', async () => {
-  const refuseStore = ({ id, storeId }: { id: string; storeId: string }) =>
-    id === 'r2' && storeId !== 'store-r2' ? `r2 is registered with a different data directory` : undefined
-  const a = await startReplicaWire('r1', { refuseStore })
-  const b = await startReplicaWire('r2', { storeId: 'wiped' })
-  b.wire.setAddress('r1', a.address)
-  b.wire.send('r1', { kind: 'commit', epoch: 1, commitIndex: 1, nextIndex: 1 })
-  expect(await a.log.next()).toMatchObject({ event: 'linkRefused', code: 'UNKNOWN_STORE' })
-  expect(await b.log.next()).toMatchObject({
-    event: 'linkRefused',
-    reason: 'r2 is registered with a different data directory',
-  })
-  expect(a.messages.all).toEqual([])
-})
-
 test('a plain HTTP request gets a response', async () => {
   const server = await startReplicaWire('r1')
   const answer = await fetch(`http://${server.address}/`)

@@ -1,6 +1,6 @@
 // What the wire's tests share: a server whose handlers record, events to wait for, and a raw
 // WebSocket that can misbehave.
-import { NEWEST_PROTOCOL, PROTOCOL_VERSION, type Caller, type Sender, type ServerStore } from '@coppice/protocol'
+import { NEWEST_PROTOCOL, PROTOCOL_VERSION, type Caller, type Sender } from '@coppice/protocol'
 import type { Transport } from '@coppice/runtime'
 import {
   createLogger,
@@ -47,7 +47,6 @@ export interface TestServerOptions {
   readonly clusterId?: string | (() => string)
   readonly group?: string
   readonly listen?: string
-  readonly refuseStore?: (peer: ServerStore) => string | undefined
   readonly speaks?: number
   readonly transport?: Transport
   readonly succession?: Pick<SuccessorCheck, 'forClients' | 'fromClient'>
@@ -81,7 +80,6 @@ async function startWire<R extends ServerRole>(
     speaks: options.speaks,
     transport: options.transport,
     succession: options.succession && { ...options.succession, requests: () => false },
-    ...(options.refuseStore === undefined ? {} : { refuseStore: options.refuseStore }),
     handlers: {
       onMessage: (from, message) => messages.push({ from, message }),
       onClient: (connection, message) => clients.push({ connection, message }),

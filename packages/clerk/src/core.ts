@@ -21,5 +21,4 @@ export {
 } from './client/admin/admin.js'
 export type { NewToken, SecretPort, TokenSecret, TokenUse, Tokens } from './client/admin/tokens.js'
 export { type ClusterAddress, type Duration, parseAddresses, parseClusterUrl } from '@coppice/protocol'
-export { durationMs } from './client/duration.js'
 export { callName, inContext, named, observed } from './client/calls/observed.js'

@@ -8,7 +8,10 @@ export function itself({ role, id, group }: ObservedServer): CallerCredentials {
 }
 
 /** The newest configuration that the server has received. */
-export async function configurationOf(server: ObservedServer): Promise<Configuration | undefined> {
-  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
+export async function configurationOf(
+  server: ObservedServer,
+  group = server.group,
+): Promise<Configuration | undefined> {
+  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group })
   return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
 }

@@ -2,8 +2,8 @@
 // socket where nobody listens.
 import { createServer } from 'node:net'
 import { inspect } from 'node:util'
-import { connectClerk, durationMs, parseClusterUrl } from '@coppice/clerk'
-import { EMPTY_BYTES } from '@coppice/protocol'
+import { connectClerk, parseClusterUrl } from '@coppice/clerk'
+import { EMPTY_BYTES, positiveDuration } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { type Call, newCall } from '../../../packages/clerk/src/client/calls/call.js'
 import { TimeoutQueue } from '../../../packages/clerk/src/client/calls/timeout-queue.js'
@@ -118,9 +118,9 @@ test('the option ca selects TLS, and an invalid value is named', () => {
   expect(() => targetOf('coppice://a:1#join-abc', {}, undefined, {})).toThrow('"coppice join"')
 })
 
-test('durationMs reads units', () => {
-  expect([250, '250ms', '10s', '1.5m', '1h'].map(durationMs)).toEqual([250, 250, 10_000, 90_000, 3_600_000])
-  expect([0, -1, '', '-10', 'soon', '0s'].map(durationMs)).toEqual(Array.from({ length: 6 }, () => undefined))
+test('positiveDuration reads units', () => {
+  expect([250, '250ms', '10s', '1.5m', '1h'].map(positiveDuration)).toEqual([250, 250, 10_000, 90_000, 3_600_000])
+  expect([0, -1, '', '-10', 'soon', '0s'].map(positiveDuration)).toEqual(Array.from({ length: 6 }, () => undefined))
 })
 
 test('connectClerk names an invalid option', async () => {

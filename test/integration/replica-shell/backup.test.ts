@@ -7,7 +7,6 @@ import {
   openReplicaStore,
   packBackup,
   readBackup,
-  readBackupHead,
   restoreReplica,
 } from '@coppice/replica/server'
 import { startReplica } from '@coppice/server/replica'
@@ -18,7 +17,7 @@ import { firstIndexAbove } from '../../../packages/replica/src/core/storage/rest
 import { BLOCK_HEAD, encodeBlock, firstLine } from '../../../packages/replica/src/shell/backup/blocks.js'
 import { takeBackup } from '../../../packages/replica/src/shell/backup/take-backup.js'
 import { pause } from '../../kit/index.mjs'
-import { chunkOf, freshDir, headerOf, openStore, recordOf, type TestStore } from './support.js'
+import { chunkOf, freshDir, headerOf, openStore, recordOf, readBackupHead, type TestStore } from './support.js'
 
 const RECORDS = 20
 const point = { takenAt: '2026-12-21T05:00:00.000Z', index: RECORDS + 1, committed: true, version: 'vkv/3' }

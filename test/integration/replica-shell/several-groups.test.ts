@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
-import { readBackupHead, type RunningReplica, type StartReplicaOptions } from '@coppice/replica/server'
+import type { RunningReplica, StartReplicaOptions } from '@coppice/replica/server'
 import { createLogger } from '@coppice/runtime/server'
 import { startConfigServer } from '@coppice/server/configsvc'
 import { startReplica } from '@coppice/server/replica'
@@ -17,7 +17,7 @@ import { httpWayTo } from '../../../packages/cli/src/base/ask-http.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { ServerEvents, type SeenEvent } from '../../../packages/cli/src/events/server-events.js'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { freshDir, onCleanup } from './support.js'
+import { freshDir, onCleanup, readBackupHead } from './support.js'
 
 const logger = createLogger({ id: 'r1', role: 'replica', write: () => undefined })
 const BACKUP_AT_MS = 1_000

@@ -4,9 +4,9 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
-import type { Index } from '@coppice/protocol'
+import type { Index, BackupHead } from '@coppice/protocol'
 import type { DiskWrite, SnapshotHeader } from '@coppice/replica'
-import { openReplicaStore, type DiskStore, type RecoveryProgress } from '@coppice/replica/server'
+import { openReplicaStore, openBackupFile, type DiskStore, type RecoveryProgress } from '@coppice/replica/server'
 import { afterEach } from 'vitest'
 
 export { recordOf } from './records.js'
@@ -122,4 +122,10 @@ export function startWriter(dir: string): ChildProcessByStdio<null, Readable, nu
   })
   onCleanup(() => void child.kill('SIGKILL'))
   return child
+}
+
+/** Returns the header of a backup file's first group, without reading the rest. */
+export async function readBackupHead(source: AsyncIterable<Uint8Array>): Promise<BackupHead | undefined> {
+  for await (const { head } of (await openBackupFile(source)).groups) return head
+  return undefined
 }

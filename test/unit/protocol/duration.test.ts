@@ -1,5 +1,4 @@
 // One way to write a duration, whatever takes it.
-import { durationMs } from '@coppice/clerk'
 import { parseDuration, parseStoredDuration, positiveDuration } from '@coppice/protocol'
 import { textKv } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
@@ -31,7 +30,7 @@ test('parseDuration accepts zero, and positiveDuration rejects it', () => {
 })
 
 test.each(SPELLINGS)('the duration %j means the same to the command, the clerk and the store', async (written, ms) => {
-  expect([durationOption(typeof written === 'number' ? `${written}ms` : written), durationMs(written)]).toEqual([
+  expect([durationOption(typeof written === 'number' ? `${written}ms` : written), positiveDuration(written)]).toEqual([
     ms,
     ms,
   ])

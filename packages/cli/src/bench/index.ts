@@ -1,7 +1,7 @@
 // @coppice/cli/bench: the load generator, for the programs that compare stores with it.
 export { Histogram } from './histogram.js'
 export { DISTRIBUTIONS } from './key-chooser.js'
-export { isMixName, MIX_NAMES, MIXES, reads } from './mixes.js'
+export { MIX_NAMES, MIXES, reads } from './mixes.js'
 export { cpuMicrosPerOp, latencyMs } from './report.js'
 export { Random } from './random.js'
 export { runBench } from './run.js'

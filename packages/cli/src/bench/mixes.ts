@@ -37,10 +37,6 @@ export type MixName = keyof typeof mixes
 export const MIXES: Readonly<Record<MixName, Mix>> = mixes
 export const MIX_NAMES = Object.keys(mixes) as MixName[]
 
-export function isMixName(name: string): name is MixName {
-  return Object.hasOwn(mixes, name)
-}
-
 /** Whether the mix reads keys, which must then be loaded first. */
 export function reads({ shares }: Mix): boolean {
   return (shares.get ?? 0) > 0 || (shares.readModifyWrite ?? 0) > 0

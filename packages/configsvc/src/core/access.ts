@@ -1,7 +1,7 @@
 // Authorizes requests to a config server (PROTOCOL 10). A config server stores no tokens. It asks the group's members
 // about each request and does not cache the answer, so the config server rejects a revoked token as soon as the members
 // do.
-import { DEFAULT_GROUP, NO_TOKEN } from '@coppice/protocol'
+import { DEFAULT_GROUP, NO_TOKEN, countLacking } from '@coppice/protocol'
 import type { Caller, ClientToConfig, ConnectionId, Denial, GroupName, Scope } from '@coppice/protocol'
 import type { MemberQuestions } from './member-questions.js'
 
@@ -26,10 +26,7 @@ export class Access {
    * The number of connected clients that a secured cluster would reject, or undefined if callers are not identified.
    */
   get lacking(): number | undefined {
-    if (this.#callers.size === 0) return undefined
-    let count = 0
-    for (const caller of this.#callers.values()) if (caller.kind === 'anybody' && caller.lacks !== undefined) count++
-    return count
+    return countLacking(this.#callers)
   }
 
   onCaller(connection: ConnectionId, caller: Caller): void {

@@ -2,7 +2,7 @@
 // other pages may not embed it in a frame.
 import type { Asset } from '@coppice/dashboard'
 import { sendText, type Call, type Route, type ObservedServer } from '@coppice/runtime/server'
-import { itself } from '../ask-itself.js'
+import { configurationOf } from '../ask-itself.js'
 
 /** Any file at /page/NAME. */
 export const fileRoute: Route = {
@@ -36,8 +36,7 @@ function policy(others: readonly string[]): string {
 }
 
 async function addressesOf(server: ObservedServer): Promise<string[]> {
-  const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
-  const { configuration } = answer.kind === 'config' ? answer : { configuration: null }
+  const configuration = await configurationOf(server)
   const all = [...(configuration?.configServers ?? []), ...(configuration?.servers ?? [])].map(({ address }) => address)
   // A content security policy cannot express an IPv6 address.
   return all.filter((address) => /^[\w.-]+:\d+$/.test(address))

@@ -1,6 +1,6 @@
 // The clients through which a replica makes the changes that viewers of the dashboard request. All requests with the
 // same credentials share one, because each new client connects to every server and opens a session in the group.
-import { CoppiceError, isPermanent } from '@coppice/protocol'
+import { needsNewConnection } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
 import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
 import { isServer } from '@coppice/runtime/internal/helpers'
@@ -25,7 +25,7 @@ export class ViewerClients<Client extends { close(): Promise<void> }> {
     try {
       return await work(client)
     } catch (error) {
-      if (isBroken(error) && this.#open.get(key)?.client === client) await this.#close(key)
+      if (needsNewConnection(error) && this.#open.get(key)?.client === client) await this.#close(key)
       throw error
     }
   }
@@ -40,10 +40,4 @@ export class ViewerClients<Client extends { close(): Promise<void> }> {
     clearTimeout(timer)
     return client.close()
   }
-}
-
-/** Whether the next request needs a new client. A refusal concerns only its own request. */
-function isBroken(error: unknown): boolean {
-  if (!(error instanceof CoppiceError) || error.code === 'UNAUTHORIZED') return false
-  return error.code === 'SESSION_EXPIRED' || isPermanent(error)
 }

@@ -2,7 +2,7 @@
 import type { GroupName } from '@coppice/protocol'
 import { askHttp, pathOfGroup, type HttpAnswer } from '@coppice/runtime'
 import { HttpError, type CallerCredentials, type ObservedServer } from '@coppice/runtime/server'
-import { itself } from '../ask-itself.js'
+import { configurationOf } from '../ask-itself.js'
 import { askingFor, FROM } from './callers.js'
 
 /** After a restart, a login may wait for those of a whole fleet. */
@@ -50,8 +50,7 @@ export class Users {
   async #askInTurn(group: GroupName, path: string, headers: Record<string, string>, question?: object) {
     const server = this.#server
     const { connect } = server
-    const known = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group })
-    const { members = [], servers = [] } = (known.kind === 'config' ? known.configuration : null) ?? {}
+    const { members = [], servers = [] } = (await configurationOf(server, group)) ?? {}
     // A member asks itself first.
     const order = [...new Set([...members.filter((id) => id === server.id), ...members])]
     let problem = `no member of group ${group} is known`

@@ -119,6 +119,16 @@ export function isPermanent(error: unknown): error is CoppiceError {
 }
 
 /**
+ * Whether the next request needs a new connection. After UNAUTHORIZED it does not, because a refusal may concern only a
+ * single request.
+ * @internal
+ */
+export function needsNewConnection(error: unknown): boolean {
+  if (!(error instanceof CoppiceError) || error.code === 'UNAUTHORIZED') return false
+  return error.code === 'SESSION_EXPIRED' || isPermanent(error)
+}
+
+/**
  * The requested history has been compacted. A watch gets this error when changes were dropped before they could be
  * delivered. To recover, read the state again and start a new watch at the index of that read. Changes are still
  * available starting at index `floor`. A point-in-time read can still read the store as of entry `floor` or any later

@@ -1,6 +1,7 @@
 // Encodes strings so that different strings give different bytes. UTF-8 cannot encode an unpaired surrogate: an encoder
 // writes U+FFFD instead, which would make two names collide.
 import { CoppiceError } from '../contracts/errors.js'
+import type { BytesPort } from '../contracts/ports.js'
 
 const SURROGATE = /\p{Surrogate}/u
 const SHOWN_CHARS = 64
@@ -26,4 +27,11 @@ export function utf8Of(text: string, what: string, port: { encode(text: string):
   if (problem === undefined) return port.encode(text)
   const shown = JSON.stringify(text.slice(0, SHOWN_CHARS))
   throw new CoppiceError(`${what} ${shown}: ${problem}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+}
+
+/** @internal Returns the UTF-8 bytes of a text in a core, which has no `TextEncoder`. */
+export function encodeUtf8(port: BytesPort, text: string): Uint8Array {
+  const bytes = new Uint8Array(port.utf8Length(text))
+  port.writeUtf8(bytes, text, 0)
+  return bytes
 }

@@ -165,3 +165,9 @@ export type Caller =
   | { readonly kind: 'anybody'; readonly lacks?: 'tls' | 'token' }
   | { readonly kind: 'server' }
   | { readonly kind: 'token'; readonly hash: string; readonly group?: GroupName }
+
+/** @internal The number of these callers that a secured cluster would reject, or undefined if none is identified. */
+export function countLacking(callers: ReadonlyMap<unknown, Caller>): number | undefined {
+  if (callers.size === 0) return undefined
+  return [...callers.values()].filter((caller) => caller.kind === 'anybody' && caller.lacks !== undefined).length
+}

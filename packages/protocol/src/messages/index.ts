@@ -13,7 +13,7 @@ import type { ClerkToReplica, ReplicaToClerk, ReplicaToReplicaData } from './dat
 import type { TransferMessage } from './transfer.js'
 
 export * from './control.js'
-export { DENIALS, NO_TOKEN, SCOPES, tokenChangeSchema } from './access.js'
+export { countLacking, NO_TOKEN, SCOPES, tokenChangeSchema } from './access.js'
 export type { Caller, Denial, Scope, TokenChange, TokenInfo } from './access.js'
 export * from './data.js'
 export * from './transfer.js'

@@ -44,8 +44,6 @@ export interface ReplicaView {
   /** Members of its epoch, primary first; empty until the activation is learned. */
   readonly members: readonly NodeId[]
   readonly sealed: boolean
-  /** Equal to `nextIndex`, because every entry is applied before the state is read. */
-  readonly appliedIndex: Index
   /** Whether the state was discarded for an incoming snapshot. */
   readonly stateless: boolean
   /** Whether the replica is in the middle of long work, which the hashes below would finish in one step. */
@@ -99,9 +97,6 @@ export function viewOf(s: Needs, lease: Lease): ReplicaView {
     },
     get sealed() {
       return s.role.sealed
-    },
-    get appliedIndex() {
-      return s.log.nextIndex
     },
     get stateless() {
       return s.state.stateless

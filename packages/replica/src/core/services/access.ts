@@ -1,7 +1,7 @@
 // Authorizes callers by the access tokens in the log (PROTOCOL 10). The result reflects only this replica's log, so
 // code that serves or rejects a caller must first confirm that the log is current, as for a read.
-import { isMetricsOnly, NO_TOKEN } from '@coppice/protocol'
-import type { BytesPort, ConnectionId, Index, Millis, Scope } from '@coppice/protocol'
+import { isMetricsOnly, NO_TOKEN, encodeUtf8 } from '@coppice/protocol'
+import type { ConnectionId, Index, Millis, Scope } from '@coppice/protocol'
 import { Callers } from './callers.js'
 import { FREE } from '../state/tokens/permit.js'
 import type { Permit, Refusal } from '../state/tokens/permit.js'
@@ -106,7 +106,7 @@ export class Access {
       read: scopes.includes('read') && !isMetricsOnly(token),
       write: scopes.includes('write'),
       lock: scopes.includes('lock'),
-      prefixes: prefixes.map((prefix) => utf8(prefix, this.#s.bytes)),
+      prefixes: prefixes.map((prefix) => encodeUtf8(this.#s.bytes, prefix)),
       ...(scopes.includes('admin') && { admin: true }),
     }
     this.#allowed.set(token, allowed)
@@ -120,10 +120,4 @@ function isAll({ read, write, lock, prefixes }: Allowed): boolean {
 
 function refused(dep: Index, why: Refusal['why'], message: string): Permit {
   return { refusal: { why, message }, allowed: undefined, token: 0, dep }
-}
-
-function utf8(text: string, bytes: BytesPort): Uint8Array {
-  const out = new Uint8Array(bytes.utf8Length(text))
-  bytes.writeUtf8(out, text, 0)
-  return out
 }

@@ -1,6 +1,6 @@
 // The authenticated identity of each client connection, as the host has established it (PROTOCOL 10). An unsecured
 // cluster records no identities and looks nothing up.
-import type { Caller, ConnectionId } from '@coppice/protocol'
+import { countLacking, type Caller, type ConnectionId } from '@coppice/protocol'
 
 export class Callers {
   readonly #byConnection = new Map<ConnectionId, Caller>()
@@ -14,11 +14,7 @@ export class Callers {
 
   /** The number of clients that a secured cluster would reject, or undefined if no identities are recorded. */
   get lacking(): number | undefined {
-    if (this.#byConnection.size === 0) return undefined
-    let lacking = 0
-    for (const caller of this.#byConnection.values())
-      if (caller.kind === 'anybody' && caller.lacks !== undefined) lacking++
-    return lacking
+    return countLacking(this.#byConnection)
   }
 
   of(connection: ConnectionId): Caller | undefined {

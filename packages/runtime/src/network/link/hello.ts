@@ -59,7 +59,6 @@ export type RefusalCode =
   | 'PROTOCOL_VERSION'
   | 'WRONG_CLUSTER'
   | 'WRONG_SERVER'
-  | 'UNKNOWN_STORE'
   | 'BAD_HELLO'
   | 'OVERLOADED'
   | 'NOT_PROVED'

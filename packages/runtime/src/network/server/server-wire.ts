@@ -413,8 +413,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     // Refuse a peer that claims this server's own id, so that the two processes are not confused.
     if (theirs.id === this.#options.id)
       return { code: 'WRONG_SERVER', reason: `the peer uses the id of this server, ${theirs.id}` }
-    const reason = this.#options.refuseStore?.({ id: theirs.id, storeId: theirs.storeId })
-    return reason === undefined ? this.guard?.refuse(theirs, isDialed) : { code: 'UNKNOWN_STORE', reason }
+    return this.guard?.refuse(theirs, isDialed)
   }
 
   #noteRefused(from: string, reason: string, refusal: { readonly code: string } | undefined): void {

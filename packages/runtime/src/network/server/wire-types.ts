@@ -120,11 +120,6 @@ export interface ServerWireOptions<R extends ServerRole> extends GroupOnWire<R> 
    */
   readonly clusterId: () => ClusterId
   /**
-   * Returns the reason why a peer with this server id and storeId may not connect, or undefined if it may. By default
-   * every peer may connect, and the protocol core checks each sender's storeId.
-   */
-  readonly refuseStore?: (peer: ServerStore) => string | undefined
-  /**
    * Answers other clusters and probing clients about restores and recoveries.
    * @internal
    */

@@ -1,6 +1,6 @@
 // Encodes the access tokens for snapshots and for the state hash (PROTOCOL 10). The encoding is split into pieces, each
 // a JSON array. A group that has never had a token produces no pieces.
-import { DecodeError } from '@coppice/protocol'
+import { DecodeError, encodeUtf8 } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index } from '@coppice/protocol'
 import type { ClerkTable } from '../exactly-once.js'
 import type { Token } from './token.js'
@@ -37,7 +37,7 @@ export class TokenCapture {
       texts.push(text)
       chars += text.length
     }
-    return encoded(`[${texts.join()}]`, this.#bytes)
+    return encodeUtf8(this.#bytes, `[${texts.join()}]`)
   }
 }
 
@@ -69,7 +69,7 @@ export function loadTokens(piece: Uint8Array, tokens: TokenTable, clerks: ClerkT
 export function hashOfTokens(tokens: TokenTable, clerks: ClerkTable, bytes: BytesPort): string {
   const items = itemsOf(tokens, clerks)
   if (items.length === 0) return ''
-  const all = encoded(JSON.stringify(items), bytes)
+  const all = encodeUtf8(bytes, JSON.stringify(items))
   return `-${bytes.crc32(all, 0, all.length).toString(16)}`
 }
 
@@ -92,10 +92,4 @@ function itemsIn(text: string): readonly Item[] {
   } catch (error) {
     throw new DecodeError(`the tokens in the snapshot cannot be read: ${(error as Error).message}`)
   }
-}
-
-function encoded(text: string, bytes: BytesPort): Uint8Array {
-  const out = new Uint8Array(bytes.utf8Length(text))
-  bytes.writeUtf8(out, text, 0)
-  return out
 }

@@ -48,21 +48,11 @@ export async function leafCertificate(
   by: Signer,
   nowMs: number,
 ): Promise<X509Certificate> {
-  const x509 = await import('./x509.js')
   // The holder of a client's certificate must not pass as a server on any host.
   const local = parseCertificateName(name)?.role === 'client' ? [] : LOCAL_HOSTS
   const names: JsonGeneralName[] = [{ type: 'url', value: name }, ...[...new Set(hosts), ...local].map(nameOfHost)]
-  return x509.X509CertificateGenerator.create({
-    ...(await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, LEAF_DAYS)),
-    extensions: [
-      new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
-      new x509.SubjectAlternativeNameExtension(names),
-      await x509.SubjectKeyIdentifierExtension.create(publicKey),
-      await x509.AuthorityKeyIdentifierExtension.create(by.publicKey),
-    ],
-  })
+  const fields = await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, LEAF_DAYS)
+  return endEntityCertificate(fields, names, ['serverAuth', 'clientAuth'], by)
 }
 
 /**
@@ -76,17 +66,27 @@ export async function clientCertificate(
   by: Signer,
   nowMs: number,
 ): Promise<X509Certificate> {
-  const x509 = await import('./x509.js')
   const days = Math.min(AUTHORITY_DAYS, (lifetimeMs + EARLY_MS) / DAY_MS)
+  // etcd takes a Common Name as a user name, so its grpc-proxy refuses a certificate that has one.
+  const fields = await common(`OU=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, days)
+  return endEntityCertificate(fields, [{ type: 'url', value: name }], ['clientAuth'], by)
+}
+
+async function endEntityCertificate(
+  fields: Awaited<ReturnType<typeof common>>,
+  names: JsonGeneralName[],
+  usages: readonly ('serverAuth' | 'clientAuth')[],
+  by: Signer,
+): Promise<X509Certificate> {
+  const x509 = await import('./x509.js')
   return x509.X509CertificateGenerator.create({
-    // etcd takes a Common Name as a user name, so its grpc-proxy refuses a certificate that has one.
-    ...(await common(`OU=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, days)),
+    ...fields,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth]),
-      new x509.SubjectAlternativeNameExtension([{ type: 'url', value: name }]),
-      await x509.SubjectKeyIdentifierExtension.create(publicKey),
+      new x509.ExtendedKeyUsageExtension(usages.map((usage) => x509.ExtendedKeyUsage[usage])),
+      new x509.SubjectAlternativeNameExtension(names),
+      await x509.SubjectKeyIdentifierExtension.create(fields.publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(by.publicKey),
     ],
   })

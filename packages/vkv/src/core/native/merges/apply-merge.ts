@@ -1,7 +1,7 @@
 // Applies one merge operation (PROTOCOL 9). Every edit is evaluated against the state before the entry,
 // and either all of them are written or none is.
 import { spend, withEffort, withLegacyRules, type MergeAnswer } from '@coppice/mergeable/core'
-import type { BytesPort, Index, Writer } from '@coppice/protocol'
+import { encodeUtf8, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../../store/key-store.js'
 import { brokenGuard, writeBroken } from '../../store/locks/lock-record.js'
@@ -15,7 +15,7 @@ import { judgeLegacy } from '../replay/judge-legacy.js'
 import { type Accepted, answering, type Case, type Context, type Verdict } from './judging.js'
 import type { MergeRegistry } from './registry.js'
 import { TextCache } from './text-cache.js'
-import { encoded, Utf8Text } from './utf8-text.js'
+import { Utf8Text } from './utf8-text.js'
 
 /**
  * The maximum work of one merge operation, in the units of work that `spend` counts. The limit is needed because other
@@ -171,7 +171,7 @@ export class Merges {
     const { registry, table, bytes } = this.#context
     const { key, index, version } = at
     const before = registry.isLegacy && version !== 0 ? { version, text: at.text } : undefined
-    const value = typeof text === 'string' ? encoded(bytes, text) : text.bytes
+    const value = typeof text === 'string' ? encodeUtf8(bytes, text) : text.bytes
     this.#store.putMerged(index, key, 0, key.length, value, changes)
     if (typeof text !== 'string') {
       const { keys } = this.#store

@@ -2,7 +2,7 @@
 // decoded. A changed value is assembled from the bytes of the old one. The block boundaries affect only speed, never a
 // result.
 import { type Delta, firstAbove, type IndexedText, MemberIndex } from '@coppice/mergeable/core'
-import type { BytesPort, Index } from '@coppice/protocol'
+import { encodeUtf8, type BytesPort, type Index } from '@coppice/protocol'
 
 /** A block has between half and twice this many bytes, except the last one. */
 const BLOCK_BYTES = 1_024
@@ -60,7 +60,7 @@ export class Utf8Text implements IndexedText {
   spliced(splice: Delta, index: MemberIndex): Utf8Text {
     const sources = splice.map((part) =>
       typeof part === 'string'
-        ? encoded(this.#port, part)
+        ? encodeUtf8(this.#port, part)
         : this.bytes.subarray(this.#byteAt(part[0]), this.#byteAt(part[0] + part[1])),
     )
     const bytes = new Uint8Array(sources.reduce((sum, { length }) => sum + length, 0))
@@ -121,10 +121,4 @@ export class Utf8Text implements IndexedText {
     this.#endBlock(this.bytes.length)
     return this
   }
-}
-
-export function encoded(port: BytesPort, text: string): Uint8Array {
-  const bytes = new Uint8Array(port.utf8Length(text))
-  port.writeUtf8(bytes, text, 0)
-  return bytes
 }
