@@ -1,5 +1,6 @@
 // How the tests of each folder run. test/runner/tiers.mjs says when they run.
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { WITHOUT_AWS } from './test/kit/without-aws.mjs'
 import { filesThatShareWorkers } from './test/runner/shared-workers.mjs'
 import { SIMULATED } from './test/runner/tiers.mjs'
 
@@ -13,6 +14,7 @@ const timeouts = (minutes: number): Options => ({ testTimeout: minutes * 60_000,
 const common: Options = {
   experimental,
   ...timeouts(1),
+  env: WITHOUT_AWS,
   // A busy host can delay anything that a test waits for.
   expect: { poll: { timeout: 30_000 } },
   globalSetup: ['test/runner/hooks/build.ts'],

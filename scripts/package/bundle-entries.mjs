@@ -8,8 +8,8 @@ import { basename, join } from 'node:path'
 import { asCommonJs, bundle, COMPACT, placeOf, withDistUrl } from './bundler.mjs'
 import { root, specifierOf } from './files.mjs'
 
-/** zod has too many files to load quickly, and the proxy agents have no CommonJS build. */
-const LIBRARIES = /^(zod|https?-proxy-agent)(\/|$)/
+/** zod has too many files to load quickly. */
+const LIBRARIES = /^zod(\/|$)/
 /** The programs that the command starts in other processes and threads. */
 const PROGRAMS = [
   'bench/client-process',

@@ -9,6 +9,10 @@ const SOURCE_FILE = /[\\/](packages|adapters)[\\/][\w-]+[\\/]src[\\/].*\.ts$/
 /** The constant with the URL of dist, which `withDistUrl` defines. */
 const DIST_URL = 'urlOfDist'
 const MODULE_URL = 'urlOfModule'
+/** The module with the AWS SDK, and the text that replaces it in every bundle but its own. */
+export const AWS_SDK = join(root, 'packages/server/src/backup/storage/aws-sdk.ts')
+const LOAD_AWS_SDK = `import { createRequire } from 'node:module'
+export const { aws } = createRequire(import.meta.url)('./aws-sdk.cjs')`
 /** Less text is parsed sooner and takes less memory. Names stay, for stack traces. */
 export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 500 }
 
@@ -62,7 +66,11 @@ function loadSources({ onResolve, onLoad }, inputs, libraries, edit) {
     const isBundled = modules.has(path) || libraries.test(path) || isOfLibrary(importer)
     return isBundled ? undefined : { path, external: true }
   })
-  onLoad({ filter: SOURCE_FILE }, ({ path }) => ({ contents: withOwnUrl(edit(read(path), path), path), loader: 'ts' }))
+  const hasAwsSdk = [...inputs.values()].some(({ source }) => source === AWS_SDK)
+  onLoad({ filter: SOURCE_FILE }, ({ path }) => {
+    const code = path === AWS_SDK && !hasAwsSdk ? LOAD_AWS_SDK : edit(read(path), path)
+    return { contents: withOwnUrl(code, path), loader: 'ts' }
+  })
 }
 
 const isOfLibrary = (file) => relative(root, file).split(sep).includes('node_modules')

@@ -4,9 +4,11 @@
 //   chunks/           the code that entry points share
 //   browser/          the same for browsers
 //   types/            the declarations behind the entry points
-//   packages/NAME/    the files that a workspace finds by their paths: the command, other programs, and the dashboard
+//   packages/NAME/    the files that a workspace finds by their paths: the command, other programs, the AWS SDK
+//                     and the dashboard
 import { join, relative } from 'node:path'
 import { Declarations } from '../api/declarations.mjs'
+import { bundleAwsSdk } from './bundle-aws.mjs'
 import { bundleForBrowsers } from './bundle-browser.mjs'
 import { bundleCommand, bundleMachinePrograms } from './bundle-command.mjs'
 import { bundleEntries } from './bundle-entries.mjs'
@@ -33,6 +35,7 @@ export async function packageContents() {
     ),
     bundleCommand(command, modules, declarations),
     bundleMachinePrograms(),
+    bundleAwsSdk(),
   ])
   return new Map(
     [...bundles, typeFiles(entries, modules, declarations), dashboardFiles()].flatMap((files) => [...files]),

@@ -17,7 +17,10 @@ export function noticesOf({ inputs }, workingDir) {
 
 /** Minifiers keep a comment that begins with an exclamation mark. */
 function noticeOf(dir) {
-  const { name, version } = manifestOf(dir)
+  const { name, version, license: id, author } = manifestOf(dir)
+  // The package's own LICENSE has that text, which some parts of the AWS SDK lack.
+  if (id === 'Apache-2.0' && author?.name !== undefined)
+    return `/*! This file includes parts of ${name} ${version}, by ${author.name}, under the Apache License 2.0. */\n`
   const file = readdirSync(dir).find((each) => /^licen[cs]e/i.test(each))
   if (file === undefined) throw new Error(`${name} is bundled, but has no license file`)
   const license = readFileSync(join(dir, file), 'utf8').trim().replaceAll('*/', '* /')

@@ -6,6 +6,7 @@ import { delimiter, join } from 'node:path'
 import { AwsClient } from 'aws4fetch'
 import { supervise } from '../kit/command.mjs'
 import { freePorts, until } from '../kit/index.mjs'
+import { WITHOUT_AWS } from '../kit/without-aws.mjs'
 
 const INSTALLED = join(tmpdir(), 'coppice-seaweedfs')
 const START_TIMEOUT_MS = 120_000
@@ -59,6 +60,7 @@ export async function startSeaweed(weed, dir) {
   if (child.exitCode !== null) throw new Error(`SeaweedFS did not start: ${log}`)
   await request('backups/probe', { method: 'DELETE' })
   const env = {
+    ...WITHOUT_AWS,
     AWS_ENDPOINT_URL_S3: endpoint,
     AWS_REGION: 'us-east-1',
     AWS_ACCESS_KEY_ID: CREDENTIALS.accessKeyId,

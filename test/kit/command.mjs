@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { within } from './wait.mjs'
+import { WITHOUT_AWS } from './without-aws.mjs'
 
 /** @typedef {{ code: number | null, out: string, err: string }} Ran */
 /** @typedef {{ code: number | null, signal: NodeJS.Signals | null }} Ending */
@@ -86,5 +87,6 @@ export function endOf(child) {
  */
 export function withoutSettings({ downloads = false } = {}) {
   const omitted = downloads ? /^COPPICE_/ : /^COPPICE_|^NODE_EXTRA_CA_CERTS$/
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !omitted.test(name)))
+  const kept = Object.entries(process.env).filter(([name]) => !omitted.test(name))
+  return { ...Object.fromEntries(kept), ...WITHOUT_AWS }
 }

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { sendRequest } from '../../../packages/server/src/backup/storage/http-request.js'
+import { requestHandler } from '../../../packages/server/src/backup/storage/aws-transport.js'
 
 const MiB = 1024 * 1024
 
@@ -15,13 +15,14 @@ test('an upload that takes five minutes succeeds, and states its length', async 
     vi.useRealTimers()
     server.close().closeAllConnections()
   })
-  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  const target = { protocol: 'http:', hostname: '127.0.0.1', port: (server.address() as AddressInfo).port, path: '/' }
   // The body is many times larger than the buffers of a socket.
   const body = new Uint8Array(128 * MiB)
-  const answer = sendRequest(url, { method: 'PUT', headers: {}, body, agent: undefined, signal: undefined })
+  const handler = requestHandler(undefined, 120_000)
+  const answer = handler.handle({ ...target, method: 'PUT', headers: {}, body } as Parameters<typeof handler.handle>[0])
   const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
   request.on('data', ({ length }: Buffer) => vi.advanceTimersByTime((300_000 * length) / body.length))
   request.on('end', () => response.end())
-  expect((await answer).statusCode).toBe(200)
+  expect((await answer).response.statusCode).toBe(200)
   expect(request.headers['content-length']).toBe(String(body.length))
 })

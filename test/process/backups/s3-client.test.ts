@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { TestCa } from '../../conformance/tls-kit.js'
 import { endOf } from '../../kit/command.mjs'
+import { WITHOUT_AWS } from '../../kit/without-aws.mjs'
 
 const CHECKS = fileURLToPath(new URL('../support/s3-checks.mjs', import.meta.url))
 const UNSHARE = [process.getuid?.() === 0 ? '-n' : '-rn', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
@@ -22,10 +23,10 @@ test.skipIf(!canIsolate)('the S3 client repeats transient errors, renews credent
   const other = await (await TestCa.create('private')).issue('s3', { ip: '127.0.0.1' })
   writeFileSync(join(dir, 'private.pem'), `${other.chain}\n${other.key}`)
   writeFileSync(join(dir, 'private-ca'), other.roots)
-  const env = { PATH: process.env['PATH'], HOME: dir, NODE_EXTRA_CA_CERTS: join(dir, 'roots') }
+  const env = { ...WITHOUT_AWS, PATH: process.env['PATH'], HOME: dir, NODE_EXTRA_CA_CERTS: join(dir, 'roots') }
   const child = spawn('unshare', [...UNSHARE, process.execPath, '--test-reporter=tap', CHECKS], { cwd: dir, env })
   onTestFinished(() => void child.kill('SIGKILL'))
   const { code, out, err } = await endOf(child)
   expect(code, out + err).toBe(0)
-  expect(out).toMatch(/^# pass 28$/m)
+  expect(out).toMatch(/^# pass 30$/m)
 })

@@ -11,7 +11,10 @@ import { pipeline, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { after, beforeEach, test } from 'node:test'
 import { backupAt, filesBelow, targetAt } from '@coppice/server/internal/backup'
-import { proxyFor } from '../../../packages/server/dist/backup/storage/http-request.js'
+import { readAwsSettings } from '../../../packages/server/dist/backup/storage/aws-settings.js'
+import { proxyFor } from '../../../packages/server/dist/backup/storage/aws-transport.js'
+import { sourceOf } from '../../../packages/server/dist/backup/storage/s3-credentials.js'
+import { WITHOUT_AWS } from '../../kit/without-aws.mjs'
 
 assert.deepEqual(Object.keys(networkInterfaces()), ['lo'], 'these checks need a namespace that has only loopback')
 
@@ -59,10 +62,7 @@ const OPERATIONS = {
     return [200, `<${action}Response>${result}</${action}Response>`]
   },
   container: () => [200, JSON.stringify(newCredentials())],
-  metadata: ({ url }) => [
-    200,
-    url.endsWith('/role') ? JSON.stringify(newCredentials()) : url.endsWith('/token') ? 'session' : 'role',
-  ],
+  metadata: () => [404, ''],
 }
 
 function newCredentials() {
@@ -121,6 +121,7 @@ beforeEach(() => {
   ;[requests, faults, stored, part, lifetimeMs] = [[], {}, DATA, undefined, 3_600_000]
   for (const name of Object.keys(process.env)) if (/^(AWS|COPPICE)_|_proxy$/i.test(name)) delete process.env[name]
   setEnv({
+    ...WITHOUT_AWS,
     AWS_ENDPOINT_URL_S3: `http://${plain}`,
     AWS_ENDPOINT_URL_STS: `http://${plain}`,
     AWS_EC2_METADATA_SERVICE_ENDPOINT: `http://${plain}`,
@@ -149,9 +150,9 @@ function useWebIdentity() {
 
 /** Credentials that are about to expire are replaced, others are kept until S3 refuses them. */
 async function expectRenewal() {
-  const before = issued
   lifetimeMs = 60_000
   await list()
+  const before = issued - 1
   lifetimeMs = 3_600_000
   await list()
   faults.list = [refuse(400, 'ExpiredToken')]
@@ -248,19 +249,24 @@ test('a container role supplies credentials and renews them', async () => {
   assert.equal(received('container')[0].headers.authorization, 'pod')
 })
 
-test('an instance role supplies credentials and renews them', async () => {
-  useRole({ COPPICE_S3_INSTANCE_ROLE: 'true' })
-  await expectRenewal()
-  assert.equal(received('metadata').at(-1).headers['x-aws-ec2-metadata-token'], 'session')
+/** The source that these further variables would select. Nothing is fetched, and the process keeps its environment. */
+const sourceWith = async (variables) => sourceOf(await readAwsSettings({ ...process.env, ...variables }))
+const INSTANCE_ROLE = { COPPICE_S3_INSTANCE_ROLE: 'true', AWS_EC2_METADATA_DISABLED: '' }
+
+test('the instance role is the source only with the opt-in', async () => {
+  useRole({})
+  await assert.rejects(sourceWith({ AWS_EC2_METADATA_DISABLED: '' }), { exitCode: 2 })
+  assert.equal((await sourceWith(INSTANCE_ROLE)).name, 'instance role')
+  useWebIdentity()
+  assert.equal((await sourceWith(INSTANCE_ROLE)).name, 'web identity')
 })
 
 test('the metadata service is not asked without the opt-in, nor after another source has failed', async () => {
   useRole({})
   await assert.rejects(list(), { exitCode: 2 })
-  setEnv({ COPPICE_S3_INSTANCE_ROLE: 'true', AWS_EC2_METADATA_DISABLED: 'true' })
+  setEnv({ COPPICE_S3_INSTANCE_ROLE: 'true' })
   await assert.rejects(list(), { exitCode: 2 })
   useWebIdentity()
-  setEnv({ AWS_EC2_METADATA_DISABLED: '' })
   faults.sts = [refuse(403, 'AccessDenied')]
   await assert.rejects(list(), { exitCode: 7, message: /credentials of the web identity/ })
   assert.deepEqual(received('metadata'), [])
@@ -304,12 +310,13 @@ const keysUsed = () => received('list').map(({ headers }) => /Credential=(\w+)/.
 test('a failed renewal leaves valid credentials in use, and is an error once S3 refuses them', async () => {
   useWebIdentity()
   lifetimeMs = 240_000
+  faults.sts = [undefined, ...Array(9).fill(refuse(400, 'Failure'))]
   await Promise.all([list(), list()])
-  faults.sts = [refuse(403, 'AccessDenied'), refuse(403, 'AccessDenied')]
+  while (received('sts').length < 2) await list()
   await upload(DATA)
   assert.equal(received('sts').length, 2)
-  faults.list = [refuse(400, 'ExpiredToken')]
-  await assert.rejects(list(), { exitCode: 7, message: /credentials of the web identity/ })
+  faults.list = Array(5).fill(refuse(400, 'ExpiredToken'))
+  await assert.rejects(list(), { exitCode: 7, message: /ExpiredToken/ })
 })
 
 function useProfiles(config, credentials = '') {
@@ -345,12 +352,12 @@ test('AWS_CA_BUNDLE applies to S3 and STS, also through a proxy', async () => {
   setEnv({ AWS_ENDPOINT_URL_S3: `https://${untrusted}`, AWS_ENDPOINT_URL_STS: `https://${untrusted}` })
   await assert.rejects(list(), /set AWS_CA_BUNDLE/)
   useWebIdentity()
-  lifetimeMs = 60_000
   setEnv({ AWS_CA_BUNDLE: 'private-ca' })
   await list()
   setEnv({ HTTPS_PROXY: proxy })
+  faults.list = [refuse(400, 'ExpiredToken')]
   await list()
-  assert.equal(requests.map(({ operation }) => operation).join(), 'sts,list,tunnel,sts,tunnel,list')
+  assert.equal(requests.map(({ operation }) => operation).join(), 'sts,list,tunnel,list,tunnel,sts,tunnel,list')
 })
 
 test('AWS_CA_BUNDLE replaces the other CAs, and must hold a certificate', async () => {
@@ -384,7 +391,7 @@ test('a virtual-hosted address has the bucket in its host name, unless the endpo
   await list()
   assert.deepEqual(
     requests.map(({ url }) => url.split('?')[0]),
-    ['/bucket', `http://bucket.${host}/`, `http://bucket.${host}/a%20b.backup`, `http://${host}/bucket`],
+    ['/bucket/', `http://bucket.${host}/`, `http://bucket.${host}/a%20b.backup`, `http://${host}/bucket/`],
   )
 })
 
@@ -423,19 +430,16 @@ test("a proxy's password may have a percent sign, and its scheme capital letters
 
 test('the requested instance role outranks a profile that was not requested', async () => {
   useProfiles('', keysOf('default'))
-  setEnv({ COPPICE_S3_INSTANCE_ROLE: 'true' })
-  await list()
-  setEnv({ AWS_PROFILE: 'default' })
-  await list()
-  assert.deepEqual(keysUsed(), [`key${issued}`, 'default'])
+  assert.equal((await sourceWith(INSTANCE_ROLE)).name, 'instance role')
+  assert.equal((await sourceWith({ ...INSTANCE_ROLE, AWS_PROFILE: 'default' })).accessKeyId, 'default')
 })
 
 test('requests go on with valid credentials while their renewal gets no answer', async () => {
   useWebIdentity()
   lifetimeMs = 240_000
+  const held = new Promise((resolve) => (faults.sts = [undefined, (...args) => resolve(args)]))
   await list()
   const before = issued
-  const held = new Promise((resolve) => (faults.sts = [(...args) => resolve(args)]))
   await list()
   await list()
   assert.deepEqual(keysUsed(), Array(3).fill(`key${before}`))
@@ -453,4 +457,25 @@ test('a request that gives up on a silent proxy closes its connection', { timeou
   stop.abort(new Error('out of time'))
   await Promise.all([assert.rejects(writing, /out of time/), once(socket.resume(), 'end')])
   socket.destroy()
+})
+
+test('requests have no checksum or header that other servers than Amazon may refuse', async () => {
+  setEnv({ AWS_USE_FIPS_ENDPOINT: 'true', AWS_USE_DUALSTACK_ENDPOINT: 'true' })
+  await upload(randomBytes(3_000_000))
+  await download()
+  const names = requests.flatMap(({ headers }) => Object.keys(headers))
+  assert.deepEqual(
+    names.filter((name) => /checksum|trailer|expect|-encoding/.test(name)),
+    [],
+  )
+})
+
+test('a profile names the endpoint among its services, and a comment is no part of a value', async () => {
+  const services = `[services own]\ns3 =\n  endpoint_url = http://${plain}`
+  useProfiles(`[profile work]\nregion = north # since May\nservices = own\n${services}`, keysOf('work'))
+  setEnv({ AWS_DEFAULT_PROFILE: 'work', AWS_REGION: '' })
+  const { region, endpoint } = await readAwsSettings({ AWS_DEFAULT_PROFILE: 'work' })
+  assert.deepEqual({ region, endpoint }, { region: 'north', endpoint: `http://${plain}` })
+  await list()
+  assert.match(requests[0].headers.authorization, /Credential=work\/\d+\/north\//)
 })

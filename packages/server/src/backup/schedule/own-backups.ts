@@ -145,5 +145,6 @@ export class OwnBackups {
 
 async function goesToS3AsPlaintext({ dir, encryptTo }: BackupOptions): Promise<boolean> {
   if (!isS3(dir) || encryptTo !== undefined) return false
-  return Object.keys((await import('../storage/s3.js')).encryptionHeaders()).length === 0
+  const { S3Location } = await import('../storage/s3.js')
+  return !(await S3Location.open(dir)).isEncrypted
 }

@@ -1,9 +1,13 @@
 // The few S3 operations that backups need.
 import { createHash } from 'node:crypto'
+import type { Readable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CompletedPart, CreateMultipartUploadRequest, S3Client } from '@aws-sdk/client-s3'
 import { ExitError, EXIT } from '../../base/exit.js'
-import { variable } from './http-request.js'
+import { aws } from './aws-sdk.js'
+import { readAwsSettings, type AwsSettings } from './aws-settings.js'
 import { inParts } from './parts.js'
-import { backOff, S3Client, S3Error, valuesOf } from './s3-client.js'
+import { ATTEMPTS, createClient, pauseAfterMs, S3Error } from './s3-client.js'
 
 /**
  * The size of each part of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. The size is fixed, because
@@ -12,36 +16,40 @@ import { backOff, S3Client, S3Error, valuesOf } from './s3-client.js'
 const PART_BYTES = 8 * 1024 * 1024
 const ABORT_TIMEOUT_MS = 5_000
 
-const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse']
+const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const
+type Encryption = Pick<CreateMultipartUploadRequest, 'ServerSideEncryption' | 'SSEKMSKeyId'>
 
-/** The headers that ask for server-side encryption. S3 accepts them only at the start of an upload. */
-export function encryptionHeaders(): Record<string, string> {
+/** The request for server-side encryption. S3 accepts it only at the start of an upload. */
+function encryptionOf({ variable }: AwsSettings): Encryption {
   const keyId = variable('COPPICE_S3_SSE_KMS_KEY_ID')
-  const kind = variable('COPPICE_S3_SSE') ?? (keyId === undefined ? undefined : 'aws:kms')
-  if (kind === undefined) return {}
-  if (!ENCRYPTIONS.includes(kind))
-    throw new ExitError(EXIT.usage, `COPPICE_S3_SSE must be one of ${ENCRYPTIONS.join(', ')}, not ${kind}`)
-  const header = 'x-amz-server-side-encryption'
-  if (keyId === undefined) return { [header]: kind }
-  if (kind === 'AES256' || !/^[!-~]+$/.test(keyId))
+  const given = variable('COPPICE_S3_SSE') ?? (keyId === undefined ? undefined : 'aws:kms')
+  const kind = ENCRYPTIONS.find((each) => each === given)
+  if (kind !== given)
+    throw new ExitError(EXIT.usage, `COPPICE_S3_SSE must be one of ${ENCRYPTIONS.join(', ')}, not ${given}`)
+  if (keyId !== undefined && (kind === 'AES256' || !/^[!-~]+$/.test(keyId)))
     throw new ExitError(
       EXIT.usage,
       'COPPICE_S3_SSE_KMS_KEY_ID must be the id, alias or ARN of a key, and needs aws:kms',
     )
-  return { [header]: kind, [`${header}-aws-kms-key-id`]: keyId }
+  return { ServerSideEncryption: kind, SSEKMSKeyId: keyId }
 }
 
 /** A bucket, and a key or a key prefix in it. */
 export class S3Location {
   readonly key: string
   readonly #url: string
+  readonly #object: { readonly Bucket: string; readonly Key: string }
+  readonly #settings: AwsSettings
   readonly #client: S3Client
-  readonly #encryption = encryptionHeaders()
+  readonly #encryption: Encryption
 
-  private constructor(url: string, key: string, client: S3Client) {
+  private constructor(url: string, bucket: string, key: string, settings: AwsSettings) {
     this.key = key
     this.#url = url
-    this.#client = client
+    this.#object = { Bucket: bucket, Key: key }
+    this.#settings = settings
+    this.#client = createClient(url, settings)
+    this.#encryption = encryptionOf(settings)
   }
 
   /** `url` is s3://BUCKET/KEY. Throws a usage error if the URL or the environment is incomplete. */
@@ -49,53 +57,42 @@ export class S3Location {
     const [, bucket, key = ''] = /^s3:\/\/([\w.-]+)(?:\/(.*))?$/s.exec(url) ?? []
     if (bucket === undefined || key.split('/').some((part) => part === '.' || part === '..'))
       throw new ExitError(EXIT.usage, `${url} is not a valid S3 location: write s3://BUCKET/KEY`)
-    return new S3Location(url, key, await S3Client.open(url, bucket))
+    return new S3Location(url, bucket, key, await readAwsSettings())
+  }
+
+  /** Whether uploads ask the server to encrypt the object. */
+  get isEncrypted(): boolean {
+    return this.#encryption.ServerSideEncryption !== undefined
   }
 
   /** Stores the object. It appears only when it is complete, and a failed upload is aborted. */
   async put(source: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    const { key } = this
-    const started = await this.#client.call({
-      method: 'POST',
-      key,
-      query: { uploads: '' },
-      headers: this.#encryption,
-      signal,
-      result: ['InitiateMultipartUploadResult', /<UploadId>[^<]*<\/UploadId>/],
-    })
-    const uploadId = valuesOf('UploadId', started.xml)[0]!
+    const options = { abortSignal: signal }
+    const start = new aws.CreateMultipartUploadCommand({ ...this.#object, ...this.#encryption })
+    const { UploadId } = await this.#described(this.#client.send(start, options), signal)
+    const upload = { ...this.#object, UploadId }
     try {
-      const parts: string[] = []
+      const parts: CompletedPart[] = []
       const hash = createHash('sha256')
-      for await (const body of inParts(source, PART_BYTES)) {
-        const partNumber = String(parts.length + 1)
-        const { headers } = await this.#client.call({
-          method: 'PUT',
-          key,
-          query: { partNumber, uploadId },
-          body,
-          signal,
-        })
-        hash.update(body)
-        parts.push(`<Part><PartNumber>${partNumber}</PartNumber><ETag>${headers.etag}</ETag></Part>`)
+      for await (const Body of inParts(source, PART_BYTES)) {
+        const PartNumber = parts.length + 1
+        // A bucket with Object Lock accepts data only with a checksum.
+        const ContentMD5 = createHash('md5').update(Body).digest('base64')
+        const part = new aws.UploadPartCommand({ ...upload, PartNumber, Body, ContentMD5 })
+        const { ETag } = await this.#described(this.#client.send(part, options), signal)
+        hash.update(Body)
+        parts.push({ PartNumber, ETag })
       }
-      await this.#complete(uploadId, parts, hash.digest('hex'), signal)
+      const complete = new aws.CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } })
+      await this.#described(this.#client.send(complete, options), signal).catch(async (error: unknown) => {
+        // An attempt whose response was lost may have completed the upload.
+        if (!(error instanceof S3Error && error.code === 'NoSuchUpload')) throw error
+        if ((await this.#sha256(signal).catch(() => undefined)) !== hash.digest('hex')) throw error
+      })
     } catch (error) {
       // The first error is the one to report. If the abort fails too, the next scheduled backup removes the parts.
-      await this.abort(key, uploadId, AbortSignal.timeout(ABORT_TIMEOUT_MS)).catch(() => undefined)
+      await this.abort(this.key, UploadId!, AbortSignal.timeout(ABORT_TIMEOUT_MS)).catch(() => undefined)
       throw error
-    }
-  }
-
-  async #complete(uploadId: string, parts: readonly string[], sha256: string, signal: AbortSignal): Promise<void> {
-    const body = Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`)
-    try {
-      const result = ['CompleteMultipartUploadResult', /<CompleteMultipartUploadResult/] as const
-      await this.#client.call({ method: 'POST', key: this.key, query: { uploadId }, body, signal, result })
-    } catch (error) {
-      // An attempt whose response was lost may have completed the upload.
-      if (!(error instanceof S3Error && error.code === 'NoSuchUpload')) throw error
-      if ((await this.#sha256(signal).catch(() => undefined)) !== sha256) throw error
     }
   }
 
@@ -110,17 +107,18 @@ export class S3Location {
     let received = 0
     let etag: string | undefined
     for (let attempt = 1; ; attempt++) {
+      const get = new aws.GetObjectCommand({ ...this.#object, Range: received > 0 ? `bytes=${received}-` : undefined })
+      const response = await this.#described(this.#client.send(get, signal && { abortSignal: signal }), signal)
+      const body = response.Body as Readable
+      if (received > 0 && response.ETag !== etag) {
+        body.destroy()
+        throw new ExitError(EXIT.error, `${this.#url} was replaced while it was being read`)
+      }
+      etag = response.ETag
+      // A server that ignores the range starts again at the first byte.
+      let position = response.$metadata.httpStatusCode === 206 ? received : 0
       try {
-        const headers = received === 0 ? {} : { range: `bytes=${received}-` }
-        const response = await this.#client.send({ method: 'GET', key: this.key, headers, signal })
-        if (received > 0 && response.headers.etag !== etag) {
-          response.destroy()
-          throw new ExitError(EXIT.error, `${this.#url} was replaced while it was being read`)
-        }
-        etag = response.headers.etag
-        // A server that ignores the range starts again at the first byte.
-        let position = response.statusCode === 206 ? received : 0
-        for await (const part of this.#client.read(response)) {
+        for await (const part of body as AsyncIterable<Buffer>) {
           const fresh = part.subarray(received - position)
           position += part.length
           if (fresh.length === 0) continue
@@ -130,43 +128,46 @@ export class S3Location {
         }
         return
       } catch (error) {
-        await backOff(error, attempt, signal)
+        signal?.throwIfAborted()
+        if (attempt >= ATTEMPTS)
+          throw new ExitError(EXIT.error, `${this.#url}: the download failed: ${(error as Error).message}`)
+        await sleep(pauseAfterMs(attempt), undefined, { signal })
       }
     }
   }
 
   async delete(): Promise<void> {
-    await this.#client.call({ method: 'DELETE', key: this.key })
+    await this.#described(this.#client.send(new aws.DeleteObjectCommand(this.#object)))
   }
 
   /** All keys that start with this location's key. */
-  async list(): Promise<string[]> {
-    const keys: string[] = []
-    let next: string | undefined
-    do {
-      const query = {
-        'list-type': '2',
-        prefix: this.key,
-        ...(next === undefined ? {} : { 'continuation-token': next }),
-      }
-      const result = ['ListBucketResult', /<\/ListBucketResult>|<ListBucketResult[^>]*\/>/] as const
-      const { xml } = await this.#client.call({ method: 'GET', query, result })
-      keys.push(...valuesOf('Key', xml))
-      next = valuesOf('IsTruncated', xml)[0] === 'true' ? valuesOf('NextContinuationToken', xml)[0] : undefined
-    } while (next !== undefined)
-    return keys
+  list(): Promise<string[]> {
+    const pages = aws.paginateListObjectsV2({ client: this.#client }, { Bucket: this.#object.Bucket, Prefix: this.key })
+    const readAll = async (): Promise<string[]> => {
+      const keys: string[] = []
+      for await (const { Contents = [] } of pages) keys.push(...Contents.map(({ Key }) => Key!))
+      return keys
+    }
+    return this.#described(readAll())
   }
 
   /** Up to 1,000 incomplete uploads of keys that start with this location's key. */
   async uploads(): Promise<{ key: string; uploadId: string }[]> {
-    const { xml } = await this.#client.call({ method: 'GET', query: { uploads: '', prefix: this.key } })
-    return [...xml.matchAll(/<Upload>.*?<\/Upload>/gs)].map(([upload]) => ({
-      key: valuesOf('Key', upload)[0]!,
-      uploadId: valuesOf('UploadId', upload)[0]!,
-    }))
+    const list = new aws.ListMultipartUploadsCommand({ Bucket: this.#object.Bucket, Prefix: this.key })
+    const { Uploads = [] } = await this.#described(this.#client.send(list))
+    return Uploads.map(({ Key, UploadId }) => ({ key: Key!, uploadId: UploadId! }))
   }
 
   async abort(key: string, uploadId: string, signal?: AbortSignal): Promise<void> {
-    await this.#client.call({ method: 'DELETE', key, query: { uploadId }, signal })
+    const abort = new aws.AbortMultipartUploadCommand({ ...this.#object, Key: key, UploadId: uploadId })
+    await this.#described(this.#client.send(abort, signal && { abortSignal: signal }), signal)
+  }
+
+  /** Replaces an error of the SDK with one that names this location and has an exit code. */
+  #described<T>(request: Promise<T>, signal?: AbortSignal): Promise<T> {
+    return request.catch((error: Error) => {
+      signal?.throwIfAborted()
+      throw error instanceof ExitError ? error : new S3Error(this.#url, this.#settings, error)
+    })
   }
 }

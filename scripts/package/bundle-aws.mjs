@@ -1,0 +1,18 @@
+// Bundles the AWS SDK into one file, which all other bundles load when they first use S3. As a dependency, the SDK would
+// add 23 MB to every install, and its own dependencies, which it does not pin, will come to require a newer Node.
+import { AWS_SDK, bundle, COMPACT, placeOf } from './bundler.mjs'
+
+export function bundleAwsSdk() {
+  return bundle({
+    ...COMPACT,
+    inputs: new Map([[placeOf(AWS_SDK).replace(/\.js$/, '.cjs'), { source: AWS_SDK }]]),
+    libraries: /./,
+    format: 'cjs',
+    outExtension: { '.js': '.cjs' },
+    // Only the ECMAScript modules let esbuild leave out the other hundred operations of S3.
+    mainFields: ['module', 'main'],
+    conditions: ['module'],
+    // The warning is about later releases of the SDK, which a user of this file cannot get.
+    define: { 'process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED': '"true"' },
+  })
+}
