@@ -21,7 +21,10 @@ export function requestHandler(ca: string | undefined, timeoutMs: number): Pick<
       const agent = agentFor(url, proxy, ca)
       const timeouts = { connectionTimeout: timeoutMs, socketTimeout: timeoutMs }
       try {
-        return await new aws.NodeHttpHandler({ ...timeouts, httpAgent: agent, httpsAgent: agent }).handle(request, options)
+        return await new aws.NodeHttpHandler({ ...timeouts, httpAgent: agent, httpsAgent: agent }).handle(
+          request,
+          options,
+        )
       } catch (error) {
         // The SDK decides by the error's other fields whether it repeats the request.
         const { message, code = '' } = error as NodeJS.ErrnoException

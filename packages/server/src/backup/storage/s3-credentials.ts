@@ -57,7 +57,11 @@ export function sourceOf({ chosenProfile, profile: entries, ca, variable }: AwsS
   const ignore = (): void => undefined
   const logger = { debug: ignore, info: ignore, warn: serverNote, error: ignore }
   // In the mode "auto", which the environment could select, the SDK would ask the instance metadata service.
-  const client = { requestHandler: requestHandler(ca, TIMEOUT_MS), defaultsMode: 'standard', profile: profileName } as const
+  const client = {
+    requestHandler: requestHandler(ca, TIMEOUT_MS),
+    defaultsMode: 'standard',
+    profile: profileName,
+  } as const
   const options = { logger, clientConfig: client }
   const ofProfile: Role = {
     name: `profile ${profileName}`,
