@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events'
 import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
 import { AdapterStore, requireLibrary } from '@coppice/vkv/adapter'
 import Keyv from 'keyv'
-import { keyv5Layout, keyv6Layout, type Layout } from './layout.js'
+import { keyv5Layout, keyv6Layout } from './layout.js'
 
 /** The options of the adapter, in addition to those of `connect`. */
 export interface KeyvCoppiceOptions extends DbOptions {
@@ -45,6 +45,7 @@ export class KeyvCoppice extends EventEmitter {
   readonly #close: () => Promise<void>
   #isKeyv6 = false
   #namespace: string | undefined
+  #layout = keyv5Layout(undefined)
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `disconnect` leaves open. */
   constructor(source?: DbSource, { prefix = 'keyv/', ...options }: KeyvCoppiceOptions = {}) {
@@ -65,6 +66,7 @@ export class KeyvCoppice extends EventEmitter {
   set namespace(namespace: string | undefined) {
     const before = this.#namespace
     this.#namespace = namespace
+    this.#layout = (this.#isKeyv6 ? keyv6Layout : keyv5Layout)(namespace)
     if (before === undefined || before === namespace) return
     process.emitWarning(
       `the namespace of a KeyvCoppice has changed from ${JSON.stringify(before)} to ${JSON.stringify(namespace)}. ` +
@@ -81,14 +83,14 @@ export class KeyvCoppice extends EventEmitter {
    */
   get capabilities(): ByVersion<unknown, Keyv['store'] extends { capabilities?: infer Declared } ? Declared : never> {
     this.#isKeyv6 = true
+    this.#layout = keyv6Layout(this.#namespace)
     return { compatible: true, store: 'keyvStorage', expires: true }
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
     const layout = this.#layout
     if (layout.former(key) !== undefined) return (await this.getMany<Value>([key]))[0]
-    const value = await this.#store.get(layout.stored(key))
-    return value && (textOf(value) as Value)
+    return (await this.#store.getText(layout.stored(key))) as Value | undefined
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
@@ -148,10 +150,6 @@ export class KeyvCoppice extends EventEmitter {
   /** Closes the connection if the adapter opened it. */
   disconnect(): Promise<void> {
     return this.#close()
-  }
-
-  get #layout(): Layout {
-    return (this.#isKeyv6 ? keyv6Layout : keyv5Layout)(this.namespace)
   }
 
   #deleteEach(keys: readonly string[]): Promise<boolean[]> {

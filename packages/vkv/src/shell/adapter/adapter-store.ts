@@ -2,6 +2,7 @@
 // reject is replaced by a hashed key. The value of a hashed key starts with a line that holds the original key as JSON,
 // so that listings and watches can report the original key.
 import { CoppiceError, copyOf, copyOfRange, MAX_VALUE_BYTES, type Index } from '@coppice/protocol'
+import { nodeText } from '@coppice/runtime'
 import type { Kv } from '../../client/kv/kv.js'
 import type { Watch } from '../../client/kv/watch.js'
 import type { PlaceCodec } from '../../client/values/codecs.js'
@@ -43,10 +44,12 @@ const BYTES: PlaceCodec<Uint8Array> = { encode: (value) => value, decode: copyOf
 export class AdapterStore {
   /** The entries as they are stored. Use it with `key`, `wrap` and `unwrap` for transactions and conditions. */
   readonly kv: Kv<string, Uint8Array>
+  readonly #texts: Kv
   readonly #prefix: string
 
   constructor(kv: Kv, prefix: string) {
-    this.kv = kv.prefix(prefix).with(BYTES)
+    this.#texts = kv.prefix(prefix)
+    this.kv = this.#texts.with(BYTES)
     this.#prefix = this.kv.view.prefix
   }
 
@@ -70,7 +73,7 @@ export class AdapterStore {
   unwrap(stored: string, bytes: Uint8Array): { readonly key: string; readonly value: Uint8Array } {
     if (!isHashedKey(stored)) return { key: stored, value: bytes }
     const end = bytes.indexOf(NEWLINE)
-    return { key: JSON.parse(new TextDecoder().decode(bytes.subarray(0, end))) as string, value: bytes.slice(end + 1) }
+    return { key: JSON.parse(nodeText.decode(bytes.subarray(0, end))) as string, value: bytes.slice(end + 1) }
   }
 
   /** The value of the key, or undefined if it is missing. */
@@ -78,6 +81,13 @@ export class AdapterStore {
     const stored = this.key(key)
     const bytes = await this.kv.get(stored)
     return bytes && this.unwrap(stored, bytes).value
+  }
+
+  /** @internal Like `get`, but decodes the value as UTF-8 without copying it first. */
+  getText(key: unknown): Promise<string | undefined> {
+    const stored = this.key(key)
+    const text = this.#texts.get(stored)
+    return isHashedKey(stored) ? text.then((wrapped) => wrapped?.slice(wrapped.indexOf('\n') + 1)) : text
   }
 
   /** The values in the order of the keys. */

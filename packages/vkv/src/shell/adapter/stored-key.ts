@@ -1,17 +1,18 @@
 // Maps any key to one that the KV store accepts. A key that is already valid is not changed, so data that was written
 // without this mapping stays readable.
 import { createHash } from 'node:crypto'
-import { MAX_KEY_BYTES } from '@coppice/protocol'
+import { MAX_KEY_BYTES, problemOfText } from '@coppice/protocol'
 
 const MARKER = '~coppice-sha256~'
 const HASH_LENGTH = 64
+const MAX_BYTES_PER_CHAR = 3
 const HASHED = new RegExp(`${MARKER}[0-9a-f]{${HASH_LENGTH}}$`)
 /** With the `u` flag, a surrogate matches only if it is not part of a pair. */
 const LONE_SURROGATE = /[\ud800-\udfff]/u
 
 /** Whether `storedKey` produced this key by hashing. */
 export function isHashedKey(stored: string): boolean {
-  return HASHED.test(stored)
+  return stored.length > HASH_LENGTH && HASHED.test(stored)
 }
 
 /**
@@ -21,8 +22,9 @@ export function isHashedKey(stored: string): boolean {
  */
 export function storedKey(key: unknown, prefix = ''): string {
   const text = String(key)
-  const fits = text !== '' && Buffer.byteLength(prefix + text) <= MAX_KEY_BYTES
-  if (fits && !LONE_SURROGATE.test(text) && !isHashedKey(text)) return text
+  const isShort = (prefix.length + text.length) * MAX_BYTES_PER_CHAR <= MAX_KEY_BYTES
+  const fits = text !== '' && (isShort || Buffer.byteLength(prefix + text) <= MAX_KEY_BYTES)
+  if (fits && problemOfText(text) === undefined && !isHashedKey(text)) return text
   // Hash the UTF-16 form, because UTF-8 would turn all lone surrogates into the same character.
   return `${keptBeginning(text, prefix)}${MARKER}${createHash('sha256').update(text, 'utf16le').digest('hex')}`
 }
