@@ -226,7 +226,7 @@ test('fifty clients that update one key need few writes for each update', async 
     for (let i = 0; i < 10; i++) await kv.update('n', more)
   }
   await world.run(Promise.all(clerks.map((clerk) => work(textKv(clerk, world.ports)))))
-  expect(clerks.reduce((sum, { submitted }) => sum + submitted, 0) / 500).toBeLessThan(4)
+  expect(clerks.reduce((sum, { submitted }) => sum + submitted, 0) / 500).toBeLessThan(3.5)
   expect(await world.run(textKv(world.client(), world.ports).get('n'))).toBe('500')
 })
 

@@ -1,12 +1,12 @@
 // Spaces out the attempts of a call that other clients' writes make fail. Without a pause, n clients that update one key
 // need about n requests for each success.
 import type { ClerkLike } from '@coppice/clerk/core'
-import type { Millis } from '@coppice/protocol'
+import { backoffMs, type Millis } from '@coppice/protocol'
 import type { Budget } from './budget.js'
 
 const MAX_PAUSE_MS = 500
-/** Each lost attempt multiplies the longest pause by this. */
-const GROWTH = 4
+/** Each lost attempt doubles the pause this many times. */
+const DOUBLINGS = 2
 
 /**
  * Waits for a random time after `lost` attempts in a row have failed, of which the last took `attemptMs`. The pause takes
@@ -19,6 +19,6 @@ export function pauseAfterConflict(
   attemptMs: Millis,
   what: string,
 ): Promise<void> {
-  const longestMs = Math.min(Math.max(1, attemptMs) * GROWTH ** lost, MAX_PAUSE_MS, budget.deadline.leftMs / 4)
-  return budget.pause(clerk.random() * longestMs, what)
+  const longestMs = Math.min(MAX_PAUSE_MS, budget.deadline.leftMs / 4)
+  return budget.pause(backoffMs(DOUBLINGS * lost, Math.max(1, attemptMs), longestMs, clerk.random), what)
 }
