@@ -37,18 +37,31 @@ test('withLocks holds no later lock while it waits for an earlier one', async ()
   expect(await work).toEqual(['free', 'free', 'free'])
 })
 
-test('a handover costs three requests: to queue, to confirm and to release', async () => {
+const ENDLESS = { ...HOUR, wait: Infinity }
+
+test('a handover between connections costs three requests: to queue, to confirm and to release', async () => {
   const { db, other } = await start()
-  const busy = await other.lock('a')
-  const first = db.lock('a', { wait: Infinity })
-  await untilWaiters(other, 'a', 1)
-  const { requests } = await costOf(db, async () => {
-    const waiters = Array.from({ length: 10 }, () => db.withLock('a', { ...HOUR, wait: Infinity }, nothing))
-    await untilWaiters(other, 'a', 11)
-    await busy.release()
-    await Promise.all([(await first).release(), ...waiters])
-  })
-  expect(requests).toBe(2 + 10 * 3)
+  const handOver = async (): Promise<void> => {
+    const busy = await other.lock('a')
+    const work = db.withLock('a', ENDLESS, nothing)
+    await untilWaiters(other, 'a', 1)
+    await Promise.all([busy.release(), work])
+  }
+  await handOver()
+  // While no other call waits, the first request only finds that the lock is busy.
+  expect((await costOf(db, handOver)).requests).toBe(1 + 3)
+})
+
+test.each([
+  ['lock', 1, (db: Db) => db.lock('a', ENDLESS)],
+  ['permit', 4, (db: Db) => db.semaphore('a', { limit: 4 }).acquire(ENDLESS)],
+])('a handover of a %s within a connection takes one round trip and two requests', async (_, limit, acquire) => {
+  const { db, other } = await start()
+  const holders = await Promise.all(Array.from({ length: limit }, () => acquire(db)))
+  const waiters = Array.from({ length: 5 * limit }, async () => (await acquire(db)).release())
+  await untilWaiters(other, limit === 1 ? 'a' : 'a/queue', 5 * limit)
+  const cost = await costOf(db, () => Promise.all([...holders.map((held) => held.release()), ...waiters]))
+  expect(cost).toEqual({ requests: limit + 2 * 5 * limit, roundTrips: 1 + 5 })
 })
 
 test('a lock creates its signal only for a holder that looks at it, and a release captures no stack', async () => {

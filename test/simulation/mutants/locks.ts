@@ -13,14 +13,7 @@ const SLEEPLESS = {
 
 export const LOCK_MUTANTS: readonly Mutant[] = [
   mutant('suspended holder is valid', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'this.#hold.valid', "this.state !== 'ended'"),
-  mutant(
-    'suspension aborts no signal',
-    'PROTOCOL 9',
-    TOO_LATE,
-    HOLD,
-    'this.#abortSignal(this.#owner.suspension());',
-    '',
-  ),
+  mutant('suspension aborts no signal', 'PROTOCOL 9', TOO_LATE, HOLD, 'this.#abortSignal(() => reason);', ''),
   mutant('refused renewal ends a suspension', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'if (!held)', 'if (false)'),
   mutant(
     'suspended holder never resumes',

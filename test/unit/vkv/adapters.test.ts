@@ -83,6 +83,17 @@ test('putMany and deleteMany change each key once, at one index', async () => {
   )
 })
 
+test('putMany and deleteMany of 1,000 keys take one request each', async () => {
+  const world = new World(1, [])
+  const clerk = world.client()
+  const kv = textKv(clerk, world.ports)
+  const keys = Array.from({ length: 1_000 }, (_, i) => `k${i}`)
+  await world.run(kv.putMany(keys.map((key) => ({ key, value: key }))))
+  expect(await world.run(kv.getMany(keys))).toEqual(keys)
+  expect(await world.run(kv.deleteMany(keys))).toMatchObject({ deleted: 1_000 })
+  expect(clerk.submitted).toBe(2)
+})
+
 test('the last write of a key in a transaction counts, and gets see the earlier state', async () => {
   const { world, kv } = setUp()
   await world.run(kv.put('a', '0'))

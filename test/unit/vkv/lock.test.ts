@@ -73,6 +73,7 @@ test('waiters get a lock in order, and share one keep-alive', async () => {
     )
     await world.pass(100)
   }
+  await world.pass(1_000)
   expect(clerk.watches).toBe(50)
   const before = clerk.submitted
   await world.pass(60_000)

@@ -1,6 +1,6 @@
 // The store as it was: every entry of a busy life is read back as a plain copy of it says.
 import fc from '../seeded-fast-check.js'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { encodeDelete, encodePut, textKv } from '@coppice/vkv/core'
 import {
   boundsOf,
@@ -233,6 +233,20 @@ test('the versions of a key come newest first, with their times', () => {
     [2, 1_000, '2'],
     [1, 0, '1'],
   ])
+})
+
+test('the history of a key with 1,000 versions takes few requests', async () => {
+  const world = new World(1, [])
+  const clerk = world.client()
+  for (let i = 0; i < 1_000; i++) world.driven.apply(encodePut(bytes('a'), bytes(String(i))))
+  const reads = [vi.spyOn(clerk, 'read'), vi.spyOn(clerk, 'readAnswer')]
+  const values: unknown[] = []
+  const readAll = async (): Promise<void> => {
+    for await (const { value } of textKv(clerk, world.ports).history('a')) values.push(value)
+  }
+  await world.run(readAll())
+  expect(values).toEqual(Array.from({ length: 1_000 }, (_, i) => String(999 - i)))
+  expect(reads.flatMap(({ mock }) => mock.calls as unknown[]).length).toBeLessThanOrEqual(5)
 })
 
 test('indexAgo returns the newest entry of that time', () => {

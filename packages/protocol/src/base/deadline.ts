@@ -33,7 +33,8 @@ export function within<T, Late = undefined>(
     }
     const cancel = ms === Infinity ? undefined : timers.after(ms, () => giveUp('timeout'))
     const stopListening = whenAborted(signal, () => giveUp('abort'))
-    work.finally(end).then(resolve, reject)
+    work.then(end, end)
+    work.then(resolve, reject)
     if (signal?.aborted === true) giveUp('abort')
   })
 }

@@ -58,8 +58,9 @@ export function copyRange(from: Uint8Array, start: number, end: number, to: Uint
 export class Writer {
   buffer: Uint8Array
   length = 0
-  constructor(capacity = 256) {
-    this.buffer = new Uint8Array(capacity)
+  /** `room` is the initial capacity, or the first buffer. */
+  constructor(room: number | Uint8Array = 256) {
+    this.buffer = typeof room === 'number' ? new Uint8Array(room) : room
   }
   reset(): void {
     this.length = 0

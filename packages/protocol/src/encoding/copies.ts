@@ -1,6 +1,6 @@
 // Copies byte strings, including Buffers, whose own `slice` shares memory. V8 allocates arrays of more than 64 bytes
 // outside its heap, which is expensive, so small copies share slabs as Node's Buffers do.
-import { copyRange } from './bytes.js'
+import { copyRange, Writer } from './bytes.js'
 
 /** V8 allocates arrays up to this size in its heap, which is cheap. */
 const IN_HEAP_BYTES = 64
@@ -21,6 +21,14 @@ export function copyOfRange(buffer: Uint8Array, start: number, end: number): Uin
   const copy = n <= IN_HEAP_BYTES || n > SHARED_BYTES ? new Uint8Array(n) : shared(n)
   copyRange(buffer, start, end, copy, 0)
   return copy
+}
+
+/**
+ * Returns a writer for one message, whose `view` is cheap. A view of an array in V8's heap would move the array out of it.
+ * @internal
+ */
+export function messageWriter(capacity: number): Writer {
+  return new Writer(capacity > SHARED_BYTES ? capacity : shared(capacity))
 }
 
 function shared(n: number): Uint8Array {

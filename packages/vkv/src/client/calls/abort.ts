@@ -33,30 +33,32 @@ class PlainSignal implements AbortSignalLike {
   }
 }
 
-/** Creates its signal on first use. Most holders never look at theirs, and a native one is expensive. */
-export class LazyAbort implements AbortHandle {
-  isAborted = false
+/** Creates its signal on first use. Most holders never look at theirs, and a native signal and an error are expensive. */
+export class LazyAbort {
   readonly #create: () => AbortHandle
   #handle: AbortHandle | undefined
-  #reason: unknown
+  #reason: (() => unknown) | undefined
 
   constructor(create: () => AbortHandle) {
     this.#create = create
   }
 
+  get isAborted(): boolean {
+    return this.#reason !== undefined
+  }
+
   get signal(): AbortSignalLike {
     if (this.#handle === undefined) {
       this.#handle = this.#create()
-      if (this.isAborted) this.#handle.abort(this.#reason)
+      if (this.#reason !== undefined) this.#handle.abort(this.#reason())
     }
     return this.#handle.signal
   }
 
-  abort(reason: unknown): void {
+  abort(reason: () => unknown): void {
     if (this.isAborted) return
-    this.isAborted = true
     this.#reason = reason
-    this.#handle?.abort(reason)
+    this.#handle?.abort(reason())
   }
 }
 

@@ -111,8 +111,8 @@ export async function giveUp(
   const answer = resources.track(send({ ...budget.next(what), failFast: false })).catch((error: unknown) => {
     if (!held.hasPassed && !resources.closing) throw error
   })
-  if (!budget.failFast) await within(clerk.clock, leftMs, answer)
-  await unlessUnreachable(clerk, answer)
+  const whileReachable = (): Promise<unknown> => unlessUnreachable(clerk, answer)
+  await (budget.failFast ? whileReachable() : within(clerk.clock, leftMs, answer, whileReachable))
 }
 
 /**

@@ -15,7 +15,7 @@ export async function admitted<Held extends HeldLock | HeldLock[]>(
 ): Promise<Held> {
   const drain = drainOf(clerk)
   drain.admit(what)
-  if (!isEndless(options)) return drain.run(acquire)
+  if (!isEndless(options)) return await drain.run(acquire)
   const held = await acquire()
   if (drain.admits) return held
   giveBackUnused([...new Set<HeldLock>([held].flat() as HeldLock[])])

@@ -17,6 +17,7 @@ import { decodeDone } from '../../core/wire/replies/replies.js'
 import { giveUpDoubtful, heldResourcesOf, FAREWELL_MS, type Send } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { Hold, type HoldState, type SuspendOptions } from '../calls/hold.js'
+import type { LinePlace } from './local-line.js'
 import { lockTtlMs } from './lock-ttl.js'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 import { textKv, type Kv } from '../kv/kv.js'
@@ -65,6 +66,7 @@ export class HeldLock {
   readonly #sendAbandon: Send = (options) =>
     this.#clerk.submit(encodeRenew(this.name, this.#holding.owner, this.token, 0), options)
   readonly #hold: Hold
+  #place: LinePlace | undefined
   #cancelRenewal: () => void = () => undefined
   /** Ends this lock's part in a drain of the connection. */
   #leaveDrain: () => void
@@ -146,6 +148,12 @@ export class HeldLock {
   handOut(suspend: boolean | undefined): boolean {
     this.#isKept = suspend === true
     return this.#hold.handOut(suspend ?? this.#ports.suspend ?? false)
+  }
+
+  /** @internal The lock keeps this place among the calls of its connection until it ends. */
+  occupy(place: LinePlace): void {
+    this.#place = place
+    place.advance()
   }
 
   /** @internal See `Hold.signalState`. */
@@ -251,7 +259,7 @@ export class HeldLock {
     if (!this.#detached && this.#hold.state === 'ended')
       throw lost(this.#holding.what, 'the lock expired before it could be detached')
     this.#detached = true
-    this.#end(lost(this.#holding.what, 'it was detached for another process'))
+    this.#lose('it was detached for another process')
     return this.token
   }
 
@@ -293,7 +301,7 @@ export class HeldLock {
     if (!this.#releasedInTime) return this.abandon(options)
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    const end = (): void => this.#end(withoutStackTrace(() => lost(what, 'it was released')))
+    const end = (): void => this.#end(() => withoutStackTrace(() => lost(what, 'it was released')))
     await this.#hold.giveUp(end, budget, what, (call) =>
       observed(
         this.#clerk,
@@ -392,17 +400,19 @@ export class HeldLock {
 
   #fail(error: CoppiceError): void {
     this.#failed = true
-    this.#end(error)
+    this.#end(() => error)
   }
 
   #lose(why: string): void {
-    this.#end(lost(this.#holding.what, why))
+    const reason = lost(this.#holding.what, why)
+    this.#end(() => reason)
   }
 
-  #end(reason: CoppiceError): void {
+  #end(reason: () => CoppiceError): void {
     this.#cancelRenewal()
     this.#cancelUnused?.()
     this.#leaveDrain()
+    this.#place?.leave(this.#releasedInTime)
     heldResourcesOf(this.#clerk).delete(this.#giveBack)
     this.#hold.end(reason)
   }

@@ -1,6 +1,6 @@
 // Acquires locks (PROTOCOL 9). A client that finds a lock busy joins the lock's queue in the store, and is woken by the
 // change that grants it the lock. The waiter confirms the grant with a renewal, and counts the ttl from just before it
-// sent that renewal.
+// sent that renewal. A waiter behind a holder of its own connection repeats its request instead (local-line.ts).
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
 import {
@@ -10,16 +10,18 @@ import {
   PLAIN_OWNER_PREFIX,
 } from '../../core/wire/operations/lock-operations.js'
 import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.js'
-import { decodeAcquireReply, decodeConfirmation } from '../../core/wire/replies/replies.js'
+import { decodeAcquireReply, decodeConfirmation, type AcquireReply } from '../../core/wire/replies/replies.js'
 import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
 import type { Budget, Options } from '../calls/budget.js'
 import type { SuspendOptions } from '../calls/hold.js'
+import { byteName } from '../../core/wire/byte-name.js'
 import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.js'
 import { admitted } from './admission.js'
 import { HeldLock, type Holding, type Taken } from './held-lock.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { grantOf, type Grant } from './lock-grant.js'
 import type { KvPorts } from '../ports.js'
+import { LinePlace, type Demand } from './local-line.js'
 import { lockTtlMs } from './lock-ttl.js'
 import { takeOver } from './take-over.js'
 import type { Turn } from './turns.js'
@@ -72,6 +74,7 @@ export async function acquireLock(
 
 /** What one acquisition asks of the store. */
 export interface LockRequest extends Holding {
+  readonly demand: Demand
   /** Default: an ordinary lock. */
   readonly kind?: typeof OP_ACQUIRE_PERMIT
   /** Orders the requests of a call for a permit. The caller holds the turn, and passes it when the acquisition ends. */
@@ -97,7 +100,8 @@ export function lockRequest(
   // A takeover keeps the id of the former holder.
   if (options.token === undefined) for (let i = 0; i < OWNER_BYTES; i++) owner[i] = Math.floor(clerk.random() * 256)
   if (!(options.suspend ?? ports.suspend)) owner.set(PLAIN_OWNER_PREFIX)
-  return { lock, owner, ttlMs, what: `lock ${shown(lock, ports.text)}`, value, suspend: options.suspend }
+  const demand = { line: `lock ${byteName(lock)}`, weight: 1, limit: 1 }
+  return { lock, owner, ttlMs, what: `lock ${shown(lock, ports.text)}`, demand, value, suspend: options.suspend }
 }
 
 /** Acquires the lock of a request, within the `wait`, the `timeout` and the `signal` of the options. */
@@ -128,6 +132,8 @@ class Attempt {
   #unsure = false
   /** Whether the latest attempt has waited in the queue until its session ended. The next one then needs no pause. */
   #hasLostPlace = false
+  /** Set from the store's first reply until the attempt fails, or the held lock takes the place over. */
+  #place: LinePlace | undefined
 
   constructor(clerk: ClerkLike, ports: KvPorts, holding: LockRequest, options: LockOptions, waitMs: Millis) {
     this.#clerk = clerk
@@ -190,6 +196,9 @@ class Attempt {
       // The next request opens a new client session, so this failure does not repeat.
       if (!hasCode(error, 'SESSION_EXPIRED')) this.#failures.add(error)
       return undefined
+    } finally {
+      this.#place?.leave()
+      this.#place = undefined
     }
   }
 
@@ -202,7 +211,7 @@ class Attempt {
     // granted to a waiter that no longer listens.
     if (this.#unsure && this.#session !== 0 && session !== this.#session)
       await this.#clerk.submit(encodeLeave(lock, owner, this.#session), this.#budget.next(what))
-    const sentAt = latestOf(this.#clerk.clock)
+    let sentAt = latestOf(this.#clerk.clock)
     const operation = encodeAcquire(lock, owner, ttlMs, session, value, kind)
     const wasUnsure = this.#unsure
     this.#unsure = true
@@ -210,23 +219,26 @@ class Attempt {
     const options = this.#budget.next(what)
     const answer = this.#clerk.submit(operation, turn === undefined ? options : { ...options, ordered: true })
     if (session !== 0 || this.#waitMs === 0) turn?.pass()
-    const reply = await answer.then(decodeAcquireReply, (error: unknown) => {
+    let reply = await answer.then(decodeAcquireReply, (error: unknown) => {
       // A request that has failed fast was never sent, and an outage must not fill the queue with cleanups.
       if (hasCode(error, 'UNAVAILABLE') && error.outcome === 'not-applied') this.#unsure = wasUnsure
       throw error
     })
     if (reply.kind !== 'full') this.#failures.clear()
+    while (reply.kind === 'queued') {
+      const until = Math.min(this.#waitUntil, this.#budget.deadline.at)
+      const { signal, attempts, failFast } = this.#budget
+      const place = (this.#place ??= new LinePlace(this.#clerk, this.#holding.demand, reply.place))
+      const patience = { place, until, signal, lapsed: this.#waiting.lapsed, attempts, failFast }
+      const grant = await grantOf(this.#clerk, this.#ports, this.#holding, reply.index + 1, patience)
+      this.#hasLostPlace = grant === undefined && patience.lapsed.aborted
+      if (grant !== 'released') return grant && this.#confirm(grant)
+      sentAt = latestOf(this.#clerk.clock)
+      reply = (await this.#askAgain(operation)) ?? reply
+    }
     switch (reply.kind) {
       case 'acquired':
         return this.#hold(reply.fence, reply.taken, sentAt)
-      case 'queued': {
-        const until = Math.min(this.#waitUntil, this.#budget.deadline.at)
-        const { signal, attempts, failFast } = this.#budget
-        const patience = { until, signal, lapsed: this.#waiting.lapsed, attempts, failFast }
-        const grant = await grantOf(this.#clerk, this.#ports, this.#holding, reply.index + 1, patience)
-        this.#hasLostPlace = grant === undefined && patience.lapsed.aborted
-        return grant === undefined ? undefined : this.#confirm(grant)
-      }
       case 'busy':
         this.#unsure = false
         return undefined
@@ -241,6 +253,16 @@ class Attempt {
           outcome: 'not-applied',
           retryable: true,
         })
+    }
+  }
+
+  /** Returns undefined if the servers refuse the request. They still accept the renewal that confirms a grant. */
+  async #askAgain(operation: Uint8Array): Promise<AcquireReply | undefined> {
+    try {
+      return decodeAcquireReply(await this.#clerk.submit(operation, this.#budget.next(this.#holding.what)))
+    } catch (error) {
+      if (hasCode(error, 'NO_SPACE', 'OVERLOADED')) return undefined
+      throw error
     }
   }
 
@@ -260,6 +282,8 @@ class Attempt {
     // after that.
     if (this.#held.closing) throw closedError(this.#holding.what)
     const held = new HeldLock(this.#clerk, this.#ports, this.#holding, fence, taken, sentAt)
+    held.occupy(this.#place ?? new LinePlace(this.#clerk, this.#holding.demand))
+    this.#place = undefined
     // If the reply took longer than the ttl, the lock can no longer be relied on. Return undefined, so that the caller
     // requests the lock again. The fencing token stays the same unless another client takes the lock meanwhile.
     return held.handOut(this.#holding.suspend) ? held : undefined

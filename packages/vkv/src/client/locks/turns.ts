@@ -1,7 +1,6 @@
 // Keeps one connection's requests for a semaphore in the order of the calls. The store serves requests in the order in
 // which it has queued them, but a call may need several requests to get there. A call therefore sends nothing until
 // every earlier call has ended, or has sent the request that the store grants or queues.
-import type { Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { Budget } from '../calls/budget.js'
 
@@ -33,11 +32,6 @@ export class Turn {
   /** Whether a call that holds its turn may send a request. */
   get isFirst(): boolean {
     return this.#line[0] === this
-  }
-
-  /** The earliest deadline of this call and those that it holds up. */
-  get deadline(): Millis {
-    return this.#line.reduce((earliest, turn) => Math.min(earliest, turn.#budget.deadline.at), Infinity)
   }
 
   /** Holds up the later calls until `pass`. */

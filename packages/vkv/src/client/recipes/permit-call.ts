@@ -57,7 +57,8 @@ export class PermitCall {
     while (id.length < PERMIT_ID_CHARS) id += Math.floor(this.clerk.random() * 2 ** 30).toString(32)
     const name = this.name + PERMIT_INFIX + id.slice(0, PERMIT_ID_CHARS)
     const request = lockRequest(this.clerk, this.ports, name, this.options)
-    return { ...request, what: callName('semaphore', this.name), kind: OP_ACQUIRE_PERMIT }
+    const demand = { line: `semaphore ${this.name}`, weight: this.#weight, limit: this.#limit }
+    return { ...request, what: callName('semaphore', this.name), demand, kind: OP_ACQUIRE_PERMIT }
   }
 
   /** The options with which a lock is awaited for the rest of this call. */

@@ -103,7 +103,8 @@ export class Session {
 
   /** Ends the session in this process: its signal is aborted. */
   lose(why: string): void {
-    this.#hold.end(ended(this.id, why))
+    const reason = ended(this.id, why)
+    this.#hold.end(() => reason)
     this.#keeping.forget(this)
   }
 
@@ -113,7 +114,7 @@ export class Session {
    */
   fail(error: CoppiceError): void {
     this.#failed = true
-    this.#hold.end(error)
+    this.#hold.end(() => error)
     this.#keeping.forget(this)
   }
 

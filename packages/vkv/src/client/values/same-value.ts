@@ -53,16 +53,22 @@ const isPlain = (value: object): boolean =>
 
 function elementDifferences(a: readonly unknown[], b: readonly unknown[], tolerated: Tolerated): readonly ValuePath[] {
   if (a.length !== b.length) return WHOLE
-  const paths: ValuePath[] = []
-  for (let i = 0; i < a.length; i++) {
-    if (a[i] !== b[i]) for (const path of differencesOf(a[i], b[i], tolerated)) paths.push([i, ...path])
-  }
+  let paths: ValuePath[] | undefined
+  for (let i = 0; i < a.length; i++)
+    if (a[i] !== b[i]) paths = withPaths(paths, i, differencesOf(a[i], b[i], tolerated))
+  return paths ?? NONE
+}
+
+/** Adds the differences within one part. Equal values, which are the usual case, allocate no list. */
+function withPaths(paths: ValuePath[] | undefined, step: string | number, inner: readonly ValuePath[]): typeof paths {
+  for (const path of inner) (paths ??= []).push([step, ...path])
   return paths
 }
 
 function fieldDifferences(a: object, b: object, tolerated: Tolerated): readonly ValuePath[] {
-  const paths: ValuePath[] = []
-  const [names, others] = [Object.keys(a), Object.keys(b)]
+  let paths: ValuePath[] | undefined
+  const names = Object.keys(a)
+  const others = Object.keys(b)
   // Usually both have the same fields in the same order, which are then known to be their own.
   const isAlike = names.length === others.length && names.every((name, i) => name === others[i])
   if (!isAlike) for (const name of others) if (!Object.prototype.propertyIsEnumerable.call(a, name)) names.push(name)
@@ -71,7 +77,7 @@ function fieldDifferences(a: object, b: object, tolerated: Tolerated): readonly 
     const right = isAlike ? (b as Fields)[name] : fieldOf(b, name)
     if (left === right || (tolerated.added === true && left === undefined)) continue
     if (tolerated.dropped === true && !(name in b)) continue
-    for (const path of differencesOf(left, right, tolerated)) paths.push([name, ...path])
+    paths = withPaths(paths, name, differencesOf(left, right, tolerated))
   }
-  return paths
+  return paths ?? NONE
 }

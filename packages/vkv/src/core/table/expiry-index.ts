@@ -3,7 +3,7 @@
 // time, so key order is expiry order and snapshots capture it like any other table.
 //
 //   key: u64 time, big-endian · u8 kind · name          value: nothing, or see store/grace.ts
-import { EMPTY_BYTES, MAX_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
+import { copyRange, EMPTY_BYTES, MAX_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
 import type { Table } from './table.js'
 
 /** A key with a TTL. The name is the key. */
@@ -150,13 +150,13 @@ export class ExpiryIndex {
   }
 
   #timeOf(handle: number): Millis {
-    return readOrdered(this.table.keyOf(handle), 0)
+    return readOrdered(this.table.pageOf(handle), this.table.keyOffset(handle))
   }
 
   #keyOf(at: Millis, kind: number, name: Uint8Array, start: number, end: number): number {
     writeOrdered(this.#key, 0, at)
     this.#key[ID_BYTES] = kind
-    this.#key.set(name.subarray(start, end), HEAD_BYTES)
+    copyRange(name, start, end, this.#key, HEAD_BYTES)
     return HEAD_BYTES + end - start
   }
 }

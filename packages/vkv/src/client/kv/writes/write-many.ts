@@ -2,7 +2,7 @@
 import type { Index } from '@coppice/protocol'
 import type { Options } from '../../calls/budget.js'
 import { checkOptions, KNOWN } from '../../calls/known-options.js'
-import { byteName } from '../../values/byte-name.js'
+import { byteName } from '../../../core/wire/byte-name.js'
 import { invalid, kindOf } from '../../values/codecs.js'
 import type { View } from '../../values/view.js'
 import type { KeyLike, OnceOptions, PutEntry } from '../kv-types.js'

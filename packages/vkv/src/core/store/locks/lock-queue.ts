@@ -6,7 +6,7 @@
 //
 // The token, against whose limit the waiter counts, is stored from vkv/12 on. It outlasts the waiter's session.
 // Numbers in keys are big-endian, so that byte order equals numeric order.
-import { readU53, Writer, TokenCounts, type Index } from '@coppice/protocol'
+import { copyOfRange, readU53, Writer, TokenCounts, type Index } from '@coppice/protocol'
 import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.js'
 import type { Table } from '../../table/table.js'
 
@@ -87,8 +87,8 @@ export class LockQueue {
     const handle = this.#next(prefixEnd)
     if (handle === 0) return undefined
     const value = this.table.valueOf(handle)
-    const place = readOrdered(this.table.keyOf(handle), prefixEnd)
-    return { place, session: readU53(value, 0), owner: value.slice(8) }
+    const place = readOrdered(this.table.pageOf(handle), this.table.keyOffset(handle) + prefixEnd)
+    return { place, session: readU53(value, 0), owner: copyOfRange(value, 8, value.length) }
   }
 
   /**

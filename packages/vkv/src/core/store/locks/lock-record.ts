@@ -1,7 +1,7 @@
 // The record that the lock table stores under a lock's name (PROTOCOL 9).
 //
 //   u53 fence · u53 expiry · u8 flags · u32 waiters · u8 n · owner · value …
-import { copyOf, EMPTY_BYTES, Reader, readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
+import { copyOfRange, EMPTY_BYTES, Reader, readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { Table } from '../../table/table.js'
 import { readU16 } from '../../wire/operation-parts.js'
 
@@ -61,7 +61,7 @@ export function decodeLock(record: Uint8Array): LockRecord {
   const ownerBytes = r.u8()
   const at = r.skip(ownerBytes)
   const owner = record.slice(at, at + ownerBytes)
-  const value = copyOf(r.rest())
+  const value = copyOfRange(record, r.at, record.length)
   const inherited = (flags & FLAG_INHERITED) !== 0
   const isPermit = (flags & FLAG_PERMIT) !== 0
   const isPlain = (flags & FLAG_PLAIN) !== 0

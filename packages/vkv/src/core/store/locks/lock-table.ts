@@ -6,9 +6,10 @@
 //
 // A semaphore's permit is a lock that is granted only while the semaphore has room (permits.ts). Its waiters share the
 // queue of the lock NAME/queue with the waiters for that lock itself, which the logs of 0.5.0 contain.
-import { EMPTY_BYTES as EMPTY, Writer, type Index, type LimitUse, type Millis } from '@coppice/protocol'
+import { copyOfRange, EMPTY_BYTES as EMPTY, Writer, type Index, type LimitUse, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
+import { sameBytes } from '../../table/compare-bytes.js'
 import type { Table } from '../../table/table.js'
 import {
   CHANGE_LOCK_FREE,
@@ -131,8 +132,8 @@ export class LockTable {
   }
 
   acquire(op: ParsedOperation, b: Uint8Array, out: Writer): void {
-    const name = b.slice(op.keyStart, op.keyEnd)
-    const me = b.slice(op.ownerStart, op.ownerEnd)
+    const name = copyOfRange(b, op.keyStart, op.keyEnd)
+    const me = copyOfRange(b, op.ownerStart, op.ownerEnd)
     const lock = this.#settled(name)
     const until = this.#now + op.ttlMs
     if (lock.fence !== 0 && sameBytes(lock.owner, me)) {
@@ -152,8 +153,8 @@ export class LockTable {
 
   /** Acquires a permit, or joins the queue of its semaphore. */
   acquirePermit(op: ParsedOperation, b: Uint8Array, out: Writer): void {
-    const name = b.slice(op.keyStart, op.keyEnd)
-    const me = b.slice(op.ownerStart, op.ownerEnd)
+    const name = copyOfRange(b, op.keyStart, op.keyEnd)
+    const me = copyOfRange(b, op.ownerStart, op.ownerEnd)
     const lock = this.#settled(name)
     const until = this.#now + op.ttlMs
     if (lock.fence !== 0 && sameBytes(lock.owner, me))
@@ -199,7 +200,7 @@ export class LockTable {
   }
 
   renew(op: ParsedOperation, b: Uint8Array, out: Writer): void {
-    const name = b.slice(op.keyStart, op.keyEnd)
+    const name = copyOfRange(b, op.keyStart, op.keyEnd)
     const lock = this.#settled(name)
     const mine = lock.fence !== 0 && lock.fence === op.fence && isOwner(lock.owner, op, b)
     if (mine && op.ttlMs === 0) this.#pass(name, lock, lock.granted ? lock.inherited : true)
@@ -211,14 +212,14 @@ export class LockTable {
   }
 
   release(op: ParsedOperation, b: Uint8Array, out: Writer): void {
-    const name = b.slice(op.keyStart, op.keyEnd)
+    const name = copyOfRange(b, op.keyStart, op.keyEnd)
     const lock = this.#settled(name)
     const mine = lock.fence !== 0 && (op.fence === 0 || lock.fence === op.fence) && isOwner(lock.owner, op, b)
     // `inherited` means that an earlier holder did not release the lock. A caller that never learned that it held the
     // lock has not seen that flag, so the flag must be passed on to the next holder.
     if (mine) this.#pass(name, lock, lock.inherited && (op.fence === 0 || lock.granted))
     else if (op.session !== 0) {
-      const me = b.slice(op.ownerStart, op.ownerEnd)
+      const me = copyOfRange(b, op.ownerStart, op.ownerEnd)
       this.#leave({ name, owner: me }, op.session)
       if (mayBePermit(name)) this.#leave(waiterFor(name, me), op.session)
     }
@@ -443,7 +444,7 @@ function isInUse(lock: LockRecord): boolean {
 }
 
 function valueOf(op: ParsedOperation, b: Uint8Array): Uint8Array {
-  return op.hasNext ? b.slice(op.nextStart, op.nextEnd) : EMPTY
+  return op.hasNext ? copyOfRange(b, op.nextStart, op.nextEnd) : EMPTY
 }
 
 function acquired(out: Writer, fence: Index, taken: number): void {
@@ -460,11 +461,5 @@ function refused(out: Writer, status: number, fence: Index): void {
 function isOwner(owner: Uint8Array, op: ParsedOperation, b: Uint8Array): boolean {
   if (owner.length !== op.ownerEnd - op.ownerStart) return false
   for (let i = 0; i < owner.length; i++) if (owner[i] !== b[op.ownerStart + i]) return false
-  return true
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
   return true
 }

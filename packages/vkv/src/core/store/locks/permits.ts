@@ -1,9 +1,8 @@
 // What the lock table knows about semaphores (PROTOCOL 9): the weights in use, and the waiters for permits.
-import { assert, EMPTY_BYTES } from '@coppice/protocol'
+import { assert, copyOfRange, copyRange, EMPTY_BYTES, messageWriter } from '@coppice/protocol'
 import type { Table } from '../../table/table.js'
 import { MAX_OWNER_BYTES } from '../../wire/operations/operations.js'
 import {
-  latin1Of,
   parsePermit,
   PERMIT_INFIX,
   PERMIT_SUFFIX_CHARS,
@@ -11,6 +10,7 @@ import {
   SWEEPER,
   type Share,
 } from '../../wire/operations/permit-names.js'
+import { byteName } from '../../wire/byte-name.js'
 import type { Membership } from './lock-queue.js'
 import { decodeLock, FREE, type LockRecord } from './lock-record.js'
 
@@ -60,7 +60,7 @@ export class PermitWeights {
 /** Returns the name of the semaphore's queue, if the lock is named like such a queue or like a permit. */
 export function queueOf(name: Uint8Array): Uint8Array | undefined {
   if (hasTextAt(name, name.length - QUEUE.length, QUEUE_SUFFIX)) return name
-  return mayBePermit(name) ? joined(name.subarray(0, -PERMIT_SUFFIX_CHARS), QUEUE) : undefined
+  return mayBePermit(name) ? joined(name, name.length - PERMIT_SUFFIX_CHARS, QUEUE) : undefined
 }
 
 /**
@@ -69,15 +69,15 @@ export function queueOf(name: Uint8Array): Uint8Array | undefined {
  */
 export function waiterFor(permit: Uint8Array, owner: Uint8Array): Membership {
   const suffix = new Uint8Array(MAX_OWNER_BYTES)
-  suffix.set(permit.subarray(-PERMIT_SUFFIX_CHARS))
-  return { name: queueOf(permit)!, owner: joined(suffix, owner) }
+  copyRange(permit, permit.length - PERMIT_SUFFIX_CHARS, permit.length, suffix, 0)
+  return { name: queueOf(permit)!, owner: joined(suffix, MAX_OWNER_BYTES, owner) }
 }
 
 /** The inverse of `waiterFor`. Returns undefined if the waiter wants the lock `queue` itself. */
 export function awaitedPermit(queue: Uint8Array, owner: Uint8Array): Membership | undefined {
   if (owner.length <= MAX_OWNER_BYTES) return undefined
-  const name = joined(queue.subarray(0, -QUEUE.length), owner.subarray(0, PERMIT_SUFFIX_CHARS))
-  return { name, owner: owner.subarray(MAX_OWNER_BYTES) }
+  const name = joined(queue, queue.length - QUEUE.length, owner, PERMIT_SUFFIX_CHARS)
+  return { name, owner: copyOfRange(owner, MAX_OWNER_BYTES, owner.length) }
 }
 
 /** A quick test that spares ordinary locks the parsing of their names. */
@@ -86,7 +86,7 @@ export function mayBePermit(name: Uint8Array): boolean {
 }
 
 function shareOf(name: Uint8Array): Share | undefined {
-  return mayBePermit(name) ? parsePermit(latin1Of(name)) : undefined
+  return mayBePermit(name) ? parsePermit(byteName(name)) : undefined
 }
 
 function hasWeight({ fence, value, isPermit }: LockRecord): boolean {
@@ -99,9 +99,10 @@ function hasTextAt(b: Uint8Array, at: number, text: string): boolean {
   return true
 }
 
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
-  const both = new Uint8Array(first.length + second.length)
-  both.set(first)
-  both.set(second, first.length)
-  return both
+/** Joins the beginnings of two names. */
+function joined(first: Uint8Array, firstEnd: number, second: Uint8Array, secondEnd = second.length): Uint8Array {
+  const w = messageWriter(firstEnd + secondEnd)
+  w.rawRange(first, 0, firstEnd)
+  w.rawRange(second, 0, secondEnd)
+  return w.buffer
 }

@@ -1,7 +1,7 @@
 // The encoding of a change of a key's TTL (PROTOCOL 9). Its reply is that of a delete.
 //
 //   u8 kind · u8 n · n × guard · u16 n · key · u53 ttlMs (0: none)
-import { MAX_TTL_MS, Writer, type Millis } from '@coppice/protocol'
+import { MAX_TTL_MS, messageWriter, type Millis } from '@coppice/protocol'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
 import { wholeNumber } from '../whole-number.js'
 import type { IncrementFields } from './increment.js'
@@ -10,7 +10,7 @@ export const OP_EXPIRE = 91
 
 /** With a `ttlMs` of 0, the key loses its TTL. */
 export function encodeExpire(key: Uint8Array, ttlMs: Millis, guards: readonly Guard[] = []): Uint8Array {
-  const w = new Writer(16 + key.length)
+  const w = messageWriter(16 + key.length)
   w.u8(OP_EXPIRE)
   w.u8(guards.length)
   for (const guard of guards) writeGuard(w, guard)

@@ -3,7 +3,7 @@
 //   u8 kind · u8 flags · u8 n · n × guard · u16 n · key · u53 amount · [u53 ttlMs]
 //   reply:  u8 0 · u53 version · u8 existed · u8 negative · u53 number · u53 ttlMs (0: none)
 //           |  u8 8 (not a number) | u8 9 (out of range)       or the reply of a rejected write
-import { DecodeError, MAX_TTL_MS, Reader, Writer, type Index, type Millis } from '@coppice/protocol'
+import { DecodeError, MAX_TTL_MS, Reader, messageWriter, type Writer, type Index, type Millis } from '@coppice/protocol'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
 import { decodeWriteReply, readTtl, WRITE_OK, type WriteReply } from '../replies/replies.js'
 import { wholeNumber } from '../whole-number.js'
@@ -25,7 +25,7 @@ export function encodeIncrement(
   ttlMs?: Millis,
   guards: readonly Guard[] = [],
 ): Uint8Array {
-  const w = new Writer(32 + key.length)
+  const w = messageWriter(32 + key.length)
   w.u8(OP_INCREMENT)
   w.u8((ttlMs === undefined ? 0 : FLAG_TTL) | (by < 0 ? FLAG_NEGATIVE : 0))
   w.u8(guards.length)

@@ -1,5 +1,5 @@
 // Encoders for lock operations. Their layouts and their parser are in operations.ts.
-import { Writer, type Index } from '@coppice/protocol'
+import { messageWriter, type Writer, type Index } from '@coppice/protocol'
 import { writeKey } from '../operation-parts.js'
 import { OP_ACQUIRE, OP_RELEASE, OP_RENEW, type OP_ACQUIRE_PERMIT } from './operations.js'
 
@@ -22,7 +22,7 @@ export function encodeAcquire(
   value?: Uint8Array,
   kind: typeof OP_ACQUIRE | typeof OP_ACQUIRE_PERMIT = OP_ACQUIRE,
 ): Uint8Array {
-  const w = lockOperation(kind, lock, owner)
+  const w = lockOperation(kind, lock, owner, value)
   w.u53(session)
   w.u32(ttlMs)
   writeValue(w, value)
@@ -41,7 +41,7 @@ export function encodeRenew(
   ttlMs: number,
   value?: Uint8Array,
 ): Uint8Array {
-  const w = lockOperation(OP_RENEW, lock, owner)
+  const w = lockOperation(OP_RENEW, lock, owner, value)
   w.u53(fence)
   w.u32(ttlMs)
   writeValue(w, value)
@@ -69,8 +69,8 @@ export function encodeLeave(lock: Uint8Array, owner: Uint8Array, session: Index)
   return encodeRelease(lock, owner, NO_FENCE, session)
 }
 
-function lockOperation(kind: number, lock: Uint8Array, owner: Uint8Array): Writer {
-  const w = new Writer(32 + lock.length + owner.length)
+function lockOperation(kind: number, lock: Uint8Array, owner: Uint8Array, value?: Uint8Array): Writer {
+  const w = messageWriter(20 + lock.length + owner.length + (value?.length ?? 0))
   w.u8(kind)
   writeKey(w, lock)
   w.u8(owner.length)

@@ -9,7 +9,7 @@
 // See operation-parts.ts for guards, txn-operations.ts for transactions, session-operations.ts for sessions and
 // idempotency.ts for idempotency keys. A value extends to the end of the operation. A flag distinguishes an absent
 // value from an empty one.
-import { MAX_TTL_MS, MAX_VALUE_BYTES, readU32, readU53, Writer, type Index } from '@coppice/protocol'
+import { MAX_TTL_MS, MAX_VALUE_BYTES, readU32, readU53, messageWriter, type Index } from '@coppice/protocol'
 import { cacheOperationProblem, isCacheOperation } from './cache-operations.js'
 import { OP_DELETE_RANGE, ParsedDeleteRange } from './delete-range.js'
 import { isEtcdOperation, OP_ETCD_ENABLE, parseEtcdRequest, type EtcdRequest } from '../etcd/requests.js'
@@ -18,7 +18,8 @@ import { OP_ONCE, parseOnce } from './idempotency.js'
 import { OP_INCREMENT, parseIncrement } from './increment.js'
 import { OP_MERGE, ParsedMerge } from './merge-operations.js'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
-import { latin1Of, parsePermit } from './permit-names.js'
+import { parsePermit } from './permit-names.js'
+import { byteName } from '../byte-name.js'
 import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.js'
 import { OP_WORK, workProblem } from '../queues/work.js'
 import { OP_SET_QUOTA, setQuotaProblem } from '../quotas.js'
@@ -142,7 +143,7 @@ function encodeWrite(
   const { ttlMs, session, keep }: Lifetime = next === undefined ? {} : lifetime
   let size = 3 + 2 + key.length + 24 + 4 + (expected?.length ?? 0) + (next?.length ?? 0)
   for (const guard of guards) size += 10 + guard.lock.length
-  const w = new Writer(size)
+  const w = messageWriter(size)
   w.u8(kind)
   w.u8(
     (conditions.ifVersion === undefined ? 0 : FLAG_IF_VERSION) |
@@ -482,7 +483,7 @@ export function writeHasTtl(b: Uint8Array, start: number): boolean {
 }
 
 function permitProblem(name: Uint8Array): string | undefined {
-  return parsePermit(latin1Of(name)) === undefined ? 'permit: the lock name is not the name of a permit' : undefined
+  return parsePermit(byteName(name)) === undefined ? 'permit: the lock name is not the name of a permit' : undefined
 }
 
 function tooLong(what: string, bytes: number): string {

@@ -30,8 +30,3 @@ export function parsePermit(name: string): Share | undefined {
   if (weight < 1 || weight > limit || limit > MAX_SEMAPHORE_LIMIT) return undefined
   return { semaphore: name.slice(0, -PERMIT_SUFFIX_CHARS), weight, limit }
 }
-
-/** Converts a name to a string with one character for each byte. Unlike UTF-8, this keeps all names distinct. */
-export function latin1Of(name: Uint8Array): string {
-  return Reflect.apply(String.fromCharCode, undefined, name) as string
-}

@@ -15,7 +15,15 @@
 //
 // Comparisons and gets see the state before the transaction, and the writes come after them. A branch writes each key
 // at most once, so every (key, version) pair has one value for all readers, including those inside the transaction.
-import { MAX_KEY_BYTES, MAX_TTL_MS, MAX_VALUE_BYTES, readU32, Writer, type Index, type Millis } from '@coppice/protocol'
+import {
+  MAX_KEY_BYTES,
+  MAX_TTL_MS,
+  MAX_VALUE_BYTES,
+  readU32,
+  messageWriter,
+  type Index,
+  type Millis,
+} from '@coppice/protocol'
 import { compareBytes } from '../../table/compare-bytes.js'
 import { hashKey } from '../../table/hash-index.js'
 import {
@@ -159,7 +167,7 @@ export interface TxnOperation {
 export function encodeTxn({ guards, comparisons, success, failure }: TxnOperation): Uint8Array {
   let size = 64 + 32 * (guards.length + comparisons.length + failure.length)
   for (const step of success) size += 24 + step.key.length + ('value' in step ? step.value.length : 0)
-  const w = new Writer(size)
+  const w = messageWriter(size)
   w.u8(success.some(hasTtl) || failure.some(hasTtl) ? OP_TXN_TIMED : OP_TXN)
   w.u8(guards.length)
   for (const guard of guards) writeGuard(w, guard)

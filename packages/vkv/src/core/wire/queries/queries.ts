@@ -5,7 +5,7 @@
 //   getMany, entries:  u8 kind · u16 n · n × guard · u16 n · n × (u16 n · key)
 //   range:             u8 kind · u8 table · u8 flags · u32 limit · u16 n · start · u16 n · end        keys in byte order
 //   count:             u8 kind · u8 table · u8 flags · u16 n · start · u16 n · end
-import { EMPTY_BYTES, MAX_KEY_BYTES, readU32, Writer } from '@coppice/protocol'
+import { EMPTY_BYTES, MAX_KEY_BYTES, readU32, messageWriter } from '@coppice/protocol'
 import { compareBytes } from '../../table/compare-bytes.js'
 import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.js'
 import { ONLY_COUNTING, QUERY_QUOTAS } from '../quotas.js'
@@ -73,7 +73,7 @@ export function encodeGet(key: Uint8Array): Uint8Array {
 
 /** Encodes the query for one key and its remaining TTL. With `keyOnly`, the value is omitted. */
 export function encodeEntry(key: Uint8Array, keyOnly = false): Uint8Array {
-  const w = new Writer(4 + key.length)
+  const w = messageWriter(4 + key.length)
   w.u8(QUERY_ENTRY)
   w.u8(keyOnly ? 1 : 0)
   writeKey(w, key)
@@ -100,7 +100,7 @@ export function encodeGetMergeable(key: Uint8Array): Uint8Array {
  * @internal
  */
 export function encodeGetMany(keys: readonly Uint8Array[], guards: readonly Guard[] = []): Uint8Array {
-  const w = new Writer(64 * (1 + keys.length + guards.length))
+  const w = messageWriter(64 * (1 + keys.length + guards.length))
   w.u8(QUERY_GET_MANY)
   writeU16(w, guards.length)
   for (const guard of guards) writeGuard(w, guard)
@@ -145,7 +145,7 @@ export interface RangeQuery extends KeySpan {
 /** @internal Encodes the query for one page of a scan. */
 export function encodeRange(query: RangeQuery): Uint8Array {
   const bounds = boundsOf(query)
-  const w = new Writer(16 + bounds.start.length + bounds.end.length)
+  const w = messageWriter(16 + bounds.start.length + bounds.end.length)
   w.u8(QUERY_RANGE)
   w.u8(query.table)
   w.u8(
@@ -164,7 +164,7 @@ export function encodeRange(query: RangeQuery): Uint8Array {
 /** @internal Encodes the query for the number of keys. */
 export function encodeCount(table: RangeQuery['table'], span: KeySpan): Uint8Array {
   const bounds = boundsOf(span)
-  const w = new Writer(16 + bounds.start.length + bounds.end.length)
+  const w = messageWriter(16 + bounds.start.length + bounds.end.length)
   w.u8(QUERY_COUNT)
   w.u8(table)
   w.u8(bounds.behindStart ? RANGE_BEHIND_START : 0)
