@@ -8,7 +8,7 @@ import { fileNameOf, Schedule, unrelatedClusters } from '@coppice/server/interna
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { makeDirectory } from '@coppice/runtime'
 import { afterEach, expect, test, vi } from 'vitest'
-import { withBackups } from '../../../packages/cli/src/backup/read-backups.js'
+import { withBackups } from '../../../packages/server/src/backup/read/read-backups.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import type * as Files from '../../../packages/server/src/backup/storage/backup-file.js'
 import { rounds } from '../../kit/index.mjs'

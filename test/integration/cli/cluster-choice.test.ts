@@ -15,10 +15,10 @@ const dirs = vi.hoisted((): Record<string, { address?: string; ca?: string }> =>
   staging: { address: 's:1', ca: 'cd' },
   c1: { ca: 'ab' },
 }))
-vi.mock('../../../packages/cli/src/dev/cluster-file.js', () => ({
+vi.mock('../../../packages/server/src/host/cluster-file.js', () => ({
   readClusterFile: (dir: string) => dirs[dir]?.address && { configServers: [{ address: dirs[dir].address }] },
 }))
-vi.mock('../../../packages/cli/src/host/own-credentials.js', () => ({
+vi.mock('../../../packages/server/src/security/own-credentials.js', () => ({
   credentialsIn: (dir: string) => dirs[dir]?.ca && { rootFingerprints: [`sha256:${dirs[dir].ca.repeat(32)}`] },
 }))
 

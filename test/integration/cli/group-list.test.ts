@@ -1,14 +1,15 @@
 // The list of groups, which a backup relies on, while the config leader changes.
 import type { GroupView } from '@coppice/clerk'
 import { expect, test, vi } from 'vitest'
-import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
+import { askHttp } from '../../../packages/server/src/base/ask-http.js'
 import { allGroups } from '../../../packages/cli/src/groups/ask-groups.js'
 
 const viewWith = vi.hoisted(() => (leader: string) => {
   const configServers = ['c1', 'c2'].map((id) => ({ id, address: `${id}.test:7101` }))
   return { leader, state: { configServers } } as unknown as GroupView
 })
-vi.mock('../../../packages/cli/src/base/ask-http.js', () => ({ askHttp: vi.fn(), httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askHttp: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
 vi.mock('../../../packages/cli/src/base/context.js', () => ({
   withAdmin: (_settings: unknown, _ms: number, work: (admin: object) => unknown) =>
     work({ getGroup: async () => viewWith('c2') }),

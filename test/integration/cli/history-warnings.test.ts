@@ -1,15 +1,16 @@
 // The warnings of the commands that remove members, for given answers of the config leader.
 import { beforeEach, expect, test, vi } from 'vitest'
-import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
-import { askServers } from '../../../packages/cli/src/base/ask-servers.js'
+import { askHttp } from '../../../packages/server/src/base/ask-http.js'
+import { askServers } from '../../../packages/server/src/base/ask-servers.js'
 import { withAdmin } from '../../../packages/cli/src/base/context.js'
 import { note, print } from '../../../packages/cli/src/base/output.js'
 import { changeMembers } from '../../../packages/cli/src/change/change-members.js'
 import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.js'
 import { historyFindings } from '../../../packages/monitoring/src/diagnosis/availability/history.js'
 
-vi.mock('../../../packages/cli/src/base/ask-http.js', () => ({ askHttp: vi.fn(), httpWayTo: async () => ({}) }))
-vi.mock('../../../packages/cli/src/base/ask-servers.js')
+vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askHttp: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/server/src/base/ask-servers.js')
 vi.mock('../../../packages/cli/src/base/context.js')
 vi.mock('../../../packages/cli/src/base/output.js')
 vi.mock('@coppice/server/internal/base', async (original) => ({

@@ -1,14 +1,15 @@
 // A new config leader lists a server as neither up nor down until it has heard from it or its timeout has passed. The
 // commands that change several groups must find all of them meanwhile, also with a token of `main` alone.
 import { beforeEach, expect, test, vi } from 'vitest'
-import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
-import { askServers } from '../../../packages/cli/src/base/ask-servers.js'
+import { askHttp } from '../../../packages/server/src/base/ask-http.js'
+import { askServers } from '../../../packages/server/src/base/ask-servers.js'
 import { withAdmin } from '../../../packages/cli/src/base/context.js'
 import { groupsAlike } from '../../../packages/cli/src/change/standbys.js'
 import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.js'
 
-vi.mock('../../../packages/cli/src/base/ask-http.js', () => ({ askHttp: vi.fn(), httpWayTo: async () => ({}) }))
-vi.mock('../../../packages/cli/src/base/ask-servers.js')
+vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askHttp: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/server/src/base/ask-servers.js')
 vi.mock('../../../packages/cli/src/base/context.js')
 vi.mock('@coppice/server/internal/base', async (original) => ({
   ...(await original<object>()),

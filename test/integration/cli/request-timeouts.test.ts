@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { messageOf } from '@coppice/server/internal/base'
 import { expect, onTestFinished, test } from 'vitest'
-import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
+import { askHttp } from '../../../packages/server/src/base/ask-http.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { groupsAt } from '../../../packages/cli/src/groups/ask-groups.js'
 

@@ -1,11 +1,12 @@
 // The time that doctor gives a server for its answers.
 import { expect, test, vi } from 'vitest'
-import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
+import { askHttp } from '../../../packages/server/src/base/ask-http.js'
 import { ServerQueries } from '../../../packages/cli/src/inspection/server-queries.js'
 
-vi.mock('../../../packages/cli/src/base/ask-http.js', () => ({ askHttp: vi.fn(), httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askHttp: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
 vi.mock('../../../packages/cli/src/base/context.js', () => ({ wayTo: async () => ({ options: {} }) }))
-vi.mock('../../../packages/cli/src/security/ask-security.js', () => ({ authModeAt: async () => null }))
+vi.mock('../../../packages/server/src/security/secure/ask-security.js', () => ({ authModeAt: async () => null }))
 vi.mock('@coppice/clerk', () => ({ connectAdmin: () => ({ status: async () => ({}) }) }))
 
 test('on a busy host, doctor waits as long for the events as for the other answers', async () => {

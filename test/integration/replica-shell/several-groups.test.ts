@@ -10,10 +10,11 @@ import { startConfigServer } from '@coppice/server/configsvc'
 import { startReplica } from '@coppice/server/replica'
 import { vkvParts } from '@coppice/vkv/server'
 import { expect, test } from 'vitest'
+import { httpWayTo } from '../../../packages/cli/src/base/http-way.js'
+import { operatorOf } from '../../../packages/cli/src/base/operator.js'
 import { backupAt, targetAt } from '../../../packages/server/src/backup/storage/backup-file.js'
-import { fetchBackup } from '../../../packages/cli/src/backup/fetch-backup.js'
-import { planBackup } from '../../../packages/cli/src/backup/plan-backup.js'
-import { httpWayTo } from '../../../packages/cli/src/base/ask-http.js'
+import { fetchBackup } from '../../../packages/server/src/backup/take/fetch-backup.js'
+import { planBackup } from '../../../packages/server/src/backup/take/plan-backup.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { ServerEvents, type SeenEvent } from '../../../packages/cli/src/events/server-events.js'
 import { freeAddress, until } from '../../kit/index.mjs'
@@ -101,12 +102,12 @@ test('a backup is of the named group, and an unknown group is refused', async ()
   await untilFormed(config, 'orders')
   await untilFormed(config, 'main')
   const path = join(freshDir(), 'a.backup')
-  const settings = settingsOf({ group: 'orders', config }, {})
-  const plan = await planBackup(settings, { oneGroup: true, withCaKey: false })
+  const operator = operatorOf(settingsOf({ group: 'orders', config }, {}))
+  const plan = await planBackup(operator, { oneGroup: true, withCaKey: false })
   const fetchFrom = (from: string): Promise<unknown> => {
     const sources = new Map([['orders', { ...plan.sources.get('orders')!, addresses: [from] }]])
     return fetchBackup(
-      settings,
+      operator,
       { ...plan, sources },
       () => targetAt(path),
       () => undefined,

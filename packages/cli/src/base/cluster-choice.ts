@@ -1,9 +1,8 @@
 // Decides which cluster a command acts on. `config` and `data` each name a cluster, and the source with the highest
 // precedence that has either one decides. A weaker source contributes nothing that belongs to another cluster.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { readMachine } from '@coppice/server/internal/host'
-import { readClusterFile } from '../dev/cluster-file.js'
-import { credentialsIn } from '../host/own-credentials.js'
+import { readMachine, readClusterFile } from '@coppice/server/internal/host'
+import { credentialsIn } from '@coppice/server/internal/security'
 
 export const DEFAULT_DATA_DIR = './coppice-data'
 

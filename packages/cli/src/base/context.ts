@@ -4,15 +4,13 @@ import type { AdminClient, ConnectOptions } from '@coppice/clerk'
 import { DEFAULT_GROUP, whenAborted } from '@coppice/protocol'
 import type { Dial } from '@coppice/runtime'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { readMachine } from '@coppice/server/internal/host'
+import { readMachine, readClusterFile, type ClusterFile } from '@coppice/server/internal/host'
+import { ownCredentials } from '@coppice/server/internal/security'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
 import type { Actor } from './cluster-choice.js'
 import { settingsOf } from './settings.js'
 import type { Settings } from './settings.js'
-import { readClusterFile } from '../dev/cluster-file.js'
-import type { ClusterFile } from '../dev/cluster-file.js'
-import { ownCredentials } from '../host/own-credentials.js'
 
 /** Returns the settings for a command, including the global options. */
 export function settingsFor(command: Command, actor: Actor = 'client'): Settings {

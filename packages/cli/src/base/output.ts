@@ -3,13 +3,15 @@
 // commands use them in place of `process.stdout`. Wrap a key, value, name or path in `onOneLine`, and an argument of a
 // printed command in `shellWord`.
 import {
-  coloured,
   endProgress,
   forTerminal,
   jsonText,
   note,
   onOneLine,
   showProgress,
+  paint,
+  table,
+  type Colour,
 } from '@coppice/server/internal/base'
 
 export type OutputFormat = 'table' | 'json'
@@ -17,21 +19,6 @@ export type OutputFormat = 'table' | 'json'
 /** Whether the flags or the environment ask for JSON. Unlike reading all settings, this cannot fail. */
 export function isJsonWanted(flags: { readonly output?: string | undefined }): boolean {
   return (flags.output ?? process.env['COPPICE_OUTPUT']?.trim()) === 'json'
-}
-
-const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, blue: 34, cyan: 36 } as const
-export type Colour = keyof typeof CODES
-
-function isColoured(stream: NodeJS.WriteStream): boolean {
-  const { NO_COLOR, FORCE_COLOR, TERM } = process.env
-  if (NO_COLOR !== undefined && NO_COLOR !== '') return false
-  if (FORCE_COLOR !== undefined && FORCE_COLOR !== '0') return true
-  return stream.isTTY === true && TERM !== 'dumb'
-}
-
-/** The text in colour when `stream` shows colours. Print the result with `print` or `note`. */
-export function paint(colour: Colour, text: string, stream: NodeJS.WriteStream = process.stdout): string {
-  return isColoured(stream) ? coloured(CODES[colour], text) : text
 }
 
 /** Writes one line of data to stdout. */
@@ -49,7 +36,7 @@ export function printValue(value: string | Uint8Array): void {
   else process.stdout.write(value)
 }
 
-export { jsonText, note, onOneLine }
+export { jsonText, note, onOneLine, paint, table, type Colour }
 
 const GONE = ['EPIPE', 'ECONNRESET', 'ERR_STREAM_DESTROYED']
 let endsWithReader = false
@@ -87,18 +74,6 @@ export function flushed(): Promise<void> {
     }
     look()
   })
-}
-
-/** Formats a table with aligned columns. Numbers are right-aligned. */
-export function table(headings: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
-  const cells = rows.map((row) => row.map((cell) => onOneLine(String(cell))))
-  const widths = headings.map((heading, i) =>
-    cells.reduce((most, row) => Math.max(most, row[i]!.length), heading.length),
-  )
-  const isNumeric = headings.map((_, i) => rows.length > 0 && rows.every((row) => typeof row[i] === 'number'))
-  const pad = (text: string, i: number): string => (isNumeric[i] ? text.padStart(widths[i]!) : text.padEnd(widths[i]!))
-  const head = paint('bold', headings.map(pad).join('  ').trimEnd())
-  return [head, ...cells.map((row) => row.map(pad).join('  ').trimEnd())].join('\n')
 }
 
 /** A progress line on stderr that is redrawn in place. Nothing is printed when stderr is not a terminal. */

@@ -2,14 +2,15 @@
 // the invalid setting and its source. cluster-choice.ts combines the settings that name a cluster.
 import { existsSync } from 'node:fs'
 import { isName, parseClusterUrl } from '@coppice/protocol'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { ReadSettings } from '@coppice/server/internal/backup'
+import { ExitError, EXIT, type NamedCluster } from '@coppice/server/internal/base'
 import * as z from 'zod'
 import { hyphened, SERVER_SETTINGS, serverSettingsSchema, variableOf, type ServerSettings } from '../settings/table.js'
 import { durationSchema, listOf, textSchema } from '../settings/values.js'
 import { chooseCluster, DEFAULT_DATA_DIR, type Actor, type Cluster } from './cluster-choice.js'
 import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
-import { parseJsonText, readText } from './text-file.js'
+import { parseJsonText, readText, readKeyFile } from './text-file.js'
 import { MAX_TOKEN_CHARS, readToken } from './token-file.js'
 
 export const SETTINGS_FILE = 'coppice.json'
@@ -48,7 +49,7 @@ const FLAG_ALIASES: Readonly<Record<string, string>> = {
   backupIdentity: 'identity',
 }
 
-export interface Settings extends ServerSettings {
+export interface Settings extends ServerSettings, NamedCluster, ReadSettings {
   /** The group that the user has named. It stays when a command replaces `group` to address another one. */
   readonly namedGroup?: string
   /** Whether the command was given --stale. */
@@ -56,29 +57,12 @@ export interface Settings extends ServerSettings {
   readonly output: OutputFormat
   /** The timeout of each call, or undefined for the command's default. */
   readonly timeoutMs: number | undefined
-  /** The addresses of the config servers. If undefined, those of the dev cluster in `data` are used. */
-  readonly config: readonly string[] | undefined
-  /** Fingerprints of the cluster's CAs, or undefined to connect without TLS. */
-  readonly ca: readonly string[] | undefined
-  /** From the cluster's URL: maps an advertised address to the address to dial instead. */
-  readonly addressMap?: Readonly<Record<string, string>> | undefined
-  /** Set by the cluster's URL: true if the URL's addresses belong to proxies that terminate TLS. */
-  readonly proxy?: boolean | undefined
-  readonly data: string
-  /** Whether `data` was given, rather than the default. */
-  readonly dataGiven: boolean
-  readonly group: string
   /** Whether a group was selected, even if it is the default one. */
   readonly groupGiven?: boolean
-  readonly token: string | undefined
   /** The age public keys for which backup files are encrypted. */
   readonly encryptTo: readonly string[] | undefined
   /** Whether a backup file that is not encrypted includes the key of the cluster's CA. */
   readonly plaintextCaKey: boolean
-  /** The file with the private key of encrypted backup files. */
-  readonly identity: string | undefined
-  /** The history to take from a backup location that holds several. Only a flag sets it. */
-  readonly backupCluster?: string | undefined
 }
 
 /** Merges the sources. Throws a usage error naming each wrong field. */
@@ -126,9 +110,15 @@ export function settingsOf(
     token: tokenOf(trusted),
     encryptTo: merged.backupEncryptTo,
     plaintextCaKey: merged.backupPlaintextCaKey ?? false,
-    identity: merged.backupIdentity,
+    readIdentity: merged.backupIdentity === undefined ? undefined : readOnce(merged.backupIdentity),
     backupCluster: flags['cluster'] as string | undefined,
   }
+}
+
+/** The file may be a pipe, which cannot be read again. */
+function readOnce(keyFile: string): () => string {
+  let text: string | undefined
+  return () => (text ??= readKeyFile(keyFile))
 }
 
 /** An invalid URL names a cluster that equals no other. */

@@ -4,8 +4,8 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { DashboardAction } from '@coppice/monitoring'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { readClusterFile, type ClusterFile, type ClusterProcess } from '@coppice/server/internal/host'
 import { isRunning } from '@coppice/server/internal/process'
-import { readClusterFile, type ClusterFile, type ClusterProcess } from './cluster-file.js'
 
 /** A process is not restarted while the file DATA/held/ID exists. */
 export const HELD_DIR = 'held'

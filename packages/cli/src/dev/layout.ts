@@ -1,8 +1,8 @@
 // The processes of a dev cluster and their ports: config servers from port + 1, and replicas from port + 11. A later
 // start reuses the ports, because they are part of the cluster's configuration.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { ClusterFile, ClusterProcess } from '@coppice/server/internal/host'
 import { freePorts, refuseTaken } from '../base/free-ports.js'
-import type { ClusterFile, ClusterProcess } from './cluster-file.js'
 
 export interface LayoutOptions {
   readonly configServers: number

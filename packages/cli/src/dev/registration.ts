@@ -1,7 +1,7 @@
 // Waits until the config servers of a dev cluster know a replica.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CoppiceError } from '@coppice/protocol'
-import type { ClusterFile } from './cluster-file.js'
+import type { ClusterFile } from '@coppice/server/internal/host'
 
 const REGISTER_TIMEOUT_MS = 60_000
 const POLL_MS = 50

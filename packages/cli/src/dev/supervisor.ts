@@ -3,11 +3,10 @@ import { Child, startTimeOf } from '@coppice/server/internal/process'
 import { COMMAND_FILE } from '../base/command-file.js'
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { writeClusterFile, type ClusterFile, type ClusterProcess } from '@coppice/server/internal/host'
 import { note, paint } from '../base/output.js'
 import { argumentsOf, type SettingFlags } from '../settings/flags.js'
 import { carryOut, HELD_DIR } from './breaking.js'
-import { writeClusterFile } from './cluster-file.js'
-import type { ClusterFile, ClusterProcess } from './cluster-file.js'
 import { untilRegistered } from './registration.js'
 
 export class Supervisor {

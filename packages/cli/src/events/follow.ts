@@ -1,7 +1,7 @@
 // Follows the events of a cluster, with one reader per server (including servers that join later), and merges them in
 // time order.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { HttpWay } from '../base/ask-http.js'
+import type { HttpWay } from '@coppice/server/internal/base'
 import type { KnownServer } from '../inspection/known-servers.js'
 import { ServerEvents, type SeenEvent } from './server-events.js'
 

@@ -3,10 +3,10 @@ import { parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { localHostOf, probePort, reachLocally } from '@coppice/runtime/internal/helpers'
 import { messageOf } from '@coppice/server/internal/base'
 import { readMachine } from '@coppice/server/internal/host'
+import { usesDataDir } from '@coppice/server/internal/security'
 import type { Settings } from '../base/settings.js'
 import { warn } from '../base/warnings.js'
 import { readFlags } from '../settings/stored-flags.js'
-import { usesDataDir } from './own-credentials.js'
 
 /** The data directories whose servers have been found on this host. */
 const found = new Set<string>()

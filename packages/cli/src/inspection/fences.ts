@@ -1,20 +1,14 @@
 // Finds servers on this host that may not start, because their cluster was replaced or their recovery is incomplete.
 import type { Finding } from '@coppice/monitoring/diagnostics'
 import { hasStore, fenceOf } from '@coppice/runtime/server'
-import { fencedHostOf, readMachine } from '@coppice/server/internal/host'
-import type { FencedHost } from '@coppice/server/internal/rebuild'
+import { fencedHostIn } from '@coppice/server/internal/host'
 import type { ServerHere } from './local-servers.js'
-
-/** Describes the directory of a host, or of a replica that was started on its own. */
-export function fencedHostIn(dataDir: string): FencedHost {
-  return fencedHostOf(dataDir, readMachine(dataDir))
-}
 
 export async function fenceFindings(here: readonly ServerHere[], dataDir: string): Promise<Finding[]> {
   const fence = here.map(({ dir }) => fenceOf(dir)).find(Boolean)
   if (fence === undefined) return []
   const host = fencedHostIn(dataDir)
-  const { explainFence, isInterrupted } = await import('@coppice/server/internal/rebuild')
+  const { explainFence, isInterrupted } = await import('@coppice/server/internal/backup/operations')
   // `next` is empty, because the fence's message already ends with the next step.
   const interrupted = here.find(({ dir }) => isInterrupted(dir))
   if (interrupted !== undefined) return [{ name: 'fenced', cause: fenceOf(interrupted.dir)!, effect: '', next: '' }]

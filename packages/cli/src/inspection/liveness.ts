@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { InspectedServer } from '@coppice/monitoring/diagnostics'
 import type { Liveness } from '@coppice/protocol'
 import { failureTolerance } from '@coppice/protocol/internal/helpers'
-import { askHttp, type HttpWay } from '../base/ask-http.js'
+import { askHttp, type HttpWay } from '@coppice/server/internal/base'
 
 const TIMEOUT_MS = 3_000
 /** The leader notices a failure, or a server that has returned, within its failure timeout plus this many ms. */

@@ -2,10 +2,10 @@
 // it.
 import { spawn } from 'node:child_process'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { ClusterFile } from '@coppice/server/internal/host'
 import { isRunning } from '@coppice/server/internal/process'
 import { devCluster } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
-import type { ClusterFile } from '../dev/cluster-file.js'
 import type { Target } from './order.js'
 
 /** Makes a server shut down gracefully and start again. The caller checks whether it is back. */

@@ -1,7 +1,7 @@
 // Translates server settings into the options of `serveConfig` and `serveReplica`.
 import type { ServeConfigOptions, ServeReplicaOptions } from '@coppice/server'
 import { COMMAND_FILE } from '../base/command-file.js'
-import { readClientCa, storedClientCa } from '../security/client-ca.js'
+import { readClientCa, storedClientCa } from './client-ca.js'
 import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.js'
 
 type Replica = Pick<ServeReplicaOptions, 'id' | 'dataDir' | 'logger'>

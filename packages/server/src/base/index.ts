@@ -1,4 +1,4 @@
-// Exit codes, state files and status requests, for the coppice command. This entry is not a public API.
+// Exit codes, state files, terminal output and requests to servers, for the coppice command. This entry is not a public API.
 export * from './ask-server.js'
 export * from './crash-reason.js'
 export * from './exit.js'
@@ -7,3 +7,9 @@ export * from './shell-word.js'
 export * from './state-file.js'
 export * from './terminal.js'
 export * from './result-channel.js'
+export * from './ask-http.js'
+export * from './ask-servers.js'
+export * from './confirm.js'
+export * from './http-route.js'
+export * from './operator.js'
+export * from './table.js'

@@ -137,3 +137,8 @@ function entriesOf(dir: string): readonly string[] {
     return []
   }
 }
+
+/** Describes the directory of a host, or of a replica that was started on its own. */
+export function fencedHostIn(dataDir: string): FencedHost {
+  return fencedHostOf(dataDir, readMachine(dataDir))
+}

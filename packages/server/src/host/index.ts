@@ -1,5 +1,6 @@
 // The supervisor of the servers on one host, for the coppice command. This entry is not a public API.
 export * from './admin.js'
+export * from './cluster-file.js'
 export * from './directory.js'
 export * from './growth.js'
 export * from './machine-file.js'

@@ -6,7 +6,7 @@ import { hostsThatMayVote, needsConfigServer } from '@coppice/protocol/internal/
 import { askNamedServer } from '../base/ask-server.js'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
-import { HostCertificates } from '../security/host-certificates.js'
+import { HostCertificates } from '../security/certificates/host-certificates.js'
 import { nextStep, sizeOf } from './growth.js'
 import { recordLearned } from './learned-servers.js'
 import { writeMachine } from './machine-file.js'

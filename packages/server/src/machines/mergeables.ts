@@ -5,7 +5,8 @@ import type { Mergeable } from '@coppice/vkv/core'
 import { ExitError, EXIT } from '../base/exit.js'
 
 /** Returns the list that the module exports by default. */
-export async function loadMergeables(file: string): Promise<readonly Mergeable[]> {
+export async function loadMergeables(file: string | undefined): Promise<readonly Mergeable[] | undefined> {
+  if (file === undefined) return undefined
   const wrong = (what: string): ExitError => new ExitError(EXIT.usage, `--mergeables ${file}: ${what}`)
   let module: { readonly default?: unknown }
   try {

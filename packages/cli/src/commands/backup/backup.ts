@@ -1,22 +1,24 @@
 // coppice backup: writes the whole cluster into one file while it serves, and examines such files.
 import { writeFileSync } from 'node:fs'
-import { DEFAULT_GROUP, whenAborted, type BackupHead, type BackupManifest, type ClusterId } from '@coppice/protocol'
-import { checkLocation, encrypterFor, isS3, newIdentity, PIPE, Schedule } from '@coppice/server/internal/backup'
-import { contentOf, fileNameOf, pathBelow, targetAt, unrelatedClusters } from '@coppice/server/internal/backup'
-import { lostField, LostValuesError, missingInFile, type MissingItem } from '@coppice/server/internal/backup'
-import type { BackupTarget } from '@coppice/server/internal/backup'
-import { ExitError, EXIT, messageOf, sendResult } from '@coppice/server/internal/base'
+import { DEFAULT_GROUP, type BackupHead, type BackupManifest } from '@coppice/protocol'
+import {
+  checkLocation,
+  encrypterFor,
+  newIdentity,
+  PIPE,
+  missingGroups,
+  reportMissing,
+  type OpenedBackup,
+} from '@coppice/server/internal/backup'
+import { lostField } from '@coppice/server/internal/backup'
+import type { WrittenBackup } from '@coppice/server/internal/backup/operations'
+import { ExitError, EXIT, sendResult } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
 import { Option, type Command } from 'commander'
-import { contentsOf, describe, describeContents, factsOf, warningsOf } from '../../backup/describe.js'
-import type { Fetched } from '../../backup/fetch-backup.js'
-import { ASK_TIMEOUT_MS } from '../../backup/find-replica.js'
-import type { BackupPlan, BackupRequest } from '../../backup/plan-backup.js'
-import { lackingGroups, missingGroups } from '../../backup/omissions.js'
-import type { OpenedBackup } from '../../backup/open-backup.js'
-import { reportMissing } from '../../backup/report-missing.js'
-import { settingsFor, withAdmin } from '../../base/context.js'
+import { contentsOf, describe, describeContents, factsOf, warningsOf } from './describe.js'
+import { settingsFor } from '../../base/context.js'
 import { interruptible } from '../../base/interruption.js'
+import { operatorOf } from '../../base/operator.js'
 import { addressOption, countOption, durationOption } from '../../base/options.js'
 import { bytesText, note, paint, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
@@ -80,16 +82,26 @@ Examples:
         from,
         prefer,
         withoutHistory: !flags.withHistory,
+        encryptTo: settings.encryptTo,
         withCaKey: settings.encryptTo !== undefined || settings.plaintextCaKey,
       }
       await checkLocation(path)
       if (settings.encryptTo !== undefined) await encrypterFor(settings.encryptTo)
+      const { backUp, backUpEvery } = await import('@coppice/server/internal/backup/operations')
+      const job = {
+        operator: operatorOf(settings),
+        request,
+        onWritten: (file: WrittenBackup) => showWritten(settings, file),
+      }
       if (everyMs === undefined) {
         if (keep !== undefined) throw new ExitError(EXIT.usage, '--keep requires --every')
-        return sendResult(await interruptible((signal) => backUp(settings, path, sequence, request, signal)))
+        return sendResult(await interruptible((signal) => backUp(job, path, sequence, signal)))
       }
       if (path === PIPE) throw new ExitError(EXIT.usage, '--every requires a directory, not stdout')
-      await backUpEvery(settings, request, { location: path, everyMs, keep: keep ?? BACKUP_KEEP })
+      const schedule = { location: path, everyMs, keep: keep ?? BACKUP_KEEP }
+      const ended = new AbortController()
+      attachToParent(() => ended.abort())
+      await interruptible((signal) => backUpEvery(job, schedule, warn, AbortSignal.any([signal, ended.signal])))
     })
 
   backup
@@ -101,7 +113,7 @@ Examples:
       const location = given ?? settings.backupTo
       if (location === undefined)
         throw new ExitError(EXIT.usage, 'give a directory or s3://BUCKET/PREFIX, or set COPPICE_BACKUP_TO')
-      await (await import('../../backup/list-backups.js')).printBackups(settings, location)
+      await (await import('./print-backups.js')).printBackups(settings, location)
     })
 
   backup
@@ -117,15 +129,10 @@ Examples:
     )
     .argument('<file>', FILE)
     .action((path: string, _flags, command: Command) =>
-      reading(command, path, async (settings, { groups, manifest }) => {
-        const { readBackup } = await import('@coppice/replica/server')
-        const heads: BackupHead[] = []
-        let lost: MissingItem[] = []
-        for await (const section of groups) {
-          heads.push(await readBackup(section.bytes))
-          lost = lost.concat(missingInFile(section.head.group, section.lost))
-        }
-        const whole = lost.length === 0 && lackingGroups(manifest).length === 0
+      reading(command, path, async (settings, file) => {
+        const { verifyBackup } = await import('@coppice/server/internal/backup/operations')
+        const { manifest } = file
+        const { heads, lost, whole } = await verifyBackup(file)
         show(settings, whole ? 'whole: ' : 'partial: ', { whole, ...lostField(lost) }, heads, manifest)
         reportMissing(lost)
         if (missingGroups(manifest).length > 0) process.exitCode = EXIT.incomplete
@@ -138,16 +145,9 @@ Examples:
     .argument('<file>', FILE)
     .argument('<directory>', 'receives one file GROUP.machine for each group that has a custom state machine')
     .action((path: string, directory: string, _flags, command: Command) =>
-      reading(command, path, async (settings, { groups }) => {
-        const { codeInUse, writeArchive } = await import('@coppice/server/internal/machines')
-        const { makeDirectory } = await import('@coppice/runtime')
-        // The directory is created even if it stays empty, so that --machines can name it.
-        makeDirectory(directory)
-        const files: string[] = []
-        for await (const section of groups) {
-          const code = codeInUse(section.settings.code, section.head.version)
-          if (code !== undefined) files.push(writeArchive(directory, section.head.group, code))
-        }
+      reading(command, path, async (settings, file) => {
+        const { extractCode } = await import('@coppice/server/internal/backup/operations')
+        const files = await extractCode(file, directory)
         if (settings.output === 'json') printJson({ files })
         else print(files.length === 0 ? 'the file holds no state machine code' : files.join('\n'))
       }),
@@ -169,29 +169,12 @@ Examples:
     })
 }
 
-/** Reads more than the start of the file only if that does not show whether values are missing. */
-async function inspect(settings: Settings, { head, manifest, groups }: OpenedBackup): Promise<void> {
-  const lost = manifest?.hasAllValues === true ? 0 : await countLostValues(groups)
-  const contents = contentsOf(manifest, lost)
+async function inspect(settings: Settings, file: OpenedBackup): Promise<void> {
+  const { countLostValues } = await import('@coppice/server/internal/backup/operations')
+  const { head, manifest } = file
+  const contents = contentsOf(manifest, await countLostValues(file))
   show(settings, '', contents, [head], manifest)
   if (settings.output !== 'json') print(describeContents(contents))
-}
-
-/** Returns undefined if the file is damaged or cut off. */
-async function countLostValues(groups: OpenedBackup['groups']): Promise<number | undefined> {
-  const { BackupError, readBackup } = await import('@coppice/replica/server')
-  let count = 0
-  try {
-    for await (const section of groups) {
-      // A section lists its lost values only after it has been read.
-      await readBackup(section.bytes)
-      count += section.lost.length
-    }
-  } catch (error) {
-    if (!(error instanceof BackupError)) throw error
-    return undefined
-  }
-  return count
 }
 
 function noHistoryOption(): Option {
@@ -207,116 +190,15 @@ async function reading(
   work: (settings: Settings, file: OpenedBackup) => Promise<void>,
 ): Promise<void> {
   const settings = settingsFor(command)
-  const { withBackupToExamine } = await import('../../backup/read-backups.js')
+  const { withBackupToExamine } = await import('@coppice/server/internal/backup/operations')
   await withBackupToExamine(settings, path, (file) => work(settings, file))
 }
 
-/** With a sequence number, `destination` is the directory of a schedule. `failure` is set if the file lacks values. */
-async function backUp(
-  settings: Settings,
-  destination: string,
-  sequence: number | undefined,
-  request: BackupRequest,
-  signal: AbortSignal,
-): Promise<{ cluster: ClusterId; failure?: string }> {
-  const atMs = Date.now()
-  const named = sequence === undefined ? targetAt(destination) : undefined
-  const { hasLostGroup, planBackup } = await import('../../backup/plan-backup.js')
-  const { fetchBackup } = await import('../../backup/fetch-backup.js')
-  const { existingAt, refuseToReplace } = await import('../../backup/replacement.js')
-  const existing = named && (await existingAt(settings, destination))
-  signal.throwIfAborted()
-  const plan = await new Promise<BackupPlan>((resolve, reject) => {
-    const forget = whenAborted(signal, () => reject(signal.reason as Error))
-    planBackup(settings, request).then(resolve, reject).finally(forget)
-  })
-  const { manifest, sources, unavailable } = plan
-  const staleIn = (heads: readonly BackupHead[]): BackupHead[] =>
-    heads.filter(({ group, epoch }) => epoch < (sources.get(group)!.epoch ?? 0))
-  const check = ({ heads, lost }: Fetched): void => {
-    const lacksData = lost.length > 0 || staleIn(heads).length > 0
-    const isEncrypted = settings.encryptTo !== undefined
-    if (existing !== undefined) refuseToReplace(destination, existing, { manifest, heads, lacksData, isEncrypted })
-  }
-  let path = destination
-  const targetFor = (head: BackupHead, mayLackValues: boolean): BackupTarget => {
-    if (sequence === undefined) return named!
-    // A file of `--group main` has the same kind of name as a whole one, which it must not push out of a schedule.
-    const lacksGroups = head.group === DEFAULT_GROUP && lackingGroups(manifest).length > 0
-    const content = contentOf(head, manifest, lacksGroups || mayLackValues || staleIn([head]).length > 0)
-    path = pathBelow(destination, fileNameOf(head.group, { atMs, sequence, content }))
-    return targetAt(path)
-  }
-  const fetched = await fetchBackup(settings, plan, targetFor, check, destination === PIPE, signal).catch(
-    async (error: unknown) => {
-      // The start of a file lists its groups, and a pipe cannot begin again.
-      if (destination === PIPE || signal.aborted || !(await hasLostGroup(settings, plan))) throw error
-    },
-  )
-  if (fetched === undefined) {
-    note('a group has been removed meanwhile; beginning again without it')
-    return backUp(settings, destination, sequence, request, signal)
-  }
-  const { heads, bytes, lost } = fetched
-  if (path === PIPE) {
-    note(`${bytesText(bytes)}, ${describe(heads, manifest)}`)
-    warningsOf(heads, manifest).forEach(warn)
-  } else show(settings, `${path}: ${bytesText(bytes)}, `, { file: path, bytes, ...lostField(lost) }, heads, manifest)
-  reportMissing(lost)
-  if (unavailable.length > 0)
-    throw new ExitError(EXIT.incomplete, `${path} was written without ${unavailable.join(', ')}`)
-  const [stale] = staleIn(heads)
-  if (stale !== undefined)
-    throw new ExitError(
-      EXIT.incomplete,
-      `${path} lacks the writes of group ${stale.group} after epoch ${stale.epoch}, because ${stale.from} is not a member any more`,
-    )
-  const { cluster } = heads[0]!
-  if (lost.length === 0) return { cluster }
-  // A server shows this message to callers who may not read the keys.
-  return { cluster, failure: `${path} lacks keys with damaged values, which "coppice backup verify" lists` }
-}
-
-async function backUpEvery(
-  settings: Settings,
-  request: BackupRequest,
-  schedule: { readonly location: string; readonly everyMs: number; readonly keep: number },
-): Promise<void> {
-  const { makeDirectory } = await import('@coppice/runtime')
-  try {
-    if (!isS3(schedule.location)) makeDirectory(schedule.location)
-  } catch (error) {
-    throw new ExitError(EXIT.error, `${schedule.location} cannot be created: ${messageOf(error)}`)
-  }
-  const ended = new AbortController()
-  attachToParent(() => ended.abort())
-  await interruptible((signal) => {
-    const either = AbortSignal.any([signal, ended.signal])
-    let reported = ''
-    return new Schedule({
-      ...{ ...schedule, folder: '', group: settings.group },
-      // A backup does not need the config service. If that does not answer, the first backup is taken at once.
-      cluster: () =>
-        withAdmin(settings, ASK_TIMEOUT_MS, async (admin) => (await admin.getGroup()).state.clusterId).catch(
-          () => undefined,
-        ),
-      takeBackup: async (dir, sequence) => {
-        // The exit code describes the last backup.
-        process.exitCode = EXIT.ok
-        const { cluster, failure } = await backUp(settings, dir, sequence, request, either)
-        if (failure !== undefined) throw new LostValuesError(cluster, failure)
-        return cluster
-      },
-      onFailure: (error) => warn(`the backup failed: ${messageOf(error)}`),
-      onWarning: warn,
-      onListed: (files, cluster) => {
-        const others = unrelatedClusters(files, cluster).join(', ')
-        if (others !== '' && others !== reported)
-          warn(`${schedule.location} holds backups of another cluster (${others}); see "coppice backup ls"`)
-        reported = others
-      },
-    }).run(either)
-  })
+function showWritten(settings: Settings, { path, bytes, heads, lost, manifest }: WrittenBackup): void {
+  if (path !== PIPE)
+    return show(settings, `${path}: ${bytesText(bytes)}, `, { file: path, bytes, ...lostField(lost) }, heads, manifest)
+  note(`${bytesText(bytes)}, ${describe(heads, manifest)}`)
+  warningsOf(heads, manifest).forEach(warn)
 }
 
 function show(

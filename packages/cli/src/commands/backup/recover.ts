@@ -1,30 +1,18 @@
 // coppice recover: rebuilds a cluster that has lost its quorum, in place, on one surviving host.
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { lostField } from '@coppice/server/internal/backup'
+import { resolve } from 'node:path'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, runHost, withDirectory, type Machine } from '@coppice/server/internal/host'
-import type { Recovered, SincePending, Survivor } from '@coppice/server/internal/rebuild'
+import type { Survivor, Recovery, RecoveryFlags } from '@coppice/server/internal/backup/operations'
+import { credentialsIn, newJoinLine, urlOf } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
-import type { RecoveryCa } from '../../backup/recovery-ca.js'
-import { describePlan, describeSilence, planAsJson } from '../../backup/recovery-report.js'
-import { reportMissing } from '../../backup/report-missing.js'
-import { dismissStrandedWrites, exportStrandedWrites } from '../../backup/stranded-commands.js'
-import { confirm } from '../../base/confirm.js'
+import { dismissStrandedWrites, exportStrandedWrites } from './stranded.js'
 import { settingsFor } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { credentialsIn } from '../../host/own-credentials.js'
-import { newJoinLine, urlOf } from '../../security/join-line.js'
 import { addServerSettings } from '../../settings/flags.js'
 import { hostSettingsOf, type HostSettings } from '../../settings/host-settings.js'
 
-interface RecoverFlags {
-  readonly yes?: boolean
-  readonly dryRun?: boolean
-  readonly allowDataLoss?: boolean
-  readonly force?: boolean
-  readonly caFrom?: string
+interface RecoverFlags extends RecoveryFlags {
   readonly start: boolean
   readonly export?: string
   readonly dismiss?: boolean
@@ -85,13 +73,13 @@ Examples:
           throw new ExitError(EXIT.usage, "with --ca-from, give the host's directory with --data")
         if (flags.export !== undefined) return await exportStrandedWrites(settings, flags.export)
         if (flags.dismiss === true) return await dismissStrandedWrites(settings)
-        if (configDir === undefined) return await recoverHost(hostSettings, known, flags)
+        if (configDir === undefined) return await ofHost(hostSettings, known, flags)
         if (replicaDir === undefined)
           throw new ExitError(
             EXIT.usage,
             "give either two directories (the config server's, then the replica's), or the host's directory with --data",
           )
-        await recoverServers(settings, flags, { configDir: resolve(configDir), replicaDir: resolve(replicaDir) })
+        await ofServers(settings, flags, { configDir: resolve(configDir), replicaDir: resolve(replicaDir) })
       } catch (error) {
         if ((error as { code?: unknown }).code !== 'DIRECTORY_IN_USE') throw error
         throw new ExitError(EXIT.conditionNotMet, `stop the servers of this host first: ${(error as Error).message}`)
@@ -100,14 +88,19 @@ Examples:
   addServerSettings(recoverCommand)
 }
 
-async function recoverServers(settings: Settings, flags: RecoverFlags, survivor: Survivor): Promise<void> {
-  const result = await recover(settings, flags, survivor, undefined, () => Promise.resolve())
+function recoveryOf(settings: Settings, flags: RecoverFlags): Recovery {
+  return { settings, flags, showPlan: (json, text) => (settings.output === 'json' ? printJson(json) : print(text)) }
+}
+
+async function ofServers(settings: Settings, flags: RecoverFlags, survivor: Survivor): Promise<void> {
+  const { recoverServers } = await import('@coppice/server/internal/backup/operations')
+  const result = await recoverServers(recoveryOf(settings, flags), survivor)
   if (result === undefined) return
   if (settings.output === 'json') return printJson(result)
   print('Start both servers as before. Then start new replicas, and add config servers with "coppice configsvc add".')
 }
 
-async function recoverHost(
+async function ofHost(
   { settings, runOptions, save }: HostSettings,
   before: Machine | undefined,
   flags: RecoverFlags,
@@ -119,19 +112,11 @@ async function recoverHost(
       `${dataDir} is not the data directory of a host. Give the host's directory with --data, or give the directories of a config server and a replica`,
     )
   const work = async (): Promise<void> => {
-    const { configServer, replica } = before
-    const survivor = { ...before, configDir: join(dataDir, configServer.id), replicaDir: join(dataDir, replica.id) }
-    let host: Machine = { ...before, configServers: [configServer], settled: true, standby: undefined }
-    const { chooseCa, createCa, hasCurrentCa } = await import('../../backup/recovery-ca.js')
-    const caOf = (): Promise<RecoveryCa> => chooseCa(settings, survivor, host, flags.caFrom)
-    let keepsCa = true
-    const result = await recover(settings, flags, survivor, caOf, async ({ createsCa, oldDataDir }) => {
-      keepsCa = createsCa === undefined ? await hasCurrentCa(survivor) : !createsCa
-      if (!keepsCa) await createCa(survivor, host, oldDataDir)
-      host = save(host)
-    })
-    if (result === undefined) return
-    const url = urlOf([configServer.address], credentialsIn(dataDir)!)
+    const { recoverHost } = await import('@coppice/server/internal/backup/operations')
+    const recovered = await recoverHost(recoveryOf(settings, flags), dataDir, before, save)
+    if (recovered === undefined) return
+    const { result, host, keepsCa } = recovered
+    const url = urlOf([before.configServer.address], credentialsIn(dataDir)!)
     if (!flags.start) {
       if (settings.output === 'json') return printJson({ ...result, url })
       return print('Start this host with "coppice run". Then "coppice invite" prints the line for new hosts.')
@@ -151,86 +136,4 @@ async function recoverHost(
   if (flags.dryRun !== true) return withDirectory(dataDir, 'coppice recover', work)
   const lock = await (await import('@coppice/runtime/internal/files')).lockForReading(dataDir)
   await work().finally(() => lock.release())
-}
-
-/** Returns the result for `-o json`, or undefined if nothing was changed. */
-async function recover(
-  settings: Settings,
-  flags: RecoverFlags,
-  survivor: Survivor,
-  caOf: (() => Promise<RecoveryCa>) | undefined,
-  beforeStart: (recovered: Recovered) => Promise<void>,
-): Promise<object | undefined> {
-  const rebuild = await import('@coppice/server/internal/rebuild')
-  let summary = {}
-  if (rebuild.hasPendingRecovery(survivor)) {
-    const since = await rebuild.surveySincePending(survivor)
-    if (flags.force !== true) refuseOutdated(since)
-    note('An earlier recovery was confirmed and then interrupted. This command completes it.')
-    if (since.silent.length > 0) note(describeSilence(since.silent))
-    if (flags.dryRun === true) return void reportMissing(rebuild.lostInPending(survivor))
-    if (flags.yes !== true && process.stdin.isTTY === true && !(await confirm('Complete the recovery?')))
-      throw new ExitError(EXIT.conditionNotMet, 'nothing was changed')
-  } else {
-    const { loadMergeables } = await import('@coppice/server/internal/machines')
-    const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
-    const plan = await rebuild.planRecovery(survivor, mergeables, flags.dryRun === true ? tmpdir() : undefined)
-    const ca = await caOf?.()
-    summary = planAsJson(plan, ca?.source)
-    if (plan.quorum !== undefined && flags.force !== true)
-      throw new ExitError(
-        EXIT.conditionNotMet,
-        `the cluster can still form a quorum, because the config servers at ${plan.quorum.join(', ')} answer. ` +
-          `${plan.fenced ? 'Run "coppice doctor" on one of those hosts' : 'Start this host again and run "coppice doctor"'}. To replace that cluster anyway, add --force`,
-      )
-    if (flags.dryRun === true) {
-      if (plan.lost.length > 0) process.exitCode = EXIT.incomplete
-      return void (settings.output === 'json' ? printJson(summary) : print(describePlan(plan, ca?.source)))
-    }
-    if (plan.distrusting.length > 0 && flags.force !== true)
-      throw new ExitError(
-        EXIT.conditionNotMet,
-        `the newer cluster at ${plan.distrusting.join(', ')} does not accept this host's certificate, so a recovery here cannot fence it, and both would serve. ` +
-          'Stop all hosts of that cluster first, and keep their data directories',
-      )
-    note(describePlan(plan, ca?.source))
-    if ((!plan.lossless || plan.lost.length > 0) && flags.allowDataLoss !== true)
-      throw new ExitError(EXIT.conditionNotMet, 'nothing was changed: add --allow-data-loss to recover from this host')
-    if (flags.yes !== true && process.stdin.isTTY !== true)
-      throw new ExitError(EXIT.usage, 'nothing was changed: add --yes to confirm')
-    if (flags.yes !== true && !(await confirm('Recover the cluster from this host?')))
-      throw new ExitError(EXIT.conditionNotMet, 'nothing was changed')
-    // The CA comes first, so that an interrupted recovery can be completed without the backup.
-    ca?.store?.()
-    await rebuild.prepareRecovery(plan, {
-      mergeables,
-      holdVersion: settings.holdVersion,
-      createsCa: ca?.source === 'new',
-    })
-  }
-  const lost = rebuild.lostInPending(survivor)
-  const { clusterId, oldDataDir } = await rebuild.finishRecovery(survivor, beforeStart)
-  const oldData = [survivor.configDir, survivor.replicaDir].map((dir) => join(dir, oldDataDir))
-  note(
-    `Recovered as cluster ${clusterId}. The old stores are in ${oldData.join(' and ')}; keep them until you have checked the cluster.`,
-  )
-  reportMissing(lost)
-  return { ...summary, ...lostField(lost), clusterId, oldData }
-}
-
-/** The confirmation of an interrupted recovery does not cover a cluster that has served since. */
-function refuseOutdated({ quorum, rebuilt }: SincePending): void {
-  if (rebuilt.length > 0)
-    throw new ExitError(
-      EXIT.conditionNotMet,
-      `an earlier recovery was interrupted, and the cluster has since been recovered or restored on another host: it runs at ${rebuilt.join(', ')}. ` +
-        'Save the writes that only this host has with "coppice recover --export stranded-writes" and the same --data, rename the data directory, and join that cluster as a new host. ' +
-        'With --force, the recovery is completed anyway, and one of the two clusters fences the other',
-    )
-  if (quorum.length > 0)
-    throw new ExitError(
-      EXIT.conditionNotMet,
-      `an earlier recovery was interrupted, and the cluster has continued without this host: the config servers at ${quorum.join(', ')} answer. ` +
-        'Rename the data directory, and join that cluster as a new host. To complete the recovery and replace that cluster anyway, add --force',
-    )
 }

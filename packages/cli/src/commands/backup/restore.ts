@@ -4,12 +4,11 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { isName } from '@coppice/protocol'
 import { lostField } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { MACHINE_FILE } from '@coppice/server/internal/host'
+import { MACHINE_FILE, CLUSTER_FILE } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { countOption, idOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
-import { CLUSTER_FILE } from '../../dev/cluster-file.js'
 
 /** The replica with which `coppice dev` and `coppice init` begin. */
 const FIRST_REPLICA = 'r1'
@@ -56,7 +55,7 @@ Examples:
       const id = flags.id ?? basename(directory)
       if (!isName(id)) throw new ExitError(EXIT.usage, `"${id}" is not a valid replica id: give one with --id`)
       refuseSecondCluster(dirname(directory))
-      const { describeRestored, lostIn, restoreInto } = await import('../../backup/restore-into.js')
+      const { describeRestored, lostIn, restoreInto } = await import('@coppice/server/internal/backup/operations')
       const restored = await restoreInto(settings, path, { id, directory, above: flags.above })
       const { group, index, backup } = restored[0]!
       const { cluster, index: backupIndex } = backup

@@ -7,7 +7,7 @@ import type { GroupView } from '@coppice/clerk'
 import { registerDir } from '@coppice/configsvc/server'
 import { queueStandardStreams } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { lockHostDirectory } from '@coppice/server/internal/host'
+import { lockHostDirectory, CLUSTER_FILE, readClusterFile, type ClusterFile } from '@coppice/server/internal/host'
 import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
 import { shellOption } from '../../base/command-line.js'
@@ -16,8 +16,6 @@ import { countOption, delayOption, zonesOption } from '../../base/options.js'
 import { note, paint, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { HELD_DIR } from '../../dev/breaking.js'
-import { CLUSTER_FILE, readClusterFile } from '../../dev/cluster-file.js'
-import type { ClusterFile } from '../../dev/cluster-file.js'
 import { startDemo } from '../../dev/demo.js'
 import { layoutConflict, newLayout, refuseTakenPorts } from '../../dev/layout.js'
 import type { LayoutOptions } from '../../dev/layout.js'
@@ -103,7 +101,7 @@ async function runDev(command: Command): Promise<void> {
   if (flags.restore !== undefined) {
     const { id } = layout.replicas[0]!
     const target = { id, directory: join(dataDir, id), group: layout.group }
-    const { describeRestored, restoreInto } = await import('../../backup/restore-into.js')
+    const { describeRestored, restoreInto } = await import('@coppice/server/internal/backup/operations')
     note(describeRestored(await restoreInto(settings, flags.restore, target)))
   }
   rmSync(join(dataDir, HELD_DIR), { recursive: true, force: true })

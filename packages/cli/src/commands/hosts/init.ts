@@ -7,12 +7,11 @@ import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
 import { beginHostRestore, discardUnfinishedRestore, endHostRestore } from '@coppice/server/internal/host'
 import { FIRST_SERVERS, hasUnfinishedRestore } from '@coppice/server/internal/host'
-import { certify, applicationToken, firstToken } from '@coppice/server/internal/security'
+import { certify, applicationToken, firstToken, newJoinLine, urlOf } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { countOption, sizeOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
-import { newJoinLine, urlOf } from '../../security/join-line.js'
 import { loopbackProblem } from '../../host/address-proof.js'
 import { newMachine } from '../../host/new-machine.js'
 import { hostsOf, placeOption, refuseTakenPlace } from '../../host/place.js'
@@ -77,7 +76,7 @@ Examples:
         await refuseTakenPlace(listen, settings.bind)
         const machine = newMachine(listen, FIRST_SERVERS)
         if (flags.restore !== undefined) {
-          const { restoreHost } = await import('../../backup/restore-host.js')
+          const { restoreHost } = await import('@coppice/server/internal/backup/operations')
           beginHostRestore(dataDir)
           await restoreHost(
             settings,

@@ -2,12 +2,11 @@
 import { resolve } from 'node:path'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { adminOf, readMachine } from '@coppice/server/internal/host'
+import { newJoinLine, urlOf, credentialsIn } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
 import { settingsOf } from '../../base/settings.js'
 import { countOption, durationOption } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
-import { newJoinLine, urlOf } from '../../security/join-line.js'
-import { credentialsIn } from '../../host/own-credentials.js'
 import { reachOwnServers } from '../../host/own-servers.js'
 
 interface InviteFlags {

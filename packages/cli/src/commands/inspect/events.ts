@@ -1,8 +1,8 @@
 // coppice events: prints the events of all servers in time order.
 import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { httpWayTo } from '../../base/ask-http.js'
 import { settingsFor, withAdmin } from '../../base/context.js'
+import { httpWayTo } from '../../base/http-way.js'
 import { countOption } from '../../base/options.js'
 import { endWithReader, jsonText, note, onOneLine, paint, print } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'

@@ -2,17 +2,16 @@
 import { existsSync, statSync } from 'node:fs'
 import type { EtcdImport, EtcdSource } from '@coppice/etcd-api'
 import { CoppiceError, parseHostPort } from '@coppice/protocol'
-import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
-import type { SecurityAnswer } from '@coppice/server/internal/security'
+import { ExitError, EXIT, shellWord, askServers } from '@coppice/server/internal/base'
+import { fetchClientTrust, type SecurityAnswer } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
-import { httpWayTo } from '../../base/ask-http.js'
-import { askServers } from '../../base/ask-servers.js'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
+import { httpWayTo } from '../../base/http-way.js'
+import { operatorOf } from '../../base/operator.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { readKeyFile, readText } from '../../base/text-file.js'
 import { warn } from '../../base/warnings.js'
-import { fetchClientTrust } from '../../security/client-ca.js'
 
 const TIMEOUT_MS = 60_000
 const SOURCE_URL = /^(etcds?):\/\/(?:([^:@/]+)(?::([^/]*))?@)?([^@/?#]+)\/?$/
@@ -131,7 +130,7 @@ function noteUsers({ users, roles, withoutPassword, withOtherPassword, notCopied
 async function noteCertificates(settings: Settings): Promise<void> {
   const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
   const trust = await fetchClientTrust(
-    settings,
+    operatorOf(settings),
     state.servers.map(({ address }) => address),
   )
   if (trust?.requiresCertificate === true && trust.cas !== '') return

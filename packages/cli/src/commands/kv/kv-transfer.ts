@@ -71,7 +71,7 @@ Examples:
       const { prepareExport } = await import('../../kv/export.js')
       const write = prepareExport({ path, prefix, json: settings.output === 'json' })
       if (fromBackup === undefined) return void (process.exitCode = await fromCluster(settings, prefix, write))
-      const { exportFromBackup } = await import('../../backup/export-keys.js')
+      const { exportFromBackup } = await import('@coppice/server/internal/backup/operations')
       process.exitCode = await exportFromBackup(settings, fromBackup, prefix, write)
     })
 }

@@ -1,7 +1,6 @@
 // coppice kv undo: reverts keys to their state at a past point, after showing the plan.
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT, confirm } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
 import { certainIndexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'

@@ -1,9 +1,8 @@
 // coppice kv: the key-value store from a shell.
 import { definedOptions } from '@coppice/protocol'
-import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, exitCodeOf, confirm } from '@coppice/server/internal/base'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { commandLike, shellOption } from '../../base/command-line.js'
-import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption, durationOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'

@@ -6,7 +6,7 @@ import { settingsFor } from '../../base/context.js'
 import { countOption, idOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { groupsNow } from '../../groups/ask-groups.js'
+import { groupsNow, uploadPiece } from '../../groups/ask-groups.js'
 import { groupsTable } from '../../groups/groups-table.js'
 import { createGroup, extendGroup } from '../../groups/create-group.js'
 import { removeGroup } from '../../groups/remove-group.js'
@@ -28,14 +28,14 @@ async function create(settings: Settings, group: string, flags: CreateFlags): Pr
     if (source !== undefined) throw new ExitError(EXIT.usage, '--source requires --restore')
     return createGroup(settings, { group, machine: settings.machine, members })
   }
-  const { withGroupInFile } = await import('../../groups/upload-group.js')
+  const { withGroupInFile } = await import('@coppice/server/internal/backup/operations')
   return withGroupInFile(settings, restore, { name: group, source }, ({ machine, wanted, upload }) =>
     createGroup(settings, {
       group,
       machine: flags.machine ?? machine ?? settings.machine,
       members,
       formerMembers: wanted,
-      upload,
+      upload: (place) => upload(place.id, (isFirst, piece) => uploadPiece(settings, place, group, isFirst, piece)),
       startTimeoutMs: RESTORE_TIMEOUT_MS,
     }),
   )

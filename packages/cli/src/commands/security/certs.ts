@@ -1,31 +1,22 @@
 // coppice certs: shows the certificates of a cluster's servers, and rotates their CA.
-import type { ShownCertificate } from '@coppice/server/authority'
-import type { GroupView } from '@coppice/clerk'
-import type { Credentials } from '@coppice/runtime'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import {
+  oldCaTable,
+  changeCertificateNames,
+  listCertificates,
+  requireCredentials,
+  rotateCa,
+  type FoundCertificate,
+  type NamesFlags,
+  type RotateFlags,
+} from '@coppice/server/internal/security'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
+import { settingsFor } from '../../base/context.js'
+import { operatorOf } from '../../base/operator.js'
 import { idOption, namesOption } from '../../base/options.js'
 import { note, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { urlOf } from '../../security/join-line.js'
-import { oldCaClients, oldCaTable } from '../../security/old-ca-clients.js'
-import { trustOf } from '../../security/trust.js'
 import { addClientCa } from './client-ca.js'
-import { ownCredentials } from '../../host/own-credentials.js'
-
-const DEFAULT_TIMEOUT_MS = 10_000
-
-interface RotateFlags {
-  readonly dropOld?: boolean
-  readonly force?: boolean
-  readonly without?: readonly string[]
-}
-
-interface NamesFlags {
-  readonly add?: readonly string[]
-  readonly remove?: readonly string[]
-}
 
 export function addCerts(program: Command): void {
   const certs = program.command('certs').description('manage the server certificates and the CA of a secured cluster')
@@ -60,7 +51,7 @@ Example:
   coppice certs names --data /var/lib/coppice --add coppice.example.com`,
     )
     .action(async (flags: NamesFlags, command: Command) => changeOrListNames(settingsFor(command), flags))
-  addClientCa(certs, requireCredentials)
+  addClientCa(certs)
   certs
     .command('rotate-ca')
     .description("replace the cluster's CA while the cluster keeps serving")
@@ -87,23 +78,8 @@ Examples:
     .action(async (flags: RotateFlags, command: Command) => rotate(settingsFor(command), flags))
 }
 
-function requireCredentials(settings: Settings): Credentials {
-  const credentials = ownCredentials(settings)
-  if (credentials !== undefined) return credentials
-  throw new ExitError(EXIT.usage, `--data: ${settings.data} is not the data directory of a host of a secured cluster`)
-}
-
 async function changeOrListNames(settings: Settings, change: NamesFlags): Promise<void> {
-  const credentials = requireCredentials(settings)
-  const { changeNames } = await import('@coppice/server/authority')
-  const { state } = await groupOf(settings)
-  const configServers = state.configServers.map(({ address }) => address)
-  const replicas = state.servers.map(({ address }) => address)
-  const { names, missing } = await changeNames(credentials, { configServers, replicas }, change).catch(
-    (error: Error) => {
-      throw new ExitError(error instanceof RangeError ? EXIT.usage : EXIT.conditionNotMet, error.message)
-    },
-  )
+  const { names, missing } = await changeCertificateNames(operatorOf(settings), change)
   if (settings.output === 'json') printJson({ names, missing })
   else if (names.length === 0) note('The certificates have no additional names.')
   else print(names.join('\n'))
@@ -115,30 +91,14 @@ async function changeOrListNames(settings: Settings, change: NamesFlags): Promis
 }
 
 async function list(settings: Settings): Promise<void> {
-  const { shownCertificate } = await import('@coppice/server/authority')
-  const trust = trustOf(settings)
-  if (trust === undefined)
-    throw new ExitError(
-      EXIT.usage,
-      'no CA is known: set --config to a cluster URL that contains ?ca=, or use --data on a host of the cluster. An unsecured cluster has no CA until you run "coppice secure"',
-    )
-  const { state } = await groupOf(settings)
-  const shown = await Promise.all(
-    [...state.configServers, ...state.servers].map(async ({ id, address }) => {
-      const certificate = await shownCertificate(address, trust).catch(({ message }: Error) => message)
-      return { id, address, certificate }
-    }),
-  )
-  const newCa = newCaOf(shown.map(({ certificate }) => certificate))
-  const { clients = [], unchecked = [] } = newCa === undefined ? {} : await oldCaClients(settings, state, newCa)
-  for (const why of unchecked) note(`the list of clients is incomplete: ${why}`)
+  const { shown, clients, isRotating } = await listCertificates(operatorOf(settings))
   if (settings.output === 'json')
     return printJson(
       shown.map((each) => ({ ...forJson(each), oldCaClients: clients.filter(({ server }) => server === each.id) })),
     )
   const rows = shown.map(({ id, address, certificate }) => [id, address, ...cellsOf(certificate)])
   print(table(['id', 'address', 'expires on', 'serial', 'CA'], rows))
-  if (newCa === undefined) return
+  if (!isRotating) return
   print(
     clients.length === 0
       ? '\nNo known client needs the old CA.'
@@ -146,76 +106,20 @@ async function list(settings: Settings): Promise<void> {
   )
 }
 
-/**
- * Returns the new CA's fingerprint during a rotation, when servers present both the old and the new CA. Otherwise
- * returns undefined.
- */
-function newCaOf(certificates: readonly Found[]): string | undefined {
-  return certificates.flatMap((each) => (typeof each === 'string' ? [] : each.cas.slice(1))).at(-1)
-}
-
-/** Throws while a connected client has not shown that it trusts the new CA. */
-async function refuseLockOut(
-  settings: Settings,
-  state: GroupView['state'],
-  newCa: string,
-  without?: readonly string[],
-): Promise<void> {
-  // A server that does not answer at all is reported by the rotation itself.
-  const { clients, unchecked } = await oldCaClients(settings, state, newCa, without)
-  for (const why of unchecked) note(`its clients were not checked: ${why}`)
-  const connected = clients.filter((client) => client.connected)
-  if (connected.length === 0 && clients.length > 0)
-    note(`These clients are not connected now, but may still need the old CA:\n${oldCaTable(clients)}`)
-  if (connected.length === 0) return
-  note(oldCaTable(connected))
-  throw new ExitError(
-    EXIT.conditionNotMet,
-    'the clients above may still need the old CA and would fail to reconnect. Restart them with the new URL, or use --force',
-  )
-}
-
-/** A certificate, or a message that explains why none could be obtained. */
-type Found = ShownCertificate | string
-
-function cellsOf(certificate: Found): string[] {
+function cellsOf(certificate: FoundCertificate): string[] {
   if (typeof certificate === 'string') return ['?', '', certificate]
   const { endsMs, serial, cas } = certificate
   return [dayOf(endsMs), serial, cas.map(shortened).join(', then ')]
 }
 
-function forJson({ id, address, certificate }: { id: string; address: string; certificate: Found }): object {
+function forJson({ id, address, certificate }: { id: string; address: string; certificate: FoundCertificate }): object {
   if (typeof certificate === 'string') return { id, address, problem: certificate }
   const { endsMs, serial, cas } = certificate
   return { id, address, serial, ends: new Date(endsMs).toISOString(), ca: cas }
 }
 
-async function rotate(settings: Settings, { dropOld = false, force = false, without }: RotateFlags): Promise<void> {
-  const credentials = ownCredentials(settings)
-  if (credentials?.name.role !== 'config')
-    throw new ExitError(
-      EXIT.usage,
-      `--data: ${settings.data} is not the directory of a config server with a certificate; the CA is stored only on the hosts of config servers`,
-    )
-  const { replaceAuthority } = await import('@coppice/server/authority')
-  const { state } = await groupOf(settings)
-  const known = [...state.configServers, ...state.servers].map(({ id }) => id)
-  // An unknown id causes only a warning, because an idle config server has a certificate although the config service
-  // does not list that server.
-  for (const id of without ?? [])
-    if (!known.includes(id)) note(`${id} is not a registered server; it is excluded from the new CA anyway`)
-  const [, pending] = credentials.rootFingerprints
-  if (dropOld && !force && pending !== undefined) await refuseLockOut(settings, state, pending, without)
-  const step = { do: dropOld ? ('drop-old' as const) : ('begin' as const), without }
-  const { cas, missing } = await replaceAuthority(credentials, state, step, note).catch(({ message }: Error) => {
-    throw new ExitError(EXIT.conditionNotMet, message)
-  })
-  const newest = cas.at(-1)!
-  const url = urlOf(
-    state.configServers.map(({ address }) => address),
-    { rootFingerprints: [newest] },
-    settings.group,
-  )
+async function rotate(settings: Settings, flags: RotateFlags): Promise<void> {
+  const { url, cas, missing } = await rotateCa(operatorOf(settings), flags)
   if (settings.output === 'json') printJson({ url, cas, missing })
   else print(url)
   if (missing.length > 0)
@@ -226,10 +130,6 @@ async function rotate(settings: Settings, { dropOld = false, force = false, with
   if (cas.length > 1)
     note('All servers have the new CA. When all clients use this URL, run: coppice certs rotate-ca --drop-old')
   else note('The old CA is dropped.')
-}
-
-function groupOf(settings: Settings): Promise<GroupView> {
-  return withAdmin(settings, DEFAULT_TIMEOUT_MS, (admin) => admin.getGroup())
 }
 
 /** Shortens a fingerprint to a prefix that is long enough to distinguish CAs. `-o json` prints full fingerprints. */

@@ -1,21 +1,14 @@
 // coppice certs client-ca: shows and changes what the cluster requires of the certificates of its users.
-import type { Credentials } from '@coppice/runtime'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { changeUserCas, type ClientCaFlags } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
+import { settingsFor } from '../../base/context.js'
+import { operatorOf } from '../../base/operator.js'
 import { note, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { readClientCa } from '../../security/client-ca.js'
+import { readClientCa } from '../../settings/client-ca.js'
 
-const TIMEOUT_MS = 10_000
-
-interface Flags {
-  readonly add?: string
-  readonly remove?: string
-  readonly require?: boolean
-}
-
-export function addClientCa(certs: Command, credentialsOf: (settings: Settings) => Credentials): void {
+export function addClientCa(certs: Command): void {
   certs
     .command('client-ca')
     .description('show or change the CAs whose client certificates identify users of the etcd API')
@@ -31,47 +24,13 @@ Run the command on a host of the cluster. Every server closes the connections th
 Example:
   coppice certs client-ca --data /var/lib/coppice`,
     )
-    .action(async (flags: Flags, command: Command) => {
-      const settings = settingsFor(command)
-      await changeOrList(settings, credentialsOf(settings), flags)
+    .action(async (flags: ClientCaFlags, command: Command) => {
+      await changeOrList(settingsFor(command), flags)
     })
 }
 
-async function changeOrList(settings: Settings, credentials: Credentials, flags: Flags): Promise<void> {
-  const { changeClientTrust } = await import('@coppice/server/internal/authority')
-  const { certificatesIn, fingerprintOf } = await import('@coppice/runtime')
-  const { checkServerIsNoUser } = await import('@coppice/server/internal/security')
-  const isKept = flags.add?.startsWith('sha256:') === true
-  const added = flags.add === undefined || isKept ? '' : await readClientCa(flags.add, '--add')
-  checkServerIsNoUser(credentials, added, '--add')
-  const unwanted =
-    flags.remove === undefined
-      ? []
-      : flags.remove.startsWith('sha256:')
-        ? [flags.remove]
-        : certificatesIn(await readClientCa(flags.remove, '--remove')).map(fingerprintOf)
-  const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
-  const { cas, requiresCertificate, missing } = await changeClientTrust(credentials, state, (trust) => {
-    if (flags.add === undefined && unwanted.length === 0 && flags.require === undefined) return undefined
-    const kept = certificatesIn(trust.cas).find((ca) => fingerprintOf(ca) === flags.add)
-    if (isKept && kept === undefined)
-      throw new ExitError(EXIT.conditionNotMet, `--add: ${flags.add} is not among the CAs of users: name its file`)
-    const removed = certificatesIn(trust.cas).filter((ca) => unwanted.includes(fingerprintOf(ca)))
-    if (unwanted.length > 0 && removed.length === 0)
-      throw new ExitError(
-        EXIT.conditionNotMet,
-        `--remove: ${flags.remove} is not among the CAs of users, so nothing was changed`,
-      )
-    return {
-      add: { cas: kept?.toString() ?? added, requiresCertificate: flags.require === true },
-      remove: { cas: removed.join(''), requiresCertificate: flags.require === false },
-    }
-  })
-  const shown = certificatesIn(cas).map((ca) => ({
-    subject: (ca.subject ?? '').replaceAll('\n', ', '),
-    expiresAt: new Date(ca.validTo).toISOString(),
-    fingerprint: fingerprintOf(ca),
-  }))
+async function changeOrList(settings: Settings, flags: ClientCaFlags): Promise<void> {
+  const { cas: shown, requiresCertificate, missing } = await changeUserCas(operatorOf(settings), flags, readClientCa)
   if (settings.output === 'json') printJson({ cas: shown, requiresCertificate, missing })
   else {
     const rows = shown.map(({ subject, expiresAt, fingerprint }) => [subject, expiresAt.slice(0, 10), fingerprint])

@@ -1,23 +1,25 @@
 // coppice token: manages the access tokens of a secured cluster.
 import { SCOPES, type Scope, type TokenInfo, type TokenUsage } from '@coppice/protocol'
-import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
-import { type Command, InvalidArgumentError, Option } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
-import { durationOption, idOption } from '../../base/options.js'
-import { bytesText, note, print, printJson, table } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { fingerprintsIn, lastUsesOf, usageOf } from '../../security/group-tokens.js'
+import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import {
   createToken,
   groupsToCover,
   revokeToken,
   rotateToken,
+  createCertificateToken,
+  currentUrl,
+  listTokens,
+  reissueCertificate,
   type ChangedToken,
-} from '../../security/token-changes.js'
-import { urlOf } from '../../security/join-line.js'
-import { ownCredentials } from '../../host/own-credentials.js'
+  type CertificateToken,
+} from '@coppice/server/internal/security'
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { settingsFor } from '../../base/context.js'
+import { operatorOf } from '../../base/operator.js'
+import { durationOption, idOption } from '../../base/options.js'
+import { bytesText, note, print, printJson, table } from '../../base/output.js'
+import type { Settings } from '../../base/settings.js'
 
-const TIMEOUT_MS = 10_000
 /** The scopes that users can request. Only `init` and `invite` create tokens with the scope `join`. */
 const OF_PROGRAMS = SCOPES.filter((scope) => scope !== 'join')
 const USAGE_HEADINGS = ['requests', 'bytes', 'sessions', 'watches', 'idempotency keys']
@@ -72,14 +74,12 @@ Examples:
   COPPICE_TOKEN=$(coppice token create --scope read) node app.mjs`,
     )
     .action(async (name: string | undefined, flags: CreateFlags, command: Command) => {
-      const settings = settingsFor(command)
+      const operator = operatorOf(settingsFor(command))
       const wanted = { id: name, scopes: flags.scope, prefixes: flags.prefix ?? [], expiresIn: flags.expires }
-      if (flags.certificate !== undefined) {
-        const { createCertificateToken } = await import('../../security/certificate-token.js')
-        return createCertificateToken(settings, wanted, flags.certificate)
-      }
-      const groups = await groupsToCover(settings, flags.groups, flags.allGroups === true)
-      await printSecret(settings, await createToken(settings, groups, wanted))
+      if (flags.certificate !== undefined)
+        return printFiles(operator, await createCertificateToken(operator, wanted, flags.certificate))
+      const groups = await groupsToCover(operator, flags.groups, flags.allGroups === true)
+      await printSecret(operator, await createToken(operator, groups, wanted))
     })
 
   token
@@ -102,14 +102,12 @@ Examples:
       durationOption,
     )
     .action(async (name: string, flags: Pick<CreateFlags, 'certificate' | 'expires'>, command: Command) => {
-      const settings = settingsFor(command)
-      if (flags.certificate !== undefined) {
-        const { reissueCertificate } = await import('../../security/certificate-token.js')
-        return reissueCertificate(settings, name, flags.expires, flags.certificate)
-      }
+      const operator = operatorOf(settingsFor(command))
+      if (flags.certificate !== undefined)
+        return printFiles(operator, await reissueCertificate(operator, name, flags.expires, flags.certificate))
       if (flags.expires !== undefined) throw new ExitError(EXIT.usage, '--expires needs --certificate')
-      const { failures, ...rotated } = await rotateToken(settings, name)
-      await printSecret(settings, rotated)
+      const { failures, ...rotated } = await rotateToken(operator, name)
+      await printSecret(operator, rotated)
       if (failures.length > 0)
         throw new ExitError(
           EXIT.outcomeUnknown,
@@ -122,9 +120,9 @@ Examples:
     .description('revoke a token in all of its groups; when this returns, no server accepts it')
     .argument('<name>', 'the name of the token')
     .action(async (name: string, _flags, command: Command) => {
-      const settings = settingsFor(command)
-      const { token: revoked, groups, failures } = await revokeToken(settings, name)
-      if (settings.output === 'json') printJson({ ...revoked, groups })
+      const operator = operatorOf(settingsFor(command))
+      const { token: revoked, groups, failures } = await revokeToken(operator, name)
+      if (operator.output === 'json') printJson({ ...revoked, groups })
       else print(`token ${revoked.id} is revoked${groups.length === 1 ? '' : ` in ${groupsText(groups)}`}`)
       if (failures.length > 0)
         throw new ExitError(
@@ -135,11 +133,7 @@ Examples:
 }
 
 async function printSecret(settings: Settings, { secret, token, groups }: ChangedToken): Promise<void> {
-  // Print a current URL, because the one that "coppice init" printed names only the first host.
-  const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
-  const addresses = state.configServers.map(({ address }) => address)
-  const rootFingerprints = settings.ca ?? ownCredentials(settings)?.rootFingerprints ?? []
-  const url = urlOf(addresses, { rootFingerprints }, groups[0])
+  const url = await currentUrl(operatorOf(settings), groups[0])
   if (settings.output === 'json') return printJson({ ...token, token: secret, url, groups })
   note(`applications reach the cluster with COPPICE_URL='${url}'`)
   note(`token ${token.id}, for ${groupsText(groups)}; store the secret now, because it cannot be shown again:`)
@@ -147,21 +141,16 @@ async function printSecret(settings: Settings, { secret, token, groups }: Change
   print(secret)
 }
 
+function printFiles(settings: Settings, { token, caFile, certFile, keyFile }: CertificateToken): void {
+  if (settings.output === 'json') return printJson({ ...token, caFile, certFile, keyFile })
+  note(`token ${token.id} was issued as a client certificate for etcd clients; kube-apiserver takes these flags:`)
+  print(
+    `--etcd-cafile=${shellWord(caFile)} --etcd-certfile=${shellWord(certFile)} --etcd-keyfile=${shellWord(keyFile)}`,
+  )
+}
+
 async function list(settings: Settings): Promise<void> {
-  const tokens = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.list())
-  const secrets = await fingerprintsIn(settings, settings.group).catch((error: unknown) => {
-    note(`the last uses are unknown: ${messageOf(error)}`)
-    return undefined
-  })
-  const [uses, usages] =
-    secrets === undefined ? [[], []] : await Promise.all([lastUsesOf(settings, secrets), usageOf(settings, secrets)])
-  const listed = tokens.map((token, i) => {
-    // Both lists are in the order of creation. Compare the ids anyway, because a token may have been created between
-    // the two requests.
-    const isSame = secrets?.[i]?.id === token.id
-    if (!isSame) return { token, fingerprints: [] }
-    return { token, usedAtMs: uses[i], fingerprints: secrets[i]!.fingerprints, usage: usages[i] }
-  })
+  const listed = await listTokens(operatorOf(settings))
   if (settings.output === 'json')
     return printJson(
       listed.map(({ token, usedAtMs, fingerprints, usage }) => ({

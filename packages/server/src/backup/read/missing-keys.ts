@@ -4,6 +4,7 @@ import type { ClusterId, GroupName } from '@coppice/protocol'
 import type { Loss, LostValue } from '@coppice/replica/internal/helpers'
 import * as z from 'zod'
 import { ExitError, EXIT } from '../../base/exit.js'
+import { note } from '../../base/note.js'
 import { jsonText } from '../../base/terminal.js'
 
 /** One key, or the index of a write that needed a lost value. An item with neither is a key that only a restore can name. */
@@ -52,4 +53,10 @@ export function describeDroppedHistory(group: GroupName): string {
 /** The field for `-o json`, which complete results do not have. */
 export function lostField(lost: readonly MissingItem[]): { lost?: readonly MissingItem[] } {
   return lost.length === 0 ? {} : { lost }
+}
+
+/** Lists the items. If there are any, the command exits with the code for an incomplete result. */
+export function reportMissing(lost: readonly MissingItem[]): void {
+  for (const item of lost) note(describeMissing(item))
+  if (lost.length > 0) process.exitCode = EXIT.incomplete
 }

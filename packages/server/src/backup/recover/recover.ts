@@ -20,7 +20,7 @@ import {
 import * as z from 'zod'
 import { ExitError, EXIT } from '../../base/exit.js'
 import { readStateFile, writeStateFile } from '../../base/state-file.js'
-import { serverCredentials } from '../../security/external-certificates.js'
+import { serverCredentials } from '../../security/certificates/external-certificates.js'
 import { missingInState, missingItemSchema, type MissingItem } from '../read/missing-keys.js'
 import { surveyCluster, type RecoveryPlan, type Survivor } from './recovery-plan.js'
 import { foundedGroups, moveStaged, restoreGroups } from '../restore/restore-groups.js'

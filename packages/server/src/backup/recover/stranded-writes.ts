@@ -14,7 +14,7 @@ import {
   signStatement,
 } from '@coppice/runtime/server'
 import { messageOf } from '../../base/exit.js'
-import { serverCredentials } from '../../security/external-certificates.js'
+import { serverCredentials } from '../../security/certificates/external-certificates.js'
 
 const REPORT_TIMEOUT_MS = 3_000
 

@@ -1,0 +1,21 @@
+// Gives backups and security access to the cluster that the settings name.
+import type { Operator } from '@coppice/server/internal/base'
+import { groupsAt, groupsEver } from '../groups/ask-groups.js'
+import { clusterIn, shareAddress } from './cluster-choice.js'
+import { configAddresses, withAdmin } from './context.js'
+import { httpWayTo } from './http-way.js'
+import type { Settings } from './settings.js'
+
+export function operatorOf(settings: Settings): Settings & Operator {
+  const { config, data } = settings
+  return {
+    ...settings,
+    inGroup: (group) => operatorOf({ ...settings, group }),
+    isLocal: () => config === undefined || shareAddress({ addresses: config }, clusterIn(data)),
+    configAddresses: () => configAddresses(settings),
+    withAdmin: (withinMs, work) => withAdmin(settings, withinMs, work),
+    httpWay: () => httpWayTo(settings),
+    groups: (view) => groupsEver(settings, view),
+    groupsAt: (server) => groupsAt(settings, server),
+  }
+}

@@ -1,0 +1,18 @@
+// Takes, reads and restores backups, and recovers a cluster, for the coppice command. This entry loads the servers' code,
+// and is not a public API.
+export * from './read/examine.js'
+export * from './read/export-keys.js'
+export * from './read/list-backups.js'
+export * from './read/read-backups.js'
+export * from './recover/export-stranded.js'
+export * from './recover/recover.js'
+export * from './recover/recovery-plan.js'
+export * from './recover/run-recovery.js'
+export * from './recover/settle-stranded.js'
+export * from './recover/stranded-writes.js'
+export * from './restore/reset-cluster-id.js'
+export * from './restore/restore-host.js'
+export * from './restore/restore-into.js'
+export * from './restore/upload-group.js'
+export * from './schedule/back-up-every.js'
+export * from './take/back-up.js'

@@ -1,0 +1,34 @@
+// Reads the keys of one group from a backup, without a cluster.
+import type { KeyRecord } from '@coppice/vkv/internal'
+import { ExitError, EXIT } from '../../base/exit.js'
+import { codeInUse } from '../../machines/archive.js'
+import { loadMergeables } from '../../machines/mergeables.js'
+import { withKeysOfBackup } from './backup-keys.js'
+import { reportMissing } from './missing-keys.js'
+import type { ReadSettings } from './open-backup.js'
+import { withBackupToExamine } from './read-backups.js'
+
+/** Without a selected group, the keys are those of the file's first group. Resolves with the exit code. */
+export async function exportFromBackup(
+  settings: ReadSettings & { readonly groupGiven?: boolean; readonly mergeables?: string | undefined },
+  path: string,
+  prefix: string,
+  write: (pages: AsyncIterable<readonly KeyRecord[]>) => Promise<number>,
+): Promise<number> {
+  const mergeables = await loadMergeables(settings.mergeables)
+  return withBackupToExamine(settings, path, async (file) => {
+    const group = settings.groupGiven === true ? settings.group : file.head.group
+    for await (const section of file.groups) {
+      if (section.head.group !== group) continue
+      if (codeInUse(section.settings.code, section.head.version) !== undefined)
+        throw new ExitError(EXIT.usage, `group ${group} has a user-defined state machine, and no keys`)
+      return withKeysOfBackup(section, Buffer.from(prefix), mergeables, async (pages, lost) => {
+        const code = await write(pages)
+        reportMissing(lost)
+        return lost.length === 0 ? code : EXIT.incomplete
+      })
+    }
+    const groups = file.manifest?.groups ?? [file.head.group]
+    throw new ExitError(EXIT.notFound, `${file.path} has no group ${group}; its groups are ${groups.join(', ')}`)
+  })
+}

@@ -1,0 +1,115 @@
+// Decides whether a new backup may take the place of what is at its path. It may replace only a backup of the same
+// cluster that holds nothing more than it does.
+import { statSync } from 'node:fs'
+import { clusterNameOf, type BackupHead, type BackupManifest } from '@coppice/protocol'
+import { BackupError } from '@coppice/replica/server'
+import { ExitError, EXIT, exitCodeOf } from '../../base/exit.js'
+import { lackingGroups, missingGroups } from '../read/omissions.js'
+import { isDamage, withBackup, type ReadSettings } from '../read/open-backup.js'
+import { backupAt, isS3, PIPE } from '../storage/backup-file.js'
+import { beginsLikeBackup, IdentityError } from '../storage/encryption.js'
+
+/** Enough to recognize a backup. */
+const START_BYTES = 64
+
+/** Describes the file at the path. The content of a backup is unknown if it is encrypted or damaged, or may not be read. */
+export type Existing =
+  | { readonly kind: 'nothing' | 'encrypted' | 'damaged' | 'forbidden' }
+  | { readonly kind: 'backup'; readonly head: BackupHead; readonly manifest: BackupManifest | undefined }
+
+/** The new backup, as far as it has been read. */
+export interface Candidate {
+  readonly manifest: BackupManifest
+  readonly heads: readonly BackupHead[]
+  /** Whether it lacks damaged values, or the writes that a former member has missed. */
+  readonly lacksData: boolean
+  readonly isEncrypted: boolean
+}
+
+/** Throws if the path holds something other than a backup. */
+export async function existingAt(settings: ReadSettings, path: string): Promise<Existing> {
+  if (path === PIPE) return { kind: 'nothing' }
+  if (!isS3(path) && statSync(path, { throwIfNoEntry: false })?.isFile() === false)
+    throw new ExitError(EXIT.usage, `${path} is not a file; add --every for a directory, or write - for stdout`)
+  let start: Buffer
+  try {
+    start = await startOf(path)
+  } catch (error) {
+    if (exitCodeOf(error) === EXIT.notFound) return { kind: 'nothing' }
+    // Credentials that may only write cannot tell whether an object exists.
+    if (exitCodeOf(error) === EXIT.auth) return { kind: 'forbidden' }
+    throw error
+  }
+  if (start.length === 0) return { kind: 'nothing' }
+  if (!beginsLikeBackup(start)) throw refusal(path, 'it is not a backup')
+  try {
+    return await withBackup(settings, path, ({ head, manifest }) => ({ kind: 'backup', head, manifest }))
+  } catch (error) {
+    if (error instanceof IdentityError) return { kind: 'encrypted' }
+    if (error instanceof BackupError || isDamage(error)) return { kind: 'damaged' }
+    throw error
+  }
+}
+
+async function startOf(path: string): Promise<Buffer> {
+  let start = Buffer.alloc(0)
+  for await (const part of backupAt(path)) {
+    start = Buffer.concat([start, part.subarray(0, START_BYTES)])
+    if (start.length >= START_BYTES) break
+  }
+  return start
+}
+
+export function refuseToReplace(path: string, existing: Existing, candidate: Candidate): void {
+  const reason = reasonToKeep(existing, candidate)
+  if (reason !== undefined) throw refusal(path, reason)
+}
+
+function refusal(path: string, reason: string): ExitError {
+  return new ExitError(
+    EXIT.conditionNotMet,
+    `${path} was not replaced, because ${reason}. Choose another name, or remove that file first`,
+  )
+}
+
+function reasonToKeep(existing: Existing, candidate: Candidate): string | undefined {
+  const { manifest, heads, lacksData, isEncrypted } = candidate
+  const isPartial = lacksData || lackingGroups(manifest).length > 0
+  switch (existing.kind) {
+    case 'nothing':
+      return undefined
+    case 'forbidden':
+      return lacksData || missingGroups(manifest).length > 0
+        ? 'it cannot be read, and the new backup is partial'
+        : undefined
+    case 'damaged':
+      return isPartial ? 'it cannot be read, and the new backup is partial' : undefined
+    case 'encrypted':
+      if (!isEncrypted) return 'it is encrypted, and the new backup is not'
+      return isPartial
+        ? 'the new backup is partial, and only --identity can show that this file has no more'
+        : undefined
+    case 'backup':
+      return surplusOf(existing.head, existing.manifest, heads[0]!, candidate)
+  }
+}
+
+/** Describes what the old backup has, and the new one lacks. */
+function surplusOf(
+  old: BackupHead,
+  oldManifest: BackupManifest | undefined,
+  head: BackupHead,
+  { manifest, lacksData }: Candidate,
+): string | undefined {
+  if (clusterNameOf(old.cluster) !== clusterNameOf(head.cluster))
+    return `it is a backup of another cluster, ${old.cluster}`
+  const accounted = [...manifest.groups, ...manifest.removedGroups]
+  const groups = (oldManifest?.groups ?? [old.group]).filter((group) => !accounted.includes(group))
+  if (groups.length > 0)
+    return `it has ${groups.join(', ')}, and the new backup lacks ${groups.length === 1 ? 'that group' : 'those groups'}`
+  if (lacksData) return 'the new backup lacks values or recent writes'
+  if (oldManifest?.authority !== undefined && manifest.authority === undefined)
+    return "it has the key of the cluster's CA, and the new backup does not"
+  const isSameLog = old.cluster === head.cluster && old.group === head.group
+  return isSameLog && old.committed && old.index > head.index ? `it has newer data than ${head.from}` : undefined
+}

@@ -1,0 +1,80 @@
+// Shows and changes what a running cluster requires of the certificates of its users.
+import { certificatesIn, fingerprintOf } from '@coppice/runtime'
+import type { ClientTrust } from '@coppice/runtime/server'
+import { askHttp } from '../../base/ask-http.js'
+import { EXIT, ExitError } from '../../base/exit.js'
+import { configStateOf, type Operator } from '../../base/operator.js'
+import { clientTrustSchema } from '../messages.js'
+import { requireCredentials } from '../own-credentials.js'
+import { checkServerIsNoUser } from './client-ca.js'
+
+const ASK_TIMEOUT_MS = 5_000
+
+/** `add` and `remove` each name a file or a fingerprint. */
+export interface ClientCaFlags {
+  readonly add?: string
+  readonly remove?: string
+  readonly require?: boolean
+}
+
+export interface UserCas {
+  readonly cas: readonly { readonly subject: string; readonly expiresAt: string; readonly fingerprint: string }[]
+  readonly requiresCertificate: boolean
+  /** Describes each server that does not have the change yet. */
+  readonly missing: readonly string[]
+}
+
+/** Without flags, nothing changes. `readCa` returns the certificates of a file as PEM. */
+export async function changeUserCas(
+  operator: Operator,
+  flags: ClientCaFlags,
+  readCa: (file: string, flag: string) => Promise<string>,
+): Promise<UserCas> {
+  const credentials = requireCredentials(operator)
+  const { changeClientTrust } = await import('../authority/settings/share-client-trust.js')
+  const isKept = flags.add?.startsWith('sha256:') === true
+  const added = flags.add === undefined || isKept ? '' : await readCa(flags.add, '--add')
+  checkServerIsNoUser(credentials, added, '--add')
+  const unwanted =
+    flags.remove === undefined
+      ? []
+      : flags.remove.startsWith('sha256:')
+        ? [flags.remove]
+        : certificatesIn(await readCa(flags.remove, '--remove')).map(fingerprintOf)
+  const state = await configStateOf(operator)
+  const { cas, requiresCertificate, missing } = await changeClientTrust(credentials, state, (trust) => {
+    if (flags.add === undefined && unwanted.length === 0 && flags.require === undefined) return undefined
+    const kept = certificatesIn(trust.cas).find((ca) => fingerprintOf(ca) === flags.add)
+    if (isKept && kept === undefined)
+      throw new ExitError(EXIT.conditionNotMet, `--add: ${flags.add} is not among the CAs of users: name its file`)
+    const removed = certificatesIn(trust.cas).filter((ca) => unwanted.includes(fingerprintOf(ca)))
+    if (unwanted.length > 0 && removed.length === 0)
+      throw new ExitError(
+        EXIT.conditionNotMet,
+        `--remove: ${flags.remove} is not among the CAs of users, so nothing was changed`,
+      )
+    return {
+      add: { cas: kept?.toString() ?? added, requiresCertificate: flags.require === true },
+      remove: { cas: removed.join(''), requiresCertificate: flags.require === false },
+    }
+  })
+  const shown = certificatesIn(cas).map((ca) => ({
+    subject: (ca.subject ?? '').replaceAll('\n', ', '),
+    expiresAt: new Date(ca.validTo).toISOString(),
+    fingerprint: fingerprintOf(ca),
+  }))
+  return { cas: shown, requiresCertificate, missing }
+}
+
+/** Returns the answer of the first server that gives one. */
+export async function fetchClientTrust(
+  operator: Operator,
+  addresses: readonly string[],
+): Promise<ClientTrust | undefined> {
+  const way = { ...(await operator.httpWay()), group: undefined }
+  for (const address of addresses) {
+    const answer = await askHttp(address, '/client-ca', way, { withinMs: ASK_TIMEOUT_MS }).catch(() => undefined)
+    if (answer?.status === 200) return clientTrustSchema.parse(JSON.parse(answer.body))
+  }
+  return undefined
+}
