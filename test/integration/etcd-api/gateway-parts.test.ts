@@ -10,8 +10,8 @@ import { PutRequest, TxnRequest } from '../../../packages/etcd-api/src/schema/kv
 import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
 import { commonPrefix } from '../../../packages/vkv/src/core/wire/etcd/model.js'
 import { LeaderMonitor } from '../../../packages/etcd-api/src/store/leader-monitor.js'
-import { pause } from '../../../packages/etcd-api/src/store/store.js'
 import { spanContains, spanOf } from '../../../packages/vkv/src/etcd.js'
+import { pause } from '../../kit/index.mjs'
 import fc from '../../unit/seeded-fast-check.js'
 
 const key = fc

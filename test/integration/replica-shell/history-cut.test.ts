@@ -5,10 +5,7 @@ import { cutHistory, type SnapshotSource } from '../../../packages/replica/src/s
 const clock = vi.hoisted(() => ({ ms: 0 }))
 vi.mock('@coppice/runtime', () => ({
   monotonicMs: () => clock.ms,
-  setTimeout(then: () => void, ms: number) {
-    clock.ms += ms
-    then()
-  },
+  sleep: async (ms: number) => void (clock.ms += ms),
 }))
 
 /** A replica whose snapshot covers the compaction only after a minute. */

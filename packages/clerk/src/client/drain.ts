@@ -1,6 +1,7 @@
 // The graceful end of a connection. Whatever would run forever is told to stop, and the connection stays open until the
 // application's running work has ended.
 import type { CoppiceError } from '@coppice/protocol'
+import { sleepOn } from '@coppice/protocol'
 import type { ClerkLike } from './api.js'
 import { refusedCall } from './calls/failures.js'
 
@@ -137,7 +138,7 @@ const LATE_LOOP_MS = 20
 /** @internal Resolves when a loop that has started during a drain should end. Throws CLOSED on a closed connection. */
 export async function endOfLateLoop(clerk: ClerkLike, what: string): Promise<void> {
   if (clerk.state === 'closed') throw refusedCall('CLOSED', `${what}: the connection was closed`)
-  await new Promise<void>((resolve) => clerk.clock.after(LATE_LOOP_MS, resolve))
+  await sleepOn(clerk.clock, LATE_LOOP_MS)
 }
 
 /**

@@ -1,5 +1,6 @@
 // A client process of a benchmark. The process connects, loads its share of the keys, and runs its share of the
 // workload when the parent starts it.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { closedLoop } from './closed-loop.js'
 import { Dataset } from './dataset.js'
@@ -78,7 +79,7 @@ async function reportProgress(recorder: Recorder): Promise<void> {
 }
 
 function untilTime(time: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, time - performance.now()))
+  return sleep(time - performance.now())
 }
 
 function send(message: FromClient): void {

@@ -1,5 +1,6 @@
 // The closed loop: a fixed number of callers, each of which starts its next operation as soon as the previous one
 // completes.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { perform, settled } from './perform.js'
 import type { Bench } from './perform.js'
 import type { Store } from './store.js'
@@ -25,7 +26,7 @@ async function caller(bench: Bench, store: Store): Promise<void> {
       startedAt = settled(bench, kind, place, startedAt, answer)
     } catch (error) {
       recorder.failed(error, now())
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+      await sleep(PAUSE_MS)
       startedAt = now()
     }
   }

@@ -1,6 +1,7 @@
 // Tracks all processes that a command has started, as far as the operating system allows. A lock is released only when
 // none of them is running.
 import { execFileSync } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { allProcesses, hasInEnvironment, type ProcessLine } from '@coppice/server/internal/process'
 
 /** Identifies the processes of a command. It is plain data, so that it can be sent to the guard process. */
@@ -97,7 +98,7 @@ export class ProcessTree {
       const running = this.running()
       if (running.length === 0) return
       onWait(running)
-      await new Promise((resolve) => setTimeout(resolve, waitMs))
+      await sleep(waitMs)
     }
   }
 }

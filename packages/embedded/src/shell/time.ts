@@ -1,7 +1,7 @@
 // Skips time in an embedded cluster. The servers' own timers keep real time, so no lease ends and no failover follows.
 // Only the log's time, the servers' wall clock and the clocks by which clients judge their locks and caches move.
 import { CoppiceError, Deadline, type Clock, type Index, type Millis, type NodeId } from '@coppice/protocol'
-import { nextTurn, setTimeout, systemClock, wallMs } from '@coppice/runtime'
+import { nextTurn, sleep, systemClock, wallMs } from '@coppice/runtime'
 import type { Server } from './server.js'
 
 /** A commit in memory takes a few turns of the event loop. A longer wait polls with a timer. */
@@ -86,7 +86,7 @@ async function idleTimesAt(
 ) {
   const deadline = new Deadline(systemClock, timeoutMs)
   for (let turn = 0; !deadline.hasPassed; turn++) {
-    await (turn < QUICK_TURNS ? nextTurn() : new Promise<void>((resolve) => setTimeout(resolve, 1)))
+    await (turn < QUICK_TURNS ? nextTurn() : sleep(1))
     check()
     const times = groups.flatMap((replicas, i) => {
       for (const { id, running } of replicas) {

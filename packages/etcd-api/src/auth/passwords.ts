@@ -3,9 +3,10 @@
 // neither passwords nor tokens.
 import { createHmac, randomBytes, scrypt } from 'node:crypto'
 import type { PasswordHash } from '@coppice/protocol'
-import { loginToken, monotonicMs, tokenHash } from '@coppice/runtime'
+import { setNewest } from '@coppice/protocol'
+import { loginToken, monotonicMs, sleep, tokenHash } from '@coppice/runtime'
 import { CANCELED, invalidArgument, tooManyRequests } from '../errors.js'
-import { pause, type Cancelable } from '../store/store.js'
+import { type Cancelable } from '../store/store.js'
 
 /** The cost of `scrypt-14-8-1`. It takes 16 MiB. */
 const SCRYPT_COST = { N: 2 ** 14, r: 8, p: 1 }
@@ -84,9 +85,9 @@ export class Passwords {
     const derive = async (): Promise<string> => {
       const token = await deriveToken(user, password, salt)
       const isRight = tokenHash(token) === hash
-      remember(isRight ? this.#right : this.#wrong, key, token)
+      setNewest(isRight ? this.#right : this.#wrong, key, token, MAX_REMEMBERED)
       if (isRight) this.#failing.delete(own)
-      else remember(this.#failing, own, true)
+      else setNewest(this.#failing, own, true, MAX_REMEMBERED)
       return token
     }
     // The hash is computed even if the caller has left by then. Otherwise the lack of a quick answer would refute a guess
@@ -108,7 +109,7 @@ export class Passwords {
         startedAt = monotonicMs()
         return hash()
       })
-      await pause(Math.max(0, monotonicMs() - startedAt))
+      await sleep(Math.max(0, monotonicMs() - startedAt))
       return token
     })
   }
@@ -137,9 +138,4 @@ class Queues {
     queue.last = result.then(leave, leave)
     return result
   }
-}
-
-function remember<T>(map: Map<string, T>, key: string, value: T): void {
-  if (map.size >= MAX_REMEMBERED) map.delete(map.keys().next().value!)
-  map.set(key, value)
 }

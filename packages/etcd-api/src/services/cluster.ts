@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { askLiveness, whyNoReads } from '@coppice/monitoring/internal/helpers'
 import { EMPTY_BYTES, usableBytesOf } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
+import { sleep } from '@coppice/runtime'
 import { decodeEtcdReply, readStoreStatus } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { Code, EtcdError, noLeader, noToken, permissionDenied } from '../errors.js'
@@ -11,7 +12,7 @@ import { alarmOf } from '../probes.js'
 import * as pb from '../schema/cluster.js'
 import { Empty, HeaderOnly } from '../schema/kv.js'
 import type { Encodable } from '../schema/message.js'
-import { pause, type Store } from '../store/store.js'
+import { type Store } from '../store/store.js'
 import { STATUS_QUERY } from '../store/tokens.js'
 import { dbSizeOf } from './db-size.js'
 import { authenticate } from './admission.js'
@@ -105,7 +106,7 @@ export const clusterMethods: readonly Method[] = [
     request: Empty,
     response: pb.HealthResponse,
     stream: async (call, _requests, send) => {
-      for (let sent = 0; !call.signal.aborted; await pause(HEALTH_POLL_MS)) {
+      for (let sent = 0; !call.signal.aborted; await sleep(HEALTH_POLL_MS)) {
         const status = await healthOf(call)
         if (status !== sent) await send({ status })
         sent = status

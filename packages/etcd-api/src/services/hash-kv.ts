@@ -1,13 +1,13 @@
 // Hash and HashKV: a checksum of the keys that this replica holds at a revision. Replicas that agree return the
 // same value. It is not comparable with the hash of an etcd server.
 import { crc32 } from 'node:zlib'
-import { monotonicMs } from '@coppice/runtime'
+import { monotonicMs, sleep } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, plainRange } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, Revision } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { CANCELED, Code, CompactedRevision, EtcdError, permissionDenied } from '../errors.js'
 import { readPages } from '../store/pages.js'
-import { checked, pause, type Store } from '../store/store.js'
+import { checked, type Store } from '../store/store.js'
 import type { Call } from './method.js'
 
 /**
@@ -44,6 +44,6 @@ async function readLocally(call: Call, request: EtcdRequest, mayLag: boolean): P
     const reply = decodeEtcdReply(answer)
     const lags = mayLag && reply.status === EtcdStatus.FUTURE_REVISION && monotonicMs() < deadline
     if (!lags && reply.status !== EtcdStatus.INDEXING) return checked(reply)
-    await pause(CATCH_UP_POLL_MS)
+    await sleep(CATCH_UP_POLL_MS)
   }
 }

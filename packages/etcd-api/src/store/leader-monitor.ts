@@ -3,9 +3,8 @@
 import { connectClerk } from '@coppice/clerk'
 import { whenAborted, CoppiceError } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
-import { clearTimeout, monotonicMs, setTimeout } from '@coppice/runtime'
+import { clearTimeout, monotonicMs, setTimeout, sleep } from '@coppice/runtime'
 import { noLeader } from '../errors.js'
-import { pause } from './store.js'
 import { STATUS_QUERY } from './tokens.js'
 
 /** A successful read vouches for the group for this long, in ms. Streams are checked at the same interval. */
@@ -66,7 +65,7 @@ export class LeaderMonitor {
       // A read would keep an idle cluster awake. The config leader's heartbeat is enough to keep a stream open.
       const isWell = !this.#access.isCutOff() && this.#access.isMemberInContact()
       if (!isWell && (await this.isLost())) for (const end of this.#streams) end()
-      await pause(CONFIRMED_MS)
+      await sleep(CONFIRMED_MS)
     }
     this.#isWatching = false
   }
@@ -102,7 +101,7 @@ export class LeaderMonitor {
     while (this.#askedAt === askedAt && !this.#closing.signal.aborted) {
       if ((await this.#access.whyNotReady().catch(String)) === undefined) return this.#confirm()
       if (!this.#isAskingGroup) void this.#askGroup()
-      await pause(RETRY_MS)
+      await sleep(RETRY_MS)
     }
   }
 

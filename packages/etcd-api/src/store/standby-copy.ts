@@ -3,10 +3,10 @@
 import type { ClerkLike, ReadAnswer, WatchFilter, WatchHandle, WatchHandler } from '@coppice/clerk/core'
 import { CoppiceError, MAX_CURRENT_LAG_MS, type ReplicaStats } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
-import { monotonicMs } from '@coppice/runtime'
+import { monotonicMs, sleep } from '@coppice/runtime'
 import { decodeEtcdReply, EtcdStatus, type Revision } from '@coppice/vkv/etcd'
 import type { LeaderMonitor } from './leader-monitor.js'
-import { pause, type Reader } from './store.js'
+import { type Reader } from './store.js'
 
 /**
  * A read waits this long for the copy to reach what the endpoint has returned, in ms. Forwarding it at once would return
@@ -93,7 +93,7 @@ export class StandbyCopy {
   /** Whether the copy becomes newer than this answer before the deadline. */
   async #advancesBeyond({ minIndex, ageMs }: ReadAnswer, deadline: number): Promise<boolean> {
     while (monotonicMs() < deadline) {
-      await pause(POLL_MS)
+      await sleep(POLL_MS)
       const stats = this.#statsIfCurrent(POLL_MS)
       if (stats === undefined) return false
       if (stats.commitIndex > minIndex || (stats.standbyLagMs ?? 0) < ageMs) return true
@@ -109,7 +109,7 @@ export class StandbyCopy {
     for (;;) {
       const outcome = await Promise.race([answered, this.#isOutOfReach()])
       if (outcome === true) break
-      const answer = outcome || (await Promise.race([answered, pause(CHECK_MS)]))
+      const answer = outcome || (await Promise.race([answered, sleep(CHECK_MS)]))
       if (answer !== undefined) return answer
     }
     abandon.abort()
@@ -138,7 +138,7 @@ export class StandbyCopy {
     while (this.#watches.size > 0) {
       const isStale = this.#statsIfCurrent() !== undefined || (await this.#isOutOfReach())
       for (const watch of this.#watches) watch.setStale!(isStale)
-      await pause(CHECK_MS)
+      await sleep(CHECK_MS)
     }
     this.#isPlacing = false
   }

@@ -1,8 +1,8 @@
 // One caller's access to the group's state machine. Requests go through a clerk that carries the caller's token, so the
 // replicas apply the same access rules as for a native client.
 import { directOf, type ClerkLike, type DirectCalls } from '@coppice/clerk/core'
-import { CoppiceError, within, type Index } from '@coppice/protocol'
-import { monotonicMs, setTimeout } from '@coppice/runtime'
+import { CoppiceError, backoffMs, within, type Index } from '@coppice/protocol'
+import { monotonicMs, sleep } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_ENABLE, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
 import { watchMemory } from '@coppice/runtime/internal/helpers'
 import { EventHub, FeedMemory, QUERY_ETCD_EVENTS, readEventsPage, type KeyRange } from '@coppice/vkv/etcd'
@@ -192,7 +192,7 @@ export class Store {
       const { status, revision, body } = decodeEtcdReply(bytes)
       const reply = { status, revision, body, nextIndex: minIndex }
       if (status !== EtcdStatus.INDEXING) return checked(reply, tolerated)
-      if (body.at < body.end) await pause(body.u8())
+      if (body.at < body.end) await sleep(body.u8())
     }
   }
 
@@ -218,7 +218,7 @@ export class Store {
     const submit = (): Promise<Uint8Array> =>
       isScan ? this.#submitScan(operation, caller) : this.clerk.submit(operation, options)
     let deadline: number | undefined
-    for (let pauseMs = FIRST_BLOCKED_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BLOCKED_PAUSE_MS)) {
+    for (let attempt = 0; ; attempt++) {
       if (caller?.isCanceled === true) throw CANCELED
       const bytes = await submit().catch((error: unknown) => {
         if (!needsNewSession(error)) throw error
@@ -228,7 +228,7 @@ export class Store {
       if (reply.status !== EtcdStatus.BLOCKED) return checked(reply, tolerated)
       deadline ??= monotonicMs() + this.clerk.timeoutMs
       if (monotonicMs() > deadline) throw timedOut('client caches still hold leases on a key, so nothing was written')
-      await pause(pauseMs)
+      await sleep(backoffMs(attempt, FIRST_BLOCKED_PAUSE_MS, MAX_BLOCKED_PAUSE_MS))
     }
   }
 
@@ -261,10 +261,6 @@ export class Store {
  */
 export function needsNewSession(error: unknown): boolean {
   return error instanceof CoppiceError && error.code === 'SESSION_EXPIRED' && error.outcome === 'not-applied'
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
 export function checked<Reply extends EtcdReply>(reply: Reply, tolerated?: number): Reply {

@@ -1,12 +1,11 @@
 // Verifies access tokens, before the gateway spends memory or a connection on their requests. The gateway's own replica
 // decides. A spare asks the members over the links that it already has.
 import type { GroupAccess } from '@coppice/replica/server'
-import { monotonicMs } from '@coppice/runtime'
+import { monotonicMs, sleep } from '@coppice/runtime'
 import { encodeEtcdRequest, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { invalidToken, SERVER_STOPPED, timedOut } from '../errors.js'
 import { askReplica } from './ask-replica.js'
-import { pause } from './store.js'
 
 /** A check waits this long for a working group, like any other call. */
 const TIMEOUT_MS = 10_000
@@ -39,7 +38,7 @@ export class Tokens {
     const access = this.#access
     // Every valid token may ask for the configuration. A replica that cannot check the token answers with null.
     const request = { kind: 'getConfig', requestId: 1, group: access.group } as const
-    for (const deadline = monotonicMs() + TIMEOUT_MS; monotonicMs() < deadline; await pause(RETRY_MS)) {
+    for (const deadline = monotonicMs() + TIMEOUT_MS; monotonicMs() < deadline; await sleep(RETRY_MS)) {
       if (this.#isStopped) throw SERVER_STOPPED
       const answer = await askReplica(access, callerOf(access, token), request)
       if (answer?.kind === 'denied') throw invalidToken(answer.message)

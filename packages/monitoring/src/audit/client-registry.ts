@@ -3,6 +3,7 @@
 // request.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setNewest } from '@coppice/protocol'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import { replaceFile } from '@coppice/runtime/internal/files'
 import { keyOfActor, type Actor } from './audit-entry.js'
@@ -70,9 +71,9 @@ export class ClientRegistry {
   visit(client: Client): void {
     const { group, actor } = client
     const lastSeenMs = wallMs()
-    remember(this.#past, keyOf(client), { ...client, isConnected: false, lastSeenMs })
+    setNewest(this.#past, keyOf(client), { ...client, isConnected: false, lastSeenMs }, MAX_REMEMBERED)
     if (actor.fingerprint === undefined) return
-    remember(this.#loadedUses, `${group} ${actor.fingerprint}`, lastSeenMs)
+    setNewest(this.#loadedUses, `${group} ${actor.fingerprint}`, lastSeenMs, MAX_REMEMBERED)
     if (monotonicMs() >= this.#saveAt) this.save()
   }
 
@@ -126,10 +127,4 @@ export class ClientRegistry {
 
 function keyOf({ group, actor }: Client): string {
   return `${group} ${keyOfActor(actor)}`
-}
-
-function remember<T>(map: Map<string, T>, key: string, value: T): void {
-  map.delete(key)
-  map.set(key, value)
-  if (map.size > MAX_REMEMBERED) map.delete(map.keys().next().value!)
 }

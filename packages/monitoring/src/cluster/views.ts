@@ -1,5 +1,6 @@
 // Caches one view per group, which all viewers of that group share.
 import type { GroupName } from '@coppice/protocol'
+import { setNewest } from '@coppice/protocol'
 import type { ObservedServer } from '@coppice/runtime/server'
 import { ClusterView } from './cluster-view.js'
 import type { Memory } from './summary.js'
@@ -21,8 +22,7 @@ export class Views {
     const found = this.#views.get(group)
     if (found !== undefined) return found
     const view = new ClusterView(this.#server, this.#memory, group)
-    this.#views.set(group, view)
-    if (this.#views.size > MAX_ENTRIES) this.#views.delete(this.#views.keys().next().value!)
+    setNewest(this.#views, group, view, MAX_ENTRIES)
     return view
   }
 }

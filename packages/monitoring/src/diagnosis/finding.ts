@@ -28,7 +28,7 @@ export function describeFinding({ cause, effect, next }: Pick<Finding, 'cause' |
   return more.length === 0 ? only : `${[only, ...more].join('. ')}.`
 }
 
-/** Joins names as in a sentence: "a, b and c". */
+/** Joins names as in a sentence: "a, b and c". `Intl.ListFormat` would cost a server 6 MiB of memory. */
 export function listOf(ids: readonly string[]): string {
   return ids.length < 2 ? ids.join('') : `${ids.slice(0, -1).join(', ')} and ${ids.at(-1)}`
 }

@@ -1,6 +1,7 @@
 // Records the start times of epochs from a server's events. This is needed because the config service stores only the
 // order of epochs.
 import type { GroupName } from '@coppice/protocol'
+import { setNewest } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
 import type { LogFields, Logger } from '@coppice/runtime/server'
 
@@ -35,7 +36,6 @@ export class EpochTimes {
     const key = `${String(group)} ${String(epoch)}`
     // Keep the first time that was recorded for an epoch, because a restarted server logs its current epoch again.
     if (typeof epoch !== 'number' || this.#begun.has(key)) return
-    this.#begun.set(key, [epoch, wallMs()])
-    if (this.#begun.size > MAX_ENTRIES) this.#begun.delete(this.#begun.keys().next().value!)
+    setNewest(this.#begun, key, [epoch, wallMs()], MAX_ENTRIES)
   }
 }

@@ -2,7 +2,7 @@
 import { statfsSync } from 'node:fs'
 import { constants } from 'node:os'
 import { dirname } from 'node:path'
-import { setTimeout } from '../process/time/timers.js'
+import { sleep } from '../process/time/sleep.js'
 
 const RETRY_MS = 500
 
@@ -65,7 +65,7 @@ export class SpaceWait {
         return await this.attempt(path, write, makeRoom)
       } catch (error) {
         if (noSpaceCodeOf(error) === undefined || this.#warn === undefined) throw error
-        await new Promise<void>((resolve) => setTimeout(resolve, RETRY_MS))
+        await sleep(RETRY_MS)
       }
     }
   }

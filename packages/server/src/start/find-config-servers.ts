@@ -1,5 +1,6 @@
 // Finds the ids of config servers that are given only by address. Each config server that responds reports its own id
 // and the other config servers. Some of the given addresses may belong to config servers that have since been replaced.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { secureDial, type Credentials } from '@coppice/runtime'
 import { hasStore } from '@coppice/runtime/server'
@@ -67,7 +68,7 @@ export async function findConfigServers(
         const silent = addresses.filter((_, i) => answers[i]!.status === 'rejected')
         serverNote(`no config server answers at ${silent.join(', ')}; waiting for up to ${FIND_TIMEOUT_MS / 1_000} s`)
       }
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+      await sleep(PAUSE_MS)
     }
   } finally {
     admin.close()

@@ -1,7 +1,7 @@
 // Answers the queries of the dashboard's key browser from this replica's own state, without a client.
 import type { KeyAnswers } from '@coppice/monitoring'
-import { setTimeout } from '@coppice/runtime'
 import type { ReadAs } from '@coppice/replica/server'
+import { sleep } from '@coppice/runtime'
 import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
 import { childPages, type KeyPage } from '../client/kv/reads/children.js'
 import type { KeyVersion } from '../client/kv/reads/past.js'
@@ -130,7 +130,7 @@ async function* versionsOf(read: Read, key: Uint8Array): AsyncGenerator<KeyVersi
   for (let before = 0; ;) {
     const status = decodePastStatus(await read(encodePastOfKey(QUERY_VERSIONS, key, before)))
     if (status.kind === 'looking') {
-      await new Promise<void>((resolve) => setTimeout(resolve, status.pauseMs ?? 0))
+      await sleep(status.pauseMs ?? 0)
       continue
     }
     // The older versions have been compacted.

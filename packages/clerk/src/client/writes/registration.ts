@@ -1,6 +1,6 @@
 // The registration of a client session (PROTOCOL 6). The clerk sends a nonce and receives a clerkId. A retry with the
 // same nonce gets the same clerkId.
-import { NONCE_BYTES } from '@coppice/protocol'
+import { NONCE_BYTES, sameBytes } from '@coppice/protocol'
 import type { ClerkId, Random, RegisteredMessage } from '@coppice/protocol'
 import type { ReplicaLink } from '../routing/members.js'
 
@@ -79,10 +79,4 @@ function newNonce(random: Random): Uint8Array {
   const nonce = new Uint8Array(NONCE_BYTES)
   for (let i = 0; i < NONCE_BYTES; i++) nonce[i] = Math.floor(random() * 256)
   return nonce
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
-  return true
 }

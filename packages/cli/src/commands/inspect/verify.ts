@@ -1,5 +1,6 @@
 // coppice verify: checks that all members have the same state hash at one index, which the primary chooses. Each member
 // then reads all bytes of its store, and repairs what it can. The group keeps serving.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { configurationOf, type ConfigState, type ScrubReport } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
@@ -108,7 +109,7 @@ export async function scrubStore(admin: AdminClient, id: string, address: string
   while (report !== undefined && report.state !== 'done') {
     if (performance.now() > progressedAt + timeoutMs)
       throw new ExitError(EXIT.error, `${id} is still ${report.state} its files: raise --timeout`)
-    await pause()
+    await sleep(PAUSE_MS)
     const { since, progress } = report
     report = await admin
       .scrub(address, since)
@@ -132,7 +133,7 @@ export async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): 
       .catch(naming(primary, 'could not be checked'))
     const members = begun === 'notPrimary' ? undefined : await hashesAt(admin, state, index, until)
     if (members !== undefined) return members
-    await pause()
+    await sleep(PAUSE_MS)
   }
   throw new ExitError(
     EXIT.error,
@@ -158,7 +159,7 @@ async function hashesAt(
       if (answer.state !== 'running') return undefined
       if (performance.now() > until)
         throw new ExitError(EXIT.error, `${id} is still computing its hash: raise --timeout`)
-      await pause()
+      await sleep(PAUSE_MS)
     }
   }
   return members
@@ -166,8 +167,4 @@ async function hashesAt(
 
 function addressOf(state: ConfigState, id: string): string {
   return state.servers.find((server) => server.id === id)!.address
-}
-
-async function pause(): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
 }

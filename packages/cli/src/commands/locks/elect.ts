@@ -1,5 +1,6 @@
 // coppice elect runs a command as the leader of an election, and coppice leader prints the current leader.
 import { hostname } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
@@ -95,7 +96,7 @@ async function campaign(
       throw new ExitError(EXIT.conditionNotMet, `the leadership of ${name} was lost; the command was killed`)
     }
     noteAside(`campaigning for ${name} again`)
-    await new Promise((resolve) => setTimeout(resolve, AGAIN_MS))
+    await sleep(AGAIN_MS)
   }
 }
 

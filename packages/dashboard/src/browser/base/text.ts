@@ -10,6 +10,8 @@ const day = new Intl.DateTimeFormat([], {
   minute: '2-digit',
   hourCycle: 'h23',
 })
+// British English puts no comma before "and".
+const list = new Intl.ListFormat('en-GB')
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
 
 export const count = (n: number): string => whole.format(n)
@@ -38,6 +40,4 @@ export function timeOfDay(atMs: number, withSeconds: boolean): string {
   return (withSeconds ? clock : minutes).format(atMs)
 }
 
-export function names(ids: readonly string[]): string {
-  return ids.length < 2 ? ids.join('') : `${ids.slice(0, -1).join(', ')} and ${ids.at(-1)}`
-}
+export const names = (ids: readonly string[]): string => list.format(ids)

@@ -10,9 +10,3 @@ export const asBuffer = (bytes: Uint8Array): Uint8Array =>
 /** Copies into new memory. `Buffer.prototype.slice` would return a view of the same memory. */
 export const copyBytes = (bytes: Uint8Array): Uint8Array =>
   isBuffer(bytes) ? asBuffer(new Uint8Array(bytes)) : new Uint8Array(bytes)
-
-export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
-  return true
-}

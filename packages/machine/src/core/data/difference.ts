@@ -1,4 +1,5 @@
 // Finds the first difference between two values.
+import { sameBytes } from '@coppice/protocol'
 import { isDate } from './dates.js'
 import { describe, isAtom } from './data.js'
 
@@ -21,10 +22,7 @@ export function differenceIn(one: unknown, two: unknown, path: readonly unknown[
   if (Object.is(one, two)) return undefined
   if (typeof one !== 'object' || typeof two !== 'object' || one === null || two === null) return here
   if (isDate(one)) return isDate(two) && Object.is(one.getTime(), two.getTime()) ? undefined : here
-  if (one instanceof Uint8Array)
-    return two instanceof Uint8Array && one.length === two.length && one.every((byte, i) => byte === two[i])
-      ? undefined
-      : here
+  if (one instanceof Uint8Array) return two instanceof Uint8Array && sameBytes(one, two) ? undefined : here
   const [parts, others] = [partsOf(one), partsOf(two)]
   if (parts === undefined || others === undefined || parts.kind !== others.kind) return here
   const rest = others.all[Symbol.iterator]()

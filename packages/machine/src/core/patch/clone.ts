@@ -1,5 +1,6 @@
 // Deep copies of stored values: the primary recognizes them, and the other replicas make them.
-import { copyBytes, equalBytes, isBuffer } from '../data/bytes.js'
+import { sameBytes } from '@coppice/protocol'
+import { copyBytes, isBuffer } from '../data/bytes.js'
 import { isObject } from '../data/data.js'
 import { isDate } from '../data/dates.js'
 import { TAG } from '../data/encode.js'
@@ -16,7 +17,7 @@ export function isCloneOf(value: unknown, base: unknown, isNew: (value: object) 
   if (value === base || containerTagOf(value) !== containerTagOf(base) || !isNew(value)) return false
   if (isDate(value)) return isDate(base) && Object.is(value.getTime(), base.getTime())
   if (value instanceof Uint8Array)
-    return base instanceof Uint8Array && isBuffer(value) === isBuffer(base) && equalBytes(value, base)
+    return base instanceof Uint8Array && isBuffer(value) === isBuffer(base) && sameBytes(value, base)
   if (Array.isArray(value)) {
     const [elements, old] = [elementsOf(value), elementsOf(base as unknown[])]
     const differs = (each: unknown, i: number): boolean => i in elements !== i in old || !isCloneOf(each, old[i], isNew)

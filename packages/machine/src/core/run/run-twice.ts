@@ -1,7 +1,6 @@
 // Runs a command twice on the same state and compares the outcomes. A command that depends on anything but its state,
 // input and context makes a simulation unrepeatable, and makes replicas diverge before log format 7.
-import { EMPTY_BYTES, Reader, type BytesPort } from '@coppice/protocol'
-import { equalBytes } from '../data/bytes.js'
+import { EMPTY_BYTES, Reader, sameBytes, type BytesPort } from '@coppice/protocol'
 import { copyOf } from '../data/copy.js'
 import { pathOf } from '../data/data.js'
 import { decodeData } from '../data/decode.js'
@@ -50,8 +49,8 @@ export function runTwice(
 }
 
 const isSameOutcome = (one: Outcome, two: Outcome): boolean =>
-  equalBytes(one.reply, two.reply) &&
-  equalBytes(one.patch ?? EMPTY_BYTES, two.patch ?? EMPTY_BYTES) &&
+  sameBytes(one.reply, two.reply) &&
+  sameBytes(one.patch ?? EMPTY_BYTES, two.patch ?? EMPTY_BYTES) &&
   differenceIn(one.published, two.published, []) === undefined
 
 function differenceBetween(one: Run, two: Run, port: BytesPort): (Difference & { place: string }) | undefined {

@@ -1,5 +1,6 @@
 // Runs commands, queries and upgrade steps under time and memory limits, and commits their changes.
 import type { Millis } from '@coppice/protocol'
+import { setNewest } from '@coppice/protocol'
 import { NotedAborts, withStackReserve } from '../replay/aborts.js'
 import { NEWEST_RULES } from '../replay/log-rules.js'
 import type { MachinePorts, Overrun, Watchdog } from '../ports.js'
@@ -176,8 +177,7 @@ const growsState = ({ name, addsData }: Task, { commit, reply }: Outcome): boole
 
 function remember({ overruns, now }: Watchdog, task: Task, overrun: Overrun): void {
   const expiresAt = task.index === undefined ? now() + QUERY_MEMORY_FACTOR * task.limitMs : Infinity
-  overruns.set(task.retryKey(), { overrun, expiresAt })
-  if (overruns.size > MAX_REMEMBERED_OVERRUNS) overruns.delete(overruns.keys().next().value!)
+  setNewest(overruns, task.retryKey(), { overrun, expiresAt }, MAX_REMEMBERED_OVERRUNS)
 }
 
 function recall({ overruns, now }: Watchdog, task: Task): Overrun | undefined {

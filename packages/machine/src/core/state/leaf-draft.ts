@@ -1,6 +1,7 @@
 // Drafts of dates and byte arrays. The command gets a real copy instead of a proxy. When the command ends, the copy is
 // compared with the original to detect writes.
-import { copyBytes, equalBytes } from '../data/bytes.js'
+import { sameBytes } from '@coppice/protocol'
+import { copyBytes } from '../data/bytes.js'
 import { dateOf, isDate } from '../data/dates.js'
 import { Draft, type DraftOwner, type Settlement } from './draft.js'
 
@@ -16,7 +17,7 @@ export class LeafDraft extends Draft<Date | Uint8Array> {
     const { base, view } = this
     const isSame = isDate(base)
       ? Object.is(base.getTime(), (view as Date).getTime())
-      : equalBytes(base, view as Uint8Array)
+      : sameBytes(base, view as Uint8Array)
     if (!isSame || (isDate(base) && Object.keys(view).length > 0)) this.willWrite(undefined)
   }
 

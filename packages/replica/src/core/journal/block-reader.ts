@@ -1,6 +1,6 @@
 // Reads blocks of a journal from the disk in their original form, with the large values that they name (PROTOCOL 7 V1).
 // The callers verify the blocks.
-import { CHUNK_BYTES, type Millis } from '@coppice/protocol'
+import { CHUNK_BYTES, setNewest, type Millis } from '@coppice/protocol'
 import { HISTORY, JOURNAL } from '../tuning.js'
 import type { Position } from './record.js'
 import type { JournalDone, JournalRequest } from './requests.js'
@@ -99,8 +99,8 @@ export class BlockReader {
     const answer: OnRead = ({ bytes, error }) => {
       this.#begun.delete(first)
       if (bytes === undefined || error !== undefined) return then({ error })
-      if (blocks.length === 1 && first.length > CHUNK_BYTES && end < first.length) this.#begun.set(first, bytes)
-      if (this.#begun.size > HISTORY.maxFetches) this.#begun.delete(this.#begun.keys().next().value!)
+      if (blocks.length === 1 && first.length > CHUNK_BYTES && end < first.length)
+        setNewest(this.#begun, first, bytes, HISTORY.maxFetches)
       then({ bytes: bytes.subarray(end - length, end) })
     }
     const bytes = blocks.length === 1 ? this.#begun.get(first) : undefined

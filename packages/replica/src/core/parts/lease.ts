@@ -1,7 +1,7 @@
 // The holder's side of a lease (PROTOCOL 3, L1, L3). A lease is kept in memory only, and is dropped whenever the
 // replica cannot trust its clock. A replica renews its lease only while it uses it, because the failover after a
 // member's death must wait for that member's lease to expire.
-import { CURRENT_MS, holderLeaseMs, LeaseDeadline, Recent } from '@coppice/protocol'
+import { CURRENT_MS, holderLeaseMs, LeaseDeadline, Recent, setNewest } from '@coppice/protocol'
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { Services } from '../services/services.js'
 import { READS, REPORTS } from '../tuning.js'
@@ -46,8 +46,7 @@ export class Lease {
    */
   ask(leaseMs?: Millis): string {
     const nonce = `${this.#incarnation}.${++this.#nonces}`
-    if (this.#asked.size >= READS.maxLeaseRequests) this.#asked.delete(this.#asked.keys().next().value!)
-    this.#asked.set(nonce, { sentAt: this.#s.step.now + this.#doubtMs, leaseMs })
+    setNewest(this.#asked, nonce, { sentAt: this.#s.step.now + this.#doubtMs, leaseMs }, READS.maxLeaseRequests)
     return nonce
   }
 

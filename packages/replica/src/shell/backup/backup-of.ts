@@ -1,7 +1,7 @@
 // Takes a backup of a running replica. It first waits until all entries that the replica had at the time of the request
 // are committed. Every member has every acknowledged write, so the backup holds all writes that were acknowledged
 // before the request. The backup of a standby is dated at the time up to which it has them.
-import { monotonicMs, setTimeout, wallMs } from '@coppice/runtime'
+import { monotonicMs, sleep, wallMs } from '@coppice/runtime'
 import type { ReplicaEnd } from '../../core/node/replica-node.js'
 import type { ReplicaStorage } from '../store/storage.js'
 import { cutHistory, type BackupHistory, type SnapshotSource } from './history-cut.js'
@@ -38,7 +38,7 @@ export async function backupOf(
   const wanted = end().nextIndex
   const isCommitted = (): boolean => Math.min(end().commitIndex, end().durableIndex) >= wanted
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
-  while (!isCommitted() && monotonicMs() < until) await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
+  while (!isCommitted() && monotonicMs() < until) await sleep(POLL_MS)
 
   const source = { ...replica, end, snapshotIndex, isInMemory: store.journal === undefined }
   const { from, postponed, hasOldValues } = await cutHistory(source, history)

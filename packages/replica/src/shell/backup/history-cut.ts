@@ -1,7 +1,7 @@
 // Prepares a backup that leaves out the older key history. The log has every value that was written since the snapshot,
 // so the snapshot must be newer than the history that is left out.
 import { GENESIS_NEXT, type Index } from '@coppice/protocol'
-import { monotonicMs, setTimeout } from '@coppice/runtime'
+import { monotonicMs, sleep } from '@coppice/runtime'
 import type { SnapshotHeader } from '../../core/stored.js'
 import type { ReplicaEnd } from '../../core/node/replica-node.js'
 
@@ -63,7 +63,7 @@ async function cutAt(source: SnapshotSource, from: Index): Promise<Cut | undefin
       awaited = nextIndex
     }
     if (monotonicMs() >= giveUpAt) return undefined
-    await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
+    await sleep(POLL_MS)
   }
   return { from }
 }

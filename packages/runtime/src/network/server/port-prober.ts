@@ -1,8 +1,8 @@
 // Detects that a server's process has exited: its links are closed, and an address that accepted connections before now
 // refuses them. A refusal at an address that was never reachable from this host proves nothing.
 import type { NodeId, ServerStore } from '@coppice/protocol'
+import { sleep } from '../../process/time/sleep.js'
 import type { PortState } from '../websocket/probe-port.js'
-import { setTimeout } from '../../process/time/timers.js'
 
 /**
  * The delays between probes of a server's port, in ms. Several probes are needed because an exiting process closes its
@@ -39,7 +39,7 @@ export class PortProber {
     const address = this.#openAt.get(id)
     if (address === undefined) return
     for (const ms of AGAIN_AFTER_MS) {
-      if (ms > 0) await new Promise<void>((resolve) => void setTimeout(resolve, ms).unref())
+      if (ms > 0) await sleep(ms, { ref: false })
       if (this.#isLinked(id)) return
       if ((await this.#probe(address)) !== 'refused') continue
       if (!this.#isLinked(id)) this.#onGone({ id, storeId })

@@ -3,9 +3,10 @@
 import { createSocket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
 import { isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { sleep } from '../../process/time/sleep.js'
 import { addressesOf } from '../dns/lookup.js'
 import { StartupError } from '../../process/startup-error.js'
-import { monotonicMs, setTimeout } from '../../process/time/timers.js'
+import { monotonicMs } from '../../process/time/timers.js'
 
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 500
@@ -35,7 +36,7 @@ export async function reachableAddress(bound: string, others: readonly string[])
     }
     // A host that has just booted may not have its network yet.
     if (monotonicMs() > deadline) throw unknown(bound, `there is no route to ${others.join(', ')}`)
-    await new Promise<void>((resolve) => setTimeout(resolve, PAUSE_MS))
+    await sleep(PAUSE_MS)
   }
 }
 

@@ -1,7 +1,7 @@
 // Takes backups at regular intervals and removes the expired ones. The interval is measured by the monotonic clock.
 // The wall clock is used only at the start, so that a restart does not cause an additional backup.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MAX_TIMER_MS, type ClusterId } from '@coppice/protocol'
+import { MAX_TIMER_MS, backoffMs, type ClusterId } from '@coppice/protocol'
 import { makeDirectory } from '@coppice/runtime'
 import { EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
 import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from '../storage/backup-file.js'
@@ -52,7 +52,7 @@ export class Schedule {
   /** Takes a backup whenever one is due, until `signal` is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { everyMs, onFailure } = this.#options
-    let retryMs = FIRST_RETRY_MS
+    let failures = 0
     await this.#resume().catch(onFailure)
     while (!signal.aborted) {
       try {
@@ -62,12 +62,12 @@ export class Schedule {
           continue
         }
         await this.backUp()
-        retryMs = FIRST_RETRY_MS
+        failures = 0
       } catch (error) {
         if (signal.aborted) return
         onFailure(error)
-        this.#dueMs = Math.max(this.#dueMs, performance.now() + Math.min(everyMs, retryMs))
-        retryMs = Math.min(2 * retryMs, MAX_RETRY_MS)
+        const retryMs = backoffMs(failures++, FIRST_RETRY_MS, Math.min(everyMs, MAX_RETRY_MS))
+        this.#dueMs = Math.max(this.#dueMs, performance.now() + retryMs)
       }
     }
   }

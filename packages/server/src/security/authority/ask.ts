@@ -9,6 +9,7 @@ import {
   nameIn,
   secureConnect,
   setTimeout,
+  sleep,
   textOf,
   type Trust,
 } from '@coppice/runtime'
@@ -107,7 +108,7 @@ export async function askFirst<T>(
     )
     if (!mayPass || monotonicMs() >= deadline)
       throw new Error(failures.map(({ message }) => message).join('; ') || 'no config server is known')
-    await new Promise<void>((resolve) => void setTimeout(resolve, PAUSE_MS))
+    await sleep(PAUSE_MS)
   }
 }
 

@@ -1,9 +1,8 @@
 // A worker's exchange with the store during one session (PROTOCOL 9, rules Q5 to Q7). One request is in flight at a time.
 // It reports on the jobs that have ended, and claims as many as there is room for. A worker that waits gets an offer
 // through its watch, so an idle worker sends nothing.
-import { isPermanent, Reader, whenAborted, type Change, type Index } from '@coppice/protocol'
+import { isPermanent, Reader, sameBytes, whenAborted, type Change, type Index } from '@coppice/protocol'
 import type { WatchHandle } from '@coppice/clerk/core'
-import { sameBytes } from '../../core/table/compare-bytes.js'
 import { STREAM_QUEUES } from '../../core/wire/changes.js'
 import { jobName, topicOfWorker } from '../../core/wire/queues/job-names.js'
 import { encodeQueueQuery, QUERY_PAYLOAD } from '../../core/wire/queues/queue-queries.js'

@@ -2,7 +2,7 @@
 // fields are computed once, and stored. The codec verifies both by decoding what it would store, and infers nothing.
 import { readJson } from '@coppice/mergeable/internal/helpers'
 import type { TextPort } from '@coppice/protocol'
-import { sameBytes } from '../../core/table/compare-bytes.js'
+import { sameBytes } from '@coppice/protocol'
 import { jsonTextOf } from '../../core/native/json/json-text.js'
 import type { Codec, Comparing } from './codecs.js'
 import { noteDefaults } from './filled-defaults.js'

@@ -1,10 +1,9 @@
 // Applies the steps of a transaction that concern jobs (PROTOCOL 9, rules Q1 and Q3).
-import { readU53, type Index } from '@coppice/protocol'
+import { readU53, sameBytes, type Index } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import type { Jobs } from '../store/queues/jobs.js'
 import { DEAD } from '../store/queues/queue-rows.js'
-import { sameBytes } from '../table/compare-bytes.js'
 import { ascii } from '../wire/etcd/reserved-keys.js'
 import { readU16 } from '../wire/operation-parts.js'
 import {

@@ -25,7 +25,3 @@ export function beginsWith(b: Uint8Array, start: number, end: number, prefix: Ui
   const prefixEnd = start + prefix.length
   return prefixEnd <= end && compareBytes(b, start, prefixEnd, prefix, 0, prefix.length) === 0
 }
-
-export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && compareBytes(a, 0, a.length, b, 0, b.length) === 0
-}

@@ -2,7 +2,8 @@
 // state that their callers saw, and a new member must compute the same state as older members of its group. This layer
 // wraps the views of a Transaction, which provides atomicity. Do not correct or reword anything here: the error
 // messages are part of the replicated state.
-import { copyBytes, equalBytes } from '../../data/bytes.js'
+import { sameBytes } from '@coppice/protocol'
+import { copyBytes } from '../../data/bytes.js'
 import { copyOf } from '../../data/copy.js'
 import { illFormed, isObject, isWellFormed, notData, putOwn, StateError, type Data } from '../../data/data.js'
 import { dateOf, isDate } from '../../data/dates.js'
@@ -90,7 +91,7 @@ export class LegacyDraft {
     for (const { original, copy } of this.#leaves) {
       const isSame = isDate(original)
         ? Object.is(original.getTime(), (copy as Date).getTime())
-        : equalBytes(original, copy as Uint8Array)
+        : sameBytes(original, copy as Uint8Array)
       const kind = `an instance of ${copy.constructor.name}`
       if (!isSame) throw new StateError(`${kind} of the state was changed in place: put a new one there`)
     }

@@ -1,5 +1,5 @@
 // Names the large values of a journal block, so that other replicas can find their copies (PROTOCOL 7 V3).
-import { CHANGE_HEADER_BYTES, changeTopicEnd, DecodeError, readU53, type Index } from '@coppice/protocol'
+import { CHANGE_HEADER_BYTES, changeTopicEnd, DecodeError, readU53, sameBytes, type Index } from '@coppice/protocol'
 import { scanRecords, UNDO } from '../record.js'
 import type { Gap } from './packing.js'
 import type { NamedGap, NamedValue } from './ports.js'
@@ -31,7 +31,7 @@ export function placesOf(block: Uint8Array, wanted: Omit<NamedValue, 'address'>)
   const places: number[] = []
   try {
     forEachValueEnd(block, (end, key, version) => {
-      if (version === wanted.version && end >= wanted.length && isSameKey(key, wanted.key))
+      if (version === wanted.version && end >= wanted.length && sameBytes(key, wanted.key))
         places.push(end - wanted.length)
     })
   } catch (error) {
@@ -39,8 +39,4 @@ export function placesOf(block: Uint8Array, wanted: Omit<NamedValue, 'address'>)
     if (!(error instanceof DecodeError)) throw error
   }
   return places
-}
-
-export function isSameKey(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, i) => byte === b[i])
 }

@@ -1,8 +1,7 @@
 // The answers to scans that clients repeat, from which the next repetition copies the values that have not changed
 // (PROTOCOL 7 V3). They are apart from the cache, so no scan displaces the values of gets. An answer is kept only when its
 // scan comes again within a few others, so the pages of a long list are never kept.
-import { copyRange } from '@coppice/protocol'
-import { isSameKey } from './block-values.js'
+import { copyRange, sameBytes } from '@coppice/protocol'
 import type { NamedGap } from './ports.js'
 
 const MAX_SCANS = 16
@@ -70,6 +69,6 @@ export class RepeatedScans {
   }
 
   #placeOf(gaps: readonly NamedGap[]): number {
-    return this.#scans.findIndex(({ firstKey }) => isSameKey(firstKey, gaps[0]!.key))
+    return this.#scans.findIndex(({ firstKey }) => sameBytes(firstKey, gaps[0]!.key))
   }
 }

@@ -1,6 +1,7 @@
 // Sends the next epoch's configuration to the clerks that have just asked for one (PROTOCOL S3). It then arrives sooner
 // than they would ask again.
 import type { Configuration, ConnectionId, Millis } from '@coppice/protocol'
+import { setNewest } from '@coppice/protocol'
 import type { Questions } from '../access/questions.js'
 import type { Services } from '../../services/services.js'
 import { SEARCHES } from '../../tuning.js'
@@ -19,9 +20,7 @@ export class SearchingClerks {
   }
 
   onAsked(connection: ConnectionId): void {
-    this.#askedAt.delete(connection)
-    this.#askedAt.set(connection, this.#s.step.now)
-    if (this.#askedAt.size > SEARCHES.max) this.#askedAt.delete(this.#askedAt.keys().next().value!)
+    setNewest(this.#askedAt, connection, this.#s.step.now, SEARCHES.max)
   }
 
   onNewEpoch(configuration: Configuration): void {

@@ -2,6 +2,7 @@
 // servers when it starts, and then hourly. A config server that learns of a change sends it to every server, until each
 // has answered.
 import type { ConfigState } from '@coppice/protocol'
+import { backoffMs } from '@coppice/protocol'
 import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
 import { HttpError, jsonEndpoint } from '@coppice/runtime/server'
@@ -100,7 +101,7 @@ export class SharedClientTrust implements ChangingClientTrust {
   /** The addresses of the servers that are known to have all of `#items`. */
   #informed = new Set<string>()
   #timer: Timer | undefined
-  #retryMs = FIRST_RETRY_MS
+  #failedRounds = 0
   #isClosed = false
 
   constructor(options: ClientTrustOptions) {
@@ -165,7 +166,7 @@ export class SharedClientTrust implements ChangingClientTrust {
     this.sources = trustSources(merged)
     for (const run of [...this.#listeners]) run()
     this.#informed = new Set()
-    this.#retryMs = FIRST_RETRY_MS
+    this.#failedRounds = 0
     this.#schedule(0)
   }
 
@@ -183,8 +184,8 @@ export class SharedClientTrust implements ChangingClientTrust {
     // A change has begun another round.
     if (informed !== this.#informed) return
     if (isComplete) this.#informed = new Set()
-    this.#schedule(isComplete ? REPEAT_MS : this.#retryMs)
-    this.#retryMs = isComplete ? FIRST_RETRY_MS : Math.min(MAX_RETRY_MS, 2 * this.#retryMs)
+    this.#schedule(isComplete ? REPEAT_MS : backoffMs(this.#failedRounds, FIRST_RETRY_MS, MAX_RETRY_MS))
+    this.#failedRounds = isComplete ? 0 : this.#failedRounds + 1
   }
 
   /** Returns whether all servers that this one has to inform have answered. */

@@ -1,5 +1,6 @@
 // Spreads the additional names of certificates. The command sends a change to every server. A server that has missed it
 // learns of it from the config servers when it starts, or within an hour.
+import { backoffMs } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
 import * as z from 'zod'
 import { askServer } from '../ask.js'
@@ -81,7 +82,7 @@ export class SharedNames {
   }
 
   /** Exchanges the names with the config servers from now on, and sooner after a failure. Calls `onRound` each time. */
-  async catchUp(onRound: () => void, retryMs = FIRST_RETRY_MS): Promise<void> {
+  async catchUp(onRound: () => void, round = 0): Promise<void> {
     const isComplete = await this.#exchange().catch(({ message }: Error) => {
       this.#options.log(`the additional names of the certificate cannot be updated: ${message}`)
       return false
@@ -89,8 +90,8 @@ export class SharedNames {
     if (this.#isClosed) return
     onRound()
     clearTimeout(this.#timer)
-    const again = (): void => void this.catchUp(onRound, Math.min(MAX_RETRY_MS, 2 * retryMs))
-    this.#timer = setTimeout(again, isComplete ? REPEAT_MS : retryMs).unref()
+    const again = (): void => void this.catchUp(onRound, round + 1)
+    this.#timer = setTimeout(again, isComplete ? REPEAT_MS : backoffMs(round, FIRST_RETRY_MS, MAX_RETRY_MS)).unref()
   }
 
   close(): void {

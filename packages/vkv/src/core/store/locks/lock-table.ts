@@ -6,10 +6,17 @@
 //
 // A semaphore's permit is a lock that is granted only while the semaphore has room (permits.ts). Its waiters share the
 // queue of the lock NAME/queue with the waiters for that lock itself, which the logs of 0.5.0 contain.
-import { copyOfRange, EMPTY_BYTES as EMPTY, Writer, type Index, type LimitUse, type Millis } from '@coppice/protocol'
+import {
+  copyOfRange,
+  EMPTY_BYTES as EMPTY,
+  Writer,
+  sameBytes,
+  type Index,
+  type LimitUse,
+  type Millis,
+} from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
-import { sameBytes } from '../../table/compare-bytes.js'
 import type { Table } from '../../table/table.js'
 import {
   CHANGE_LOCK_FREE,
