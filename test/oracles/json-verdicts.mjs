@@ -51,6 +51,8 @@ const STRINGS = [
 ]
 const NAMES = [...STRINGS, '__proto__', 'toJSON', 'length', 'constructor']
 const NOT_JSON = ['', ' ', '01', '1.', '.5', '+1', '1e', '-', 'NaN', 'Infinity', 'undefined', 'tru', "'a'", '"\\x41"']
+/** An editor on Windows begins a file with a byte-order mark. The store skips one before a stored value. */
+const MARKS = [...times(30, () => ''), '\ufeff', '\ufeff', '\ufeff\ufeff']
 const DAMAGE = [...'{}[],:"\\ 0e.-u\n\f\0\u00a0\ufeff'].map((character) => Buffer.from(character))
 const NOT_UTF8 = [[0xff], [0xc3], [0xe2, 0x82], [0xed, 0xa0, 0x80], [0xc0, 0xaf]].map((bytes) => Buffer.from(bytes))
 
@@ -98,7 +100,7 @@ function spell(value, change) {
 
 function textOf(value) {
   if (random() < 0.02) return Buffer.from(pick(NOT_JSON))
-  const text = Buffer.from(spell(value, pick([0, 0, 0.1])))
+  const text = Buffer.from(pick(MARKS) + spell(value, pick([0, 0, 0.1])))
   if (random() < 0.8) return text
   const at = below(text.length + 1)
   const inserted = pick([pick(DAMAGE), pick(DAMAGE), pick(NOT_UTF8), Buffer.alloc(0)])
@@ -111,7 +113,7 @@ function isEqual(stored, compared) {
   const withoutSignedZero = (_name, part) => (part === 0 ? 0 : part)
   const parse = (text) => JSON.parse(text.toString().replace(/\\(u005[cC]|.)/gs, replaced), withoutSignedZero)
   try {
-    return stored.equals(compared) || isDeepStrictEqual(parse(stored), parse(compared))
+    return stored.equals(compared) || isDeepStrictEqual(parse(stored.toString().replace(/^\ufeff/, '')), parse(compared))
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
     return false
@@ -119,7 +121,7 @@ function isEqual(stored, compared) {
 }
 
 const machine = new KvMachine(nodeBytes)
-machine.use('vkv/12')
+machine.use(machine.versions.at(-1))
 const KEY = Buffer.from('key')
 let index = 0
 

@@ -1,5 +1,6 @@
 // npm run bench -- scoreboard: six benchmarks on this build, the last release and etcd. It prints all three, and marks each row
-// that is more than a fifth behind. After each part, it writes the comparison with etcd into docs/performance.md and README.md.
+// that is more than a fifth behind. After each part, it writes that part's table into docs/performance.md. Once all parts
+// have results, it also writes the summary in README.md.
 // The scoreboard needs Linux, root, etcd, etcdctl, redis-server, cc, ip and ss. If a part fails, it runs the others and exits with 1.
 //
 //   --size full        about 50 minutes and 30 GiB of disk; quick takes about 10, and tiny only checks that all parts work
@@ -88,7 +89,8 @@ function writePages(pages, out) {
   const boards = Object.fromEntries(measured.map((name) => [name, readJson(join(out, `${name}.json`))]))
   const rewrite = (path, change) => writeFileSync(path, change(readFileSync(path, 'utf8'), boards))
   rewrite(join(pages, 'docs/performance.md'), withTables)
-  rewrite(join(pages, 'README.md'), withSummary)
+  // The summary has rows of several parts, and counts the rows of all.
+  if (measured.length === NAMES.length) rewrite(join(pages, 'README.md'), withSummary)
 }
 
 function buildLastRelease(parent) {
