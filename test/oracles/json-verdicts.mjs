@@ -113,7 +113,9 @@ function isEqual(stored, compared) {
   const withoutSignedZero = (_name, part) => (part === 0 ? 0 : part)
   const parse = (text) => JSON.parse(text.toString().replace(/\\(u005[cC]|.)/gs, replaced), withoutSignedZero)
   try {
-    return stored.equals(compared) || isDeepStrictEqual(parse(stored.toString().replace(/^\ufeff/, '')), parse(compared))
+    return (
+      stored.equals(compared) || isDeepStrictEqual(parse(stored.toString().replace(/^\ufeff/, '')), parse(compared))
+    )
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
     return false

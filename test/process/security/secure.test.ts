@@ -32,8 +32,9 @@ beforeAll(async () => {
     '--timeout',
     '60s',
   ]
-  expect(await runNode(put)).toMatchObject({ code: 0 })
+  const result = await runNode(put)
   await released.signal('SIGTERM')
+  expect(result).toMatchObject({ code: 0 })
   await dev.start()
 }, 180_000)
 afterAll(async () => {

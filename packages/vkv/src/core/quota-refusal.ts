@@ -93,7 +93,7 @@ function writesOfTxn({ keys, jobs }: KeyStore, { txn }: ParsedOperation, b: Uint
       })
     }
   }
-  // What the success branch frees is no excuse for what the other one adds.
+  // Only one branch runs, so the bytes that one frees cannot offset those that the other adds.
   const mayFail = mayGrow(txn.stepsOf('failure'), b)
   return mayFail ? writes.map((write) => ({ ...write, frees: false })) : writes
 }

@@ -89,7 +89,7 @@ const defaultBackoff = (attempt: number): Millis => backoffMs(attempt - 1, 1_000
  */
 export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
   readonly name: string
-  /** What `txn.enqueue` and `txn.cancel` need to know about the queue. */
+  /** The parts of the queue that `txn.enqueue` and `txn.cancel` use. */
   readonly part: QueuePart<T, W>
   readonly #ports: KvPorts
   readonly #attempts: number
