@@ -3,6 +3,7 @@
 import { CoppiceError, Deadline, within, type Millis } from '@coppice/protocol'
 import { unlessUnreachable, WorkCount, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
 import type { Budget } from './budget.js'
+import { perClerk } from './per-clerk.js'
 
 /** The longest time that a graceful close takes. Resources that were not released by then expire by their ttl. */
 export const FAREWELL_MS: Millis = 1_000
@@ -13,14 +14,8 @@ type GiveBack = () => Promise<unknown>
 /** Sends the request that frees a resource. */
 export type Send = (options: SubmitOptions) => Promise<unknown>
 
-const byClerk = new WeakMap<ClerkLike, HeldResources>()
-
 /** Returns the resources of one connection. */
-export function heldResourcesOf(clerk: ClerkLike): HeldResources {
-  let resources = byClerk.get(clerk)
-  if (resources === undefined) byClerk.set(clerk, (resources = new HeldResources()))
-  return resources
-}
+export const heldResourcesOf = perClerk(() => new HeldResources())
 
 export class HeldResources {
   /** The locks and permits that the application has yet to release. */

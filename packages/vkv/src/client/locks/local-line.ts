@@ -6,6 +6,7 @@
 //   same round trip, unless another client is ahead in the store's queue.
 import type { Clock, Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
+import { perClerk } from '../calls/per-clerk.js'
 
 /** All waiters watch once the line has stood still for this long, because a holder may have lost its lock unawares. */
 const STALL_MS = 250
@@ -35,7 +36,7 @@ interface Line {
   cancelStall?: (() => void) | undefined
 }
 
-const byClerk = new WeakMap<ClerkLike, Map<string, Line>>()
+const linesOf = perClerk(() => new Map<string, Line>())
 
 /** The place of one call, from the reply that grants or queues its request until its hold or its wait ends. */
 export class LinePlace {
@@ -48,8 +49,7 @@ export class LinePlace {
 
   /** `place` is that in the store's queue, if the call waits. */
   constructor(clerk: ClerkLike, demand: Demand, place?: Index) {
-    let lines = byClerk.get(clerk)
-    if (lines === undefined) byClerk.set(clerk, (lines = new Map()))
+    const lines = linesOf(clerk)
     let line = lines.get(demand.line)
     if (line === undefined) lines.set(demand.line, (line = { weight: 0, behind: new Set(), lastPlace: 0 }))
     this.#clock = clerk.clock

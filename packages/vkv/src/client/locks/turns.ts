@@ -3,11 +3,12 @@
 // every earlier call has ended, or has sent the request that the store grants or queues.
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { Budget } from '../calls/budget.js'
+import { perClerk } from '../calls/per-clerk.js'
 
 /** The calls that hold up later ones, by semaphore, oldest first. No line is empty. */
 type Lines = Map<string, Turn[]>
 
-const byClerk = new WeakMap<ClerkLike, { readonly lines: Lines; calls: number }>()
+const turnsOf = perClerk((): { readonly lines: Lines; calls: number } => ({ lines: new Map(), calls: 0 }))
 
 /** The place of one call among the calls of its connection for the same name. */
 export class Turn {
@@ -21,8 +22,7 @@ export class Turn {
   #wake: (() => void) | undefined
 
   constructor(clerk: ClerkLike, name: string, budget: Budget) {
-    let state = byClerk.get(clerk)
-    if (state === undefined) byClerk.set(clerk, (state = { lines: new Map(), calls: 0 }))
+    const state = turnsOf(clerk)
     this.#lines = state.lines
     this.#name = name
     this.#order = state.calls++

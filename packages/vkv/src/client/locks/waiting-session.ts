@@ -10,6 +10,7 @@ import type { Holding } from './held-lock.js'
 import type { KvPorts } from '../ports.js'
 import type { Session } from '../sessions/session.js'
 import { sessionsOf } from '../sessions/sessions.js'
+import { perClerk } from '../calls/per-clerk.js'
 
 /**
  * The ttl of the session that lock waiters share, in ms. A crashed client is removed from the lock queues after this
@@ -19,14 +20,8 @@ const TTL_MS = 10_000
 /** An idle session is kept for this long, in case the client waits again. */
 const LINGER_MS = 5_000
 
-const byClerk = new WeakMap<ClerkLike, WaitingSession>()
-
 /** Returns this clerk's waiting session. */
-export function waitingOf(clerk: ClerkLike, ports: KvPorts): WaitingSession {
-  let waiting = byClerk.get(clerk)
-  if (waiting === undefined) byClerk.set(clerk, (waiting = new WaitingSession(clerk, ports)))
-  return waiting
-}
+export const waitingOf = perClerk((clerk, ports: KvPorts) => new WaitingSession(clerk, ports))
 
 export class WaitingSession {
   readonly #clerk: ClerkLike

@@ -3,10 +3,10 @@
 import { MAX_VALUE_BYTES, Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
-import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
+import { refusesFenced } from '../store/locks/lock-record.js'
 import type { ParsedDeleteRange } from '../wire/operations/delete-range.js'
 import { readU16, writeU16 } from '../wire/operation-parts.js'
-import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from '../wire/replies/replies.js'
+import { WRITE_BLOCKED, WRITE_OK } from '../wire/replies/replies.js'
 
 /**
  * Maximum number of keys that one log entry deletes. Deleting this many keys blocks the state machine for a few
@@ -30,12 +30,7 @@ export function applyDeleteRange(
   out: Writer,
   changes: ChangeSink,
 ): void {
-  const locks = store.locks.table
-  const broken = brokenGuard(locks, b, range.guardsAt, range.guards)
-  if (broken >= 0) {
-    out.u8(WRITE_FENCED)
-    return writeBroken(locks, b, range.guardsAt, broken, out)
-  }
+  if (refusesFenced(store.locks.table, b, range.guardsAt, range.guards, out)) return
   const found = find(range, index, b, store)
   const { caches } = store
   const waitMs = caches.idle

@@ -3,9 +3,9 @@
 import { Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
-import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
+import { refusesFenced } from '../store/locks/lock-record.js'
 import type { ParsedOperation } from '../wire/operations/operations.js'
-import { WRITE_FENCED, WRITE_MERGEABLE, WRITE_OK } from '../wire/replies/replies.js'
+import { WRITE_MERGEABLE, WRITE_OK } from '../wire/replies/replies.js'
 
 /** Applies a change of a TTL that was parsed from `b`. */
 export function applyExpire(
@@ -18,12 +18,7 @@ export function applyExpire(
 ): void {
   const { keys, caches } = store
   const { keyStart, keyEnd } = op
-  const locks = store.locks.table
-  const broken = brokenGuard(locks, b, op.guardsAt, op.guards)
-  if (broken >= 0) {
-    out.u8(WRITE_FENCED)
-    return writeBroken(locks, b, op.guardsAt, broken, out)
-  }
+  if (refusesFenced(store.locks.table, b, op.guardsAt, op.guards, out)) return
   if (store.merges.has(b, keyStart, keyEnd)) return out.u8(WRITE_MERGEABLE)
   const handle = keys.find(b, keyStart, keyEnd)
   if (handle !== 0) {

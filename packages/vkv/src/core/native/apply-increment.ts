@@ -3,11 +3,11 @@
 import { Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
-import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
+import { refusesFenced } from '../store/locks/lock-record.js'
 import type { Table } from '../table/table.js'
 import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from '../wire/operations/increment.js'
 import type { ParsedOperation } from '../wire/operations/operations.js'
-import { WRITE_FENCED, WRITE_MERGEABLE } from '../wire/replies/replies.js'
+import { WRITE_MERGEABLE } from '../wire/replies/replies.js'
 import { KEPT_TTL } from '../wire/operations/step-cursor.js'
 
 /** Maximum length of a safe integer as text, including the sign. */
@@ -26,13 +26,7 @@ export function applyIncrement(
 ): boolean {
   const { keys, lifetimes, caches, elapsedMs } = store
   const { keyStart, keyEnd } = op
-  const locks = store.locks.table
-  const broken = brokenGuard(locks, b, op.guardsAt, op.guards)
-  if (broken >= 0) {
-    out.u8(WRITE_FENCED)
-    writeBroken(locks, b, op.guardsAt, broken, out)
-    return false
-  }
+  if (refusesFenced(store.locks.table, b, op.guardsAt, op.guards, out)) return false
   if (store.merges.has(b, keyStart, keyEnd)) return refuse(out, WRITE_MERGEABLE)
   const handle = keys.find(b, keyStart, keyEnd)
   const before = numberAt(keys, handle)

@@ -6,6 +6,7 @@
 import { MAX_IDEMPOTENCY_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { byteName } from '../../../core/wire/byte-name.js'
+import { perClerk } from '../../calls/per-clerk.js'
 
 /**
  * The queue sends at most this many bytes before it waits for the replies. A compare-and-swap by value sends both the
@@ -41,18 +42,14 @@ interface Conflict {
   readonly roundMs: Millis
 }
 
-const byClerk = new WeakMap<ClerkLike, Map<string, UpdateLine>>()
+const linesOf = perClerk(() => new Map<string, UpdateLine>())
 
 /** Returns this client's queue for the key. */
 export function lineOf(clerk: ClerkLike, key: Uint8Array): UpdateLine {
-  let lines = byClerk.get(clerk)
-  if (lines === undefined) byClerk.set(clerk, (lines = new Map()))
+  const lines = linesOf(clerk)
   const name = byteName(key)
   let line = lines.get(name)
-  if (line === undefined) {
-    const own = lines
-    lines.set(name, (line = new UpdateLine(() => own.delete(name))))
-  }
+  if (line === undefined) lines.set(name, (line = new UpdateLine(() => lines.delete(name))))
   return line
 }
 

@@ -4,12 +4,12 @@ import { spend, withEffort, withLegacyRules, type MergeAnswer } from '@coppice/m
 import { encodeUtf8, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../../store/key-store.js'
-import { brokenGuard, writeBroken } from '../../store/locks/lock-record.js'
+import { refusesFenced } from '../../store/locks/lock-record.js'
 import { MIN_PAST_BYTES } from '../../store/merge-table.js'
 import { countWork } from '../../table/work.js'
 import type { ParsedEdit, ParsedMerge } from '../../wire/operations/merge-operations.js'
 import { type SentAnswer, writeAnswers } from '../../wire/replies/merge-reply.js'
-import { WRITE_BLOCKED, WRITE_FENCED } from '../../wire/replies/replies.js'
+import { WRITE_BLOCKED } from '../../wire/replies/replies.js'
 import { judgeEdit } from './judge-edit.js'
 import { judgeLegacy } from '../replay/judge-legacy.js'
 import { type Accepted, answering, type Case, type Context, type Verdict } from './judging.js'
@@ -60,12 +60,7 @@ export class Merges {
   ): boolean {
     const store = this.#store
     const { bytes } = this.#context
-    const broken = brokenGuard(store.locks.table, b, guardsAt, guards)
-    if (broken >= 0) {
-      out.u8(WRITE_FENCED)
-      writeBroken(store.locks.table, b, guardsAt, broken, out)
-      return false
-    }
+    if (refusesFenced(store.locks.table, b, guardsAt, guards, out)) return false
     const { cases, verdicts } = this.#judge(edits, index, b)
     countWork(cases.reduce((sum, at) => sum + EDIT_WORK + (at.valueIfRead?.length ?? 0), 0))
     if (!verdicts.every(isAccepted)) {

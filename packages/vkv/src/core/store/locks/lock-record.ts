@@ -4,6 +4,7 @@
 import { copyOfRange, EMPTY_BYTES, Reader, readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { Table } from '../../table/table.js'
 import { readU16 } from '../../wire/operation-parts.js'
+import { WRITE_FENCED } from '../../wire/replies/replies.js'
 
 /** The names of the bank's locks begin with this. */
 export const BANK_LOCK_PREFIX = 'bank/'
@@ -91,13 +92,17 @@ export function fenceOf(locks: Table, name: Uint8Array, start: number, end: numb
 }
 
 /**
- * Encodes the details of a broken guard (a required lock that is no longer held with the given token). The details are
- * the guard's position (u8) and the lock's current fencing token (u53). `at` is the offset of the first guard.
+ * Returns true, and writes the rejection, if one of the `count` guards at offset `at` is broken. The rejection has the
+ * guard's position (u8) and the lock's current fencing token (u53).
  */
-export function writeBroken(locks: Table, b: Uint8Array, at: number, broken: number, out: Writer): void {
+export function refusesFenced(locks: Table, b: Uint8Array, at: number, count: number, out: Writer): boolean {
+  const broken = brokenGuard(locks, b, at, count)
+  if (broken < 0) return false
   for (let i = 0; i < broken; i++) at += 10 + readU16(b, at)
+  out.u8(WRITE_FENCED)
   out.u8(broken)
   out.u53(fenceOf(locks, b, at + 2, at + 2 + readU16(b, at)))
+  return true
 }
 
 /**

@@ -2,6 +2,7 @@
 import { DecodeError, Reader, type Index, type Millis } from '@coppice/protocol'
 import {
   readTtl,
+  WRITE_FENCED,
   WRITE_FULL,
   WRITE_MERGEABLE,
   WRITE_REUSED,
@@ -19,10 +20,10 @@ import {
 } from '../operations/step-cursor.js'
 
 export const TXN_DONE = 0
-export const TXN_FENCED = 1
 export const TXN_REPLY_TOO_LARGE = 2
 export const TXN_BLOCKED = 3
 /** These rejections have the same codes as for a single write. */
+export const TXN_FENCED = WRITE_FENCED
 export const TXN_SESSION_ENDED = WRITE_SESSION_ENDED
 export const TXN_REUSED = WRITE_REUSED
 export const TXN_FULL = WRITE_FULL
