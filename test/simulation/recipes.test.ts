@@ -215,26 +215,30 @@ test('the permits of a semaphore never exceed its limit, by the holders or by th
           const body: Parameters<typeof client>[0] = async (db, sleep, pause) => {
             interceptPermits(db, () => answered++)
             const semaphore = db.semaphore('pool', { limit: LIMIT })
-            while (!isOver()) {
-              const use = { weight: random.pick([1, 1, 2, LIMIT]), versions: [] as number[] }
-              const work = async (permit: HeldLock) => {
-                holders.set(i, { ...use, permit })
-                const valid = [...holders.values()].filter((each) => each.permit.valid)
-                expect(sum(valid)).toBeLessThanOrEqual(LIMIT)
-                if (valid.length > 1) shared++
-                uses.push(use)
-                use.versions.push((await permit.kv.put('k', 'first')).version)
-                if (uses.length % 10 === 2) pause(1_500)
-                await sleep(random.between(0, 300))
-                if (!permit.valid) lost++
-                use.versions.push((await permit.kv.put('k', 'last')).version)
+            const call = async (caller: number): Promise<void> => {
+              while (!isOver()) {
+                const use = { weight: random.pick([1, 1, 2, LIMIT]), versions: [] as number[] }
+                const work = async (permit: HeldLock) => {
+                  holders.set(caller, { ...use, permit })
+                  const valid = [...holders.values()].filter((each) => each.permit.valid)
+                  expect(sum(valid)).toBeLessThanOrEqual(LIMIT)
+                  if (valid.length > 1) shared++
+                  uses.push(use)
+                  use.versions.push((await permit.kv.put('k', 'first')).version)
+                  if (uses.length % 10 === 2) pause(1_500)
+                  await sleep(random.between(0, 300))
+                  if (!permit.valid) lost++
+                  use.versions.push((await permit.kv.put('k', 'last')).version)
+                }
+                const options = { weight: use.weight, ttl: '1s', wait: random.pick([0, 200, 5_000]) }
+                await semaphore.withPermit(work, options).catch((error: unknown) => {
+                  if (!(error instanceof CoppiceError)) throw error
+                })
+                await sleep(100)
               }
-              const options = { weight: use.weight, ttl: '1s', wait: random.pick([0, 200, 5_000]) }
-              await semaphore.withPermit(work, options).catch((error: unknown) => {
-                if (!(error instanceof CoppiceError)) throw error
-              })
-              await sleep(100)
             }
+            // The callers of one connection hand permits over without a watch.
+            await Promise.all((i === 5 ? [5, 6, 7] : [i]).map(call))
             // No weight has leaked.
             await persist(sleep, () => semaphore.withPermit(() => undefined, { weight: LIMIT, ...PATIENT }))
           }
