@@ -11,7 +11,6 @@ import {
   showProgress,
   paint,
   table,
-  type Colour,
 } from '@coppice/server/internal/base'
 
 export type OutputFormat = 'table' | 'json'
@@ -36,7 +35,7 @@ export function printValue(value: string | Uint8Array): void {
   else process.stdout.write(value)
 }
 
-export { jsonText, note, onOneLine, paint, table, type Colour }
+export { jsonText, note, onOneLine, paint, table }
 
 const GONE = ['EPIPE', 'ECONNRESET', 'ERR_STREAM_DESTROYED']
 let endsWithReader = false

@@ -2,4 +2,4 @@
 // they become `any`, and everything else keeps its type.
 
 /** @ts-ignore */
-export type { IncomingMessage, ServerResponse } from 'node:http'
+export type { IncomingMessage } from 'node:http'

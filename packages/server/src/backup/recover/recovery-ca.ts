@@ -5,14 +5,14 @@ import { parseHostPort, type BackupManifest } from '@coppice/protocol'
 import { certificatesIn } from '@coppice/runtime'
 import { ExitError, EXIT } from '../../base/exit.js'
 import type { Machine } from '../../host/machine-file.js'
-import { writeAuthority } from '../../security/authority/ca/authority-files.js'
 import { Authority } from '../../security/authority/ca/authority.js'
 import { readClientTrust, storeClientTrust } from '../../security/authority/settings/client-trust.js'
-import { currentNames, readNames, storeNames } from '../../security/authority/settings/names.js'
+import { currentNames, readNames } from '../../security/authority/settings/names.js'
 import { certify } from '../../security/certificates/first-certificates.js'
 import { credentialsIn } from '../../security/own-credentials.js'
 import { chooseWithCaKey } from '../read/choose-backup.js'
 import { withBackup, type OpenedBackup, type ReadSettings } from '../read/open-backup.js'
+import { storeConfigTrust } from '../restore/config-trust.js'
 import { isDirectory } from '../storage/backup-file.js'
 import type { Survivor } from './recovery-plan.js'
 
@@ -35,7 +35,7 @@ export async function chooseCa(
   if (await hasCurrentCa(survivor)) return { source: 'host' }
   if (backup === undefined) return { source: 'new' }
   const ca = await readBackedUpCa(settings, backup, survivor)
-  return { source: 'backup', store: () => storeCa(survivor, host, ca) }
+  return { source: 'backup', store: () => storeConfigTrust(survivor, host, ca) }
 }
 
 /** Reads the CA that this host trusts from a backup file, or from a location of scheduled backups. */
@@ -61,13 +61,6 @@ async function readBackedUpCa(settings: ReadSettings, given: string, { replicaDi
       'has another CA than this host: it is a backup of another cluster, or the CA has been rotated in between',
     )
   return file.manifest.authority
-}
-
-/** A standby's config server may never have run, and then lacks the settings that its replica has learned. */
-function storeCa({ configDir, replicaDir }: Survivor, { configServer, replica }: Machine, ca: BackedUpCa): void {
-  storeNames(configDir, readNames(replicaDir))
-  storeClientTrust(configDir, readClientTrust(replicaDir))
-  writeAuthority(configDir, { ...ca, leftOut: ca.leftOut.filter((id) => id !== configServer.id && id !== replica.id) })
 }
 
 /**

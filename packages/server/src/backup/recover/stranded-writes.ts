@@ -160,7 +160,7 @@ export function isInterrupted(dir: string): boolean {
   return kind === 'recovery' || kind === 'restore'
 }
 
-export function describeStranded(groups: readonly StrandedGroup[]): string {
+function describeStranded(groups: readonly StrandedGroup[]): string {
   const writes = groups.reduce((sum, group) => sum + group.writes, 0)
   const names = `${groups.length === 1 ? 'group' : 'groups'} ${groups.map(({ group }) => group).join(', ')}`
   if (writes === 0) return `It may hold writes that the new cluster lacks, in ${names}; their number is unknown`

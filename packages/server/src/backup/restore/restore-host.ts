@@ -8,13 +8,11 @@ import { confirm } from '../../base/confirm.js'
 import { ExitError, EXIT } from '../../base/exit.js'
 import { note } from '../../base/note.js'
 import type { Machine } from '../../host/machine-file.js'
-import { writeAuthority } from '../../security/authority/ca/authority-files.js'
-import { readClientTrust, storeClientTrust } from '../../security/authority/settings/client-trust.js'
-import { readNames, storeNames } from '../../security/authority/settings/names.js'
 import { withBackups } from '../read/read-backups.js'
 import { recordRestore } from '../recover/recover.js'
 import { newestOf, surveyCluster } from '../recover/recovery-plan.js'
 import { describeSilence } from '../recover/recovery-report.js'
+import { storeConfigTrust } from './config-trust.js'
 import { foundedGroups } from './restore-groups.js'
 import { describeRestored, restoreFiles, type RestoreSettings } from './restore-into.js'
 
@@ -28,9 +26,10 @@ export interface RestoreHostOptions {
 export function restoreHost(
   settings: RestoreSettings,
   dataDir: string,
-  { configServer, replica, zone }: Machine,
+  host: Machine,
   { paths, above, force, yes }: RestoreHostOptions,
 ): Promise<void> {
+  const { configServer, replica, zone } = host
   return withBackups(settings, paths, { address: configServer.address }, async (files) => {
     files.sort((a, b) => Number(b.head.group === DEFAULT_GROUP) - Number(a.head.group === DEFAULT_GROUP))
     const { head, manifest } = files[0]!
@@ -60,14 +59,7 @@ export function restoreHost(
     })
     const former = replacesOld ? old.filter((address) => !own.includes(address)) : []
     recordRestore([configDir, target.directory], clusterId, configServer.address, restored, former)
-    storeNames(configDir, readNames(target.directory))
-    storeClientTrust(configDir, readClientTrust(target.directory))
-    if (manifest?.authority !== undefined) {
-      // Remove this host's servers from the list of excluded ids, so that they can renew their certificates even if the
-      // old cluster had excluded the same ids.
-      const leftOut = manifest.authority.leftOut.filter((id) => id !== configServer.id && id !== replica.id)
-      writeAuthority(configDir, { ...manifest.authority, leftOut })
-    }
+    storeConfigTrust({ configDir, replicaDir: target.directory }, host, manifest?.authority)
     note(describeRestored(restored))
     note(urlNotice(manifest))
   })

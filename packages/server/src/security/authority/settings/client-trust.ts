@@ -1,12 +1,12 @@
 // A cluster's requirements for the certificates of users: their CAs, and whether a password needs a certificate too.
 // Each server stores a copy in tls/client-trust.json. Like the additional names, copies merge in any order.
 import { X509Certificate } from 'node:crypto'
-import { dirname, join } from 'node:path'
 import type { TrustSource } from '@coppice/protocol/internal/helpers'
-import { certificatesIn, fingerprintOf, makeDirectory } from '@coppice/runtime'
-import { readSecret, replaceSecret, StartupError, type ClientTrust } from '@coppice/runtime/server'
+import { certificatesIn, fingerprintOf } from '@coppice/runtime'
+import type { ClientTrust } from '@coppice/runtime/server'
 import * as z from 'zod'
 import { currentNames, mergedNames, type Names } from './names.js'
+import { readCopy, updateCopy } from './stored-copy.js'
 
 /** The subject that stands for `requiresCertificate`. Every other subject is the certificate of a CA, as DER in base64. */
 const REQUIRED = 'certificate required'
@@ -154,26 +154,15 @@ function withItems(items: TrustItems, some: readonly string[], parity: 0 | 1): T
   return mergedNames([...all])
 }
 
-const fileBelow = (dataDir: string): string => join(dataDir, 'tls', 'client-trust.json')
+const FILE = 'client-trust.json'
 
 /** @internal */
 export function readClientTrust(dataDir: string): TrustItems {
-  const text = readSecret(fileBelow(dataDir))
-  try {
-    return text === undefined ? [] : fileSchema.parse(JSON.parse(text)).items
-  } catch {
-    throw new StartupError(
-      'CREDENTIALS_UNUSABLE',
-      `${fileBelow(dataDir)} is damaged: delete it, and the server copies it from the config servers at its start`,
-    )
-  }
+  return readCopy(dataDir, FILE, fileSchema)?.items ?? []
 }
 
-/** @internal Merges `items` into a server's copy. Writes only changes, because a restart must work on a full disk. */
+/** @internal Merges `items` into a server's copy. */
 export function storeClientTrust(dataDir: string, items: TrustItems): void {
   const before = readClientTrust(dataDir)
-  const merged = mergedNames(before, items)
-  if (JSON.stringify(merged) === JSON.stringify(before)) return
-  makeDirectory(dirname(fileBelow(dataDir)))
-  replaceSecret(fileBelow(dataDir), `${JSON.stringify({ items: merged })}\n`)
+  updateCopy(dataDir, FILE, { items: before }, { items: mergedNames(before, items) })
 }

@@ -1,10 +1,8 @@
 // The additional names in every server certificate of a cluster, such as that of a load balancer. Each server stores a
 // copy in tls/names.json. Copies merge in any order, so a change needs no leader and no quorum.
 import { isIP } from 'node:net'
-import { dirname, join } from 'node:path'
-import { makeDirectory } from '@coppice/runtime'
-import { readSecret, replaceSecret, StartupError } from '@coppice/runtime/server'
 import * as z from 'zod'
+import { readCopy, updateCopy } from './stored-copy.js'
 
 /** The limits for the current names together. A certificate must fit into the request for its renewal. */
 const MAX_CHARS = 4_000
@@ -82,27 +80,17 @@ export function followsNames(hosts: readonly string[], names: Names): boolean {
   return textOf(withNames(hosts, names)) === textOf(hosts)
 }
 
-const fileBelow = (dataDir: string): string => join(dataDir, 'tls', 'names.json')
+const FILE = 'names.json'
 
 /** @internal */
 export function readNames(dataDir: string): Names {
-  const text = readSecret(fileBelow(dataDir)) ?? '[]'
-  try {
-    return namesSchema.parse(JSON.parse(text))
-  } catch {
-    throw new StartupError(
-      'CREDENTIALS_UNUSABLE',
-      `${fileBelow(dataDir)} is damaged: delete it, and the server copies it from the config servers at its start`,
-    )
-  }
+  return readCopy(dataDir, FILE, namesSchema) ?? []
 }
 
 /** @internal Merges `names` into a server's copy, and returns the result. */
 export function storeNames(dataDir: string, names: Names): Names {
   const before = readNames(dataDir)
   const merged = mergedNames(before, names)
-  if (JSON.stringify(merged) === JSON.stringify(before)) return before
-  makeDirectory(dirname(fileBelow(dataDir)))
-  replaceSecret(fileBelow(dataDir), `${JSON.stringify(merged)}\n`)
+  updateCopy(dataDir, FILE, before, merged)
   return merged
 }
