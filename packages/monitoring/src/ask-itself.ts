@@ -1,5 +1,5 @@
 // The requests that a monitor sends to its own server.
-import type { Configuration } from '@coppice/protocol'
+import type { Configuration, ProcessStatus } from '@coppice/protocol'
 import type { CallerCredentials, ObservedServer } from '@coppice/runtime/server'
 
 /** The credentials with which a server sends requests to itself. */
@@ -14,4 +14,11 @@ export async function configurationOf(
 ): Promise<Configuration | undefined> {
   const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group })
   return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
+}
+
+/** The server's status, as a client with these credentials gets it. */
+export async function statusFor(server: ObservedServer, who: CallerCredentials): Promise<ProcessStatus> {
+  const answer = await server.ask(who, { kind: 'status', requestId: 1 })
+  if (answer.kind !== 'statusAnswer') throw new Error(`${server.id} did not return its status`)
+  return answer.status
 }

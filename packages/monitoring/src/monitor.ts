@@ -3,7 +3,7 @@
 import { DEFAULT_GROUP, type Configuration, type Liveness } from '@coppice/protocol'
 import type { EntryAge } from '@coppice/protocol/internal/helpers'
 import { wallMs } from '@coppice/runtime'
-import { NEEDS_CERTIFICATE, isServer } from '@coppice/runtime/internal/helpers'
+import { NEEDS_CERTIFICATE, isServer, identityOf } from '@coppice/runtime/internal/helpers'
 import type {
   ClientObserver,
   Http2Connection,
@@ -22,9 +22,11 @@ import {
   statusOf,
   urlOf,
   HTTP2_PATH,
+  routesOf,
   type Exchange,
   type Route,
   type ObservedServer,
+  type Call,
 } from '@coppice/runtime/server'
 import { itself, configurationOf } from './ask-itself.js'
 import { actorOf } from './audit/audit-entry.js'
@@ -38,20 +40,17 @@ import { shownTo } from './metrics/hidden-names.js'
 import { statsOf, type ServerStats } from './metrics/stats.js'
 import { EpochTimes } from './history/epoch-times.js'
 import { Sampler } from './history/sampler.js'
-import { fileRoute } from './dashboard-api/files.js'
 import { pageRoutes } from './dashboard-api/routes.js'
-import { auditRoute, clientsRoute, tokensRoute } from './routes/audit.js'
+import { auditRoute, tokensRoute } from './routes/audit.js'
 import { backupRoute } from './routes/backup.js'
-import { backupSourceRoute } from './routes/backup-source.js'
 import { eventsRoute } from './routes/events.js'
 import { formatsRoute } from './routes/formats.js'
-import { statsRoute } from './routes/stats.js'
 import { LIVE_ROUTES, readyRoutes } from './routes/health.js'
 import { historyRoute } from './routes/history.js'
 import { livenessOf, livenessRoute } from './routes/liveness.js'
 import { metricsRoute } from './routes/metrics.js'
 import { processRoute } from './routes/process.js'
-import { statusRoute } from './routes/status.js'
+import { statusRoute, backupSourceRoute } from './routes/status.js'
 import { addressOf, lacksCertificate, passwordIn, refusalOf, shownBy } from './http/callers.js'
 import { LoginFailed, Users } from './http/users.js'
 
@@ -94,16 +93,7 @@ class Monitor implements ServerMonitor {
     this.#memory = { events, epochs: new EpochTimes(server.group), sampler: new Sampler(server), hosted }
     this.#users = new Users(server)
     const routes = this.#routes()
-    const requests = router((path) => {
-      const route = routes.get(path) ?? (path.startsWith('/page/') ? fileRoute : undefined)
-      return (
-        route && {
-          methods: [route.method ?? 'GET'],
-          isStream: route.isStream,
-          handle: (exchange) => this.#answer(route, exchange),
-        }
-      )
-    })
+    const requests = router(routes, (route, exchange) => this.#answer(route, exchange))
     const http2 = (connection: Http2Connection): boolean => {
       const taking = routes.get(HTTP2_PATH)?.http2?.(connection)
       taking?.catch((error: unknown) => connection.socket.destroy(error as Error))
@@ -166,37 +156,36 @@ class Monitor implements ServerMonitor {
     const server = this.#server
     const memory = this.#memory
     const statsFor = (who: CallerCredentials): ServerStats => shownTo(who, server, this.#stats())
-    const stats = statsRoute(statsFor)
+    const stats = ({ who }: Call): ServerStats => statsFor(who)
     const summary = summaryRoute(server, memory)
     const additional = (): Monitor[] => [...this.#additionalGroups]
     const hosted = (): ObservedServer[] => [server, ...additional().map((each) => each.#server)]
-    return new Map<string, Route>([
+    const own = routesOf({
+      '/formats': formatsRoute(hosted),
+      '/status': statusRoute(server),
+      '/stats': stats,
+      '/figures': stats,
+      '/summary': summary,
+      '/glimpse': summary,
+      '/metrics': metricsRoute(
+        statsFor,
+        (who) => additional().map((each) => shownTo(who, server, each.#stats())),
+        server.foreignMetrics,
+      ),
+      '/events': eventsRoute(server, memory.events),
+      '/backup': backupRoute(server, () => (this.#backupAtMs = wallMs())),
+      '/backup/source': backupSourceRoute(server),
+      '/history': historyRoute(memory.sampler),
+      '/process': processRoute(server),
+      '/liveness': livenessRoute(server),
+      '/audit': auditRoute(this.#audit),
+      '/clients': () => this.#clients.known,
+      '/tokens': tokensRoute(server),
+    })
+    return new Map([
       ...LIVE_ROUTES,
       ...readyRoutes(server, hosted),
-      ['/formats', formatsRoute(hosted)],
-      ['/status', statusRoute(server)],
-      ['/stats', stats],
-      ['/summary', summary],
-      [
-        '/metrics',
-        metricsRoute(
-          statsFor,
-          (who) => additional().map((each) => shownTo(who, server, each.#stats())),
-          server.foreignMetrics,
-        ),
-      ],
-      ['/events', eventsRoute(server, memory.events)],
-      ['/backup', backupRoute(server, () => (this.#backupAtMs = wallMs()))],
-      ['/backup/source', backupSourceRoute(server)],
-      ['/history', historyRoute(memory.sampler)],
-      ['/process', processRoute(server)],
-      ['/liveness', livenessRoute(server)],
-      ['/audit', auditRoute(server, this.#audit)],
-      ['/clients', clientsRoute(server, this.#clients, this.#users)],
-      ['/tokens', tokensRoute(server)],
-      // Upgrade from 0.10.0: its servers and its command ask for these paths.
-      ['/figures', stats],
-      ['/glimpse', summary],
+      ...own,
       ...pageRoutes(server, memory),
       ...(server.routes ?? []),
     ])
@@ -234,6 +223,20 @@ class Monitor implements ServerMonitor {
     return authMode() === 'closed' && (await tokens.refusalOf({ ...who, group })) === undefined
   }
 
+  /** Rejects unless a caller who may read also has the further rights that the route requires. */
+  async #requireRights(route: Route, who: CallerCredentials): Promise<void> {
+    const { id, tokens, authMode } = this.#server
+    if (route.for === 'admins') {
+      if (tokens === undefined) throw new HttpError(404, `${id} is not a replica, so it stores neither data nor tokens`)
+      const refusal = await tokens.refusalOf(who)
+      if (refusal !== undefined) throw new HttpError(refusal.status, refusal.words)
+    }
+    if (authMode() !== 'closed') return
+    if (route.for === 'operators' && !isServer(who))
+      throw new HttpError(403, 'this request works only on a host of the cluster, with --data')
+    if (route.usersNeedRoot === true && identityOf(who).kind === 'user') await this.#users.requireRoot(who)
+  }
+
   /** Authorises a request, runs its route and audits the outcome. */
   async #answer(route: Route, exchange: Exchange): Promise<void> {
     const { request, response, url, asker } = exchange
@@ -253,7 +256,7 @@ class Monitor implements ServerMonitor {
       this.#record({ group, actor: actorOf(who, from), action: route.audit ?? 'request', outcome, details })
     }
     try {
-      if (route.for === 'readers') {
+      if (route.for !== 'anybody') {
         if (!asker.byOwnName && server.authMode() !== 'closed')
           throw new HttpError(403, unknownHost(request.headers.host))
         if (server.authMode() === 'closed' && !isServer(who)) {
@@ -275,6 +278,7 @@ class Monitor implements ServerMonitor {
       if (other !== undefined && !LIVE_ROUTES.has(url.pathname))
         throw new HttpError(404, `${server.id} does not host group ${other}`)
       const caller = actsAsServer ? itself(server) : who
+      await this.#requireRights(route, caller)
       await route.answer({
         request,
         response,

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { askServer, changedNames, changeNames, currentNames, enrol, replaceAuthority } from '@coppice/server/authority'
 import { expect, test } from 'vitest'
-import { z } from 'zod'
 import { newDataDir, TestCluster } from './kit.js'
 
 async function joined(cluster: TestCluster) {
@@ -78,7 +77,7 @@ test('the longest list of names can be renewed, and only a server may change it'
   expect(await change(cluster, { remove: [add[0]!] })).toEqual({ names: add.slice(1), missing: [] })
   expect((await change(cluster, { add: ['more.test'] })).names).toContain('more.test')
   await expect(
-    askServer(cluster.addresses[0]!, { ca: cluster.line.ca }, '/certificate-names', { names: [['a', 1]] }, z.unknown()),
+    askServer(cluster.addresses[0]!, { ca: cluster.line.ca }, '/certificate-names', { names: [['a', 1]] }),
   ).rejects.toThrow('only servers')
 })
 

@@ -5,7 +5,6 @@ import { secureTransport } from '@coppice/runtime/server'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { z } from 'zod'
 import { DAY_MS, equip, newDataDir, TestCluster } from './kit.js'
 
 const HOSTS = ['127.0.0.1']
@@ -81,7 +80,7 @@ test('the CA is replicated only to config servers', async () => {
 
   const { credentials } = await cluster.run(await equip(first, { role: 'config', id: 'c9' }), false)
   const ask = (by: Credentials) =>
-    askServer(cluster.addresses[0]!, { credentials: by }, '/authority', { authority: null }, z.object({}))
+    askServer(cluster.addresses[0]!, { credentials: by }, '/authority', { authority: null })
   await expect(ask(credentials)).rejects.toThrow('c9 is not one of the config servers')
   await expect(ask(replica.credentials)).rejects.toThrow('only config servers may make this request')
 })

@@ -14,7 +14,6 @@ import { REPLICA_PORT_OFFSET } from '@coppice/protocol/internal/helpers'
 import { Credentials } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { z } from 'zod'
 import { exchange } from '../../../packages/server/src/security/authority/ca/hand-over.js'
 import { askToRenew } from '../../../packages/server/src/security/authority/issuing/renewal.js'
 import { until } from '../../kit/index.mjs'
@@ -45,7 +44,7 @@ test('a returning voter signs nothing with the dropped CA, and gets the current 
   const dataDir = await newServer('c2')
   writeAuthority(dataDir, oldCa)
   const returning = await cluster.run(dataDir, false)
-  await askServer(returning.listener.address, { credentials: first.credentials }, '/renew-now', {}, z.object({}))
+  await askServer(returning.listener.address, { credentials: first.credentials }, '/renew-now', {})
   expect(returning.credentials.roots).toBe(first.credentials.roots)
   cluster.configServers.push(returning)
   await until('current CA', () => readAuthority(dataDir)?.key === readAuthority(first.dataDir)!.key)

@@ -1,6 +1,6 @@
 // The warnings of the commands that remove members, for given answers of the config leader.
 import { beforeEach, expect, test, vi } from 'vitest'
-import { askHttp } from '../../../packages/server/src/base/ask-http.js'
+import { askRoute, tryRoute } from '../../../packages/server/src/base/ask-http.js'
 import { askServers } from '../../../packages/server/src/base/ask-servers.js'
 import { withAdmin } from '../../../packages/cli/src/base/context.js'
 import { note, print } from '../../../packages/cli/src/base/output.js'
@@ -8,7 +8,7 @@ import { changeMembers } from '../../../packages/cli/src/change/change-members.j
 import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.js'
 import { historyFindings } from '../../../packages/monitoring/src/diagnosis/availability/history.js'
 
-vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askHttp: vi.fn() }))
+vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askRoute: vi.fn(), tryRoute: vi.fn() }))
 vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
 vi.mock('../../../packages/server/src/base/ask-servers.js')
 vi.mock('../../../packages/cli/src/base/context.js')
@@ -47,13 +47,13 @@ test.each([
   [['r4'], []],
   [['r3', 'r4'], [expect.stringContaining('r2 is the only member that holds all of it')]],
 ])('reconfigure warns only if fewer than two members hold the history (%j lack it)', async (lacking, expected) => {
-  vi.mocked(askHttp).mockResolvedValue({ status: 200, body: JSON.stringify(livenessWith(lacking)) } as never)
+  vi.mocked(tryRoute).mockResolvedValue(livenessWith(lacking) as never)
   await reconfigure()
   expect(warnings()).toEqual(expected)
 })
 
 test('reconfigure succeeds if the leader falls silent after the change', async () => {
-  vi.mocked(askHttp).mockRejectedValue(new Error('timed out'))
+  vi.mocked(tryRoute).mockResolvedValue(undefined)
   await reconfigure()
   expect(print).toHaveBeenCalledWith('epoch 2: r2, r3, r4')
 })
@@ -64,7 +64,7 @@ test.each([
 ])('host remove warns only if no member holds the history (%j lack it)', async (lacking, expected) => {
   vi.mocked(askServers).mockResolvedValue({ answers: [{ value: livenessWith(lacking) }], failures: [] } as never)
   const config = { liveness: livenessWith(lacking) }
-  vi.mocked(askHttp).mockResolvedValue({ status: 200, body: JSON.stringify({ config }) } as never)
+  vi.mocked(askRoute).mockResolvedValue({ config } as never)
   expect(await planHostRemoval({} as never, ['r1'])).toMatchObject({ replicas: ['r1'] })
   expect(warnings()).toEqual(expected)
 })

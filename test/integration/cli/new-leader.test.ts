@@ -1,13 +1,13 @@
 // A new config leader lists a server as neither up nor down until it has heard from it or its timeout has passed. The
 // commands that change several groups must find all of them meanwhile, also with a token of `main` alone.
 import { beforeEach, expect, test, vi } from 'vitest'
-import { askHttp } from '../../../packages/server/src/base/ask-http.js'
+import { askRoute } from '../../../packages/server/src/base/ask-http.js'
 import { askServers } from '../../../packages/server/src/base/ask-servers.js'
 import { withAdmin } from '../../../packages/cli/src/base/context.js'
 import { groupsAlike } from '../../../packages/cli/src/change/standbys.js'
 import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.js'
 
-vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askHttp: vi.fn() }))
+vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askRoute: vi.fn() }))
 vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
 vi.mock('../../../packages/server/src/base/ask-servers.js')
 vi.mock('../../../packages/cli/src/base/context.js')
@@ -48,9 +48,9 @@ function elect(first: string[], down: string[] = []): void {
     const liveness = { configServers: { up: ['c1'], down: [] }, groups }
     return { isLeader: 1, hasAllGroups: names.length === Object.keys(registered).length, groups, liveness }
   }
-  const answerOf = (names: string[]) => ({ status: 200, body: JSON.stringify({ config: statsOf(names) }) }) as never
+  const answerOf = (names: string[]) => ({ config: statsOf(names) }) as never
   vi.mocked(askServers).mockResolvedValue({ answers: [{ value: statsOf(first).liveness }], failures: [] } as never)
-  vi.mocked(askHttp)
+  vi.mocked(askRoute)
     .mockResolvedValue(answerOf(Object.keys(registered)))
     .mockResolvedValueOnce(answerOf(first))
 }

@@ -18,7 +18,6 @@ import { startConfigServer } from '@coppice/server/configsvc'
 import { connect } from '@coppice/vkv'
 import { startVkvReplica } from '@coppice/vkv/server'
 import { afterEach, expect, test } from 'vitest'
-import { z } from 'zod'
 import { runCommand } from '../../kit/command.mjs'
 import { freeAddress, pause, rounds } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
@@ -110,8 +109,7 @@ test('no call fails while certificates are renewed and the CA is replaced', { ti
   const serials = new Set<string>()
   const renewing = servers.map(async (each) => {
     while (serials.size < RENEWALS) {
-      const answer = z.object({ serial: z.string() })
-      serials.add((await askServer(each.address, { credentials }, '/renew-now', {}, answer)).serial)
+      serials.add((await askServer(each.address, { credentials }, '/renew-now', {})).serial)
     }
   })
   await Promise.race([Promise.all(renewing), working])

@@ -5,7 +5,6 @@ import { createConnection, createServer, type AddressInfo } from 'node:net'
 import { connect } from 'node:tls'
 import { askServer } from '@coppice/server/authority'
 import { parseClusterUrl } from '@coppice/clerk'
-import { dialedBackSchema } from '@coppice/server/internal/security'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
 import { Host } from '../support/host.js'
@@ -51,7 +50,7 @@ onLinux('a config server dials only for the holder of a join line, and notices a
   const { ca, join } = parseClusterUrl(line)
   const addresses = [`127.0.0.1:${(stranger.address() as AddressInfo).port}`]
   const ask = (secret: string) =>
-    askServer(`${BOUND}:${port}`, { ca: ca! }, '/dial-back', { secret, addresses, proof: 'x' }, dialedBackSchema)
+    askServer(`${BOUND}:${port}`, { ca: ca! }, '/dial-back', { secret, addresses, proof: 'x' })
   expect([await ask('join-wrong'), connections]).toEqual([{ outcomes: null }, 0])
   expect([await ask(join!), connections]).toEqual([{ outcomes: ['stranger'] }, 1])
 })

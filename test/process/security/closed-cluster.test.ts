@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CoppiceError, type TokenInfo } from '@coppice/protocol'
-import { Credentials } from '@coppice/runtime'
+import { Credentials, askHttp, openHttp, secureConnect, type Connect } from '@coppice/runtime'
 import { createLogger, secureTransport } from '@coppice/runtime/server'
 import { connect, type Db, type DbOptions } from '@coppice/vkv'
 import { withEtcdApi } from '@coppice/etcd-api'
@@ -12,7 +12,6 @@ import { startConfigServer } from '@coppice/server/configsvc'
 import { startReplica } from '@coppice/server/replica'
 import { vkvParts } from '@coppice/vkv/server'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { askHttp, openHttp, type HttpWay } from '../../../packages/server/src/base/ask-http.js'
 import { TestCa } from '../../conformance/tls-kit.js'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 import { freeAddress } from '../../kit/index.mjs'
@@ -66,6 +65,14 @@ async function client(token: string, options: DbOptions = {}): Promise<Db> {
   const db = await connect(url, { token, ...options })
   open.push(db)
   return db
+}
+
+const overTls: Connect = (address) => secureConnect(address, { ca: [ca.fingerprint] })
+const bearing = (token?: string): Record<string, string> =>
+  token === undefined ? {} : { authorization: `Bearer ${token}` }
+
+function askWith(token: string | undefined, address: string, path: string, question?: object) {
+  return askHttp(address, path, overTls, { question, headers: bearing(token), withinMs: 30_000 })
 }
 
 async function all<T>(values: AsyncIterable<T>): Promise<T[]> {
@@ -151,8 +158,7 @@ test('the state of a client is refused after its token is revoked, but not after
 test('HTTP accepts a token from programs and from browsers', async () => {
   const token = await newToken('page', '--scope', 'read')
   const address = new URL(url.replace('coppice:', 'http:')).host
-  const way = { trust: { ca: [ca.fingerprint] } }
-  const ask = (shown: HttpWay) => askHttp(address, '/status', { ...way, ...shown }, { withinMs: 30_000 })
+  const ask = (shown: { token?: string }) => askWith(shown.token, address, '/status')
   expect(await ask({})).toMatchObject({ status: 401 })
   expect(await ask({ token: 'cop_guessed' })).toMatchObject({ status: 401, body: expect.stringContaining('token') })
   expect(JSON.parse((await ask({ token })).body)).toMatchObject({ id: 'c1' })
@@ -161,8 +167,7 @@ test('HTTP accepts a token from programs and from browsers', async () => {
 test('the etcd API accepts tokens and enforces their prefixes', async () => {
   const secret = await newToken('patroni', '--scope', 'read,write,lock', '--prefix', 'service/')
   const ask = async (path: string, question: object, token = secret) => {
-    const asked = { question, withinMs: 30_000 }
-    const { status, body } = await askHttp(replica, `/v3${path}`, { trust: { ca: [ca.fingerprint] }, token }, asked)
+    const { status, body } = await askWith(token, replica, `/v3${path}`, question)
     return { status, reply: JSON.parse(body) }
   }
   const b64 = (text: string): string => Buffer.from(text).toString('base64')
@@ -192,8 +197,7 @@ test('the etcd API accepts tokens and enforces their prefixes', async () => {
 test('a token with prefixes can read and watch the history of its keys through the etcd API', async () => {
   const b64 = (text: string): string => Buffer.from(text).toString('base64')
   const ask = async (path: string, question: object, token: string) => {
-    const asked = { question, withinMs: 30_000 }
-    const { body } = await askHttp(replica, `/v3${path}`, { trust: { ca: [ca.fingerprint] }, token }, asked)
+    const { body } = await askWith(token, replica, `/v3${path}`, question)
     return JSON.parse(body)
   }
   const [writer, reader] = [
@@ -206,9 +210,9 @@ test('a token with prefixes can read and watch the history of its keys through t
   expect(await ask('/kv/range', { key, revision }, reader)).toMatchObject({ kvs: [{ value: b64('old') }] })
   const gone = new AbortController()
   const create_request = { key, start_revision: revision }
-  const way = { trust: { ca: [ca.fingerprint] }, token: reader }
+  const watch = { question: { create_request }, headers: bearing(reader) }
   const reported: string[] = []
-  for await (const part of await openHttp(replica, '/v3/watch', way, gone.signal, { create_request })) {
+  for await (const part of await openHttp(replica, '/v3/watch', overTls, gone.signal, watch)) {
     reported.push(...String(part).trim().split('\n'))
     if (reported.length >= 3) break
   }
@@ -222,8 +226,7 @@ test('the dashboard shows only the locks that its token may list', async () => {
   const lock = await db.lock('a/1')
   const address = new URL(url.replace('coppice:', 'http:')).host
   const locks = async (prefix: string, ...scope: string[]): Promise<unknown> => {
-    const way = { trust: { ca: [ca.fingerprint] }, token: await newToken('--scope', 'read', ...scope) }
-    return askHttp(address, `/page/locks?prefix=${prefix}`, way, { withinMs: 30_000 })
+    return askWith(await newToken('--scope', 'read', ...scope), address, `/page/locks?prefix=${prefix}`)
   }
   const shown = { status: 200, body: expect.stringContaining(`"name":"a/1","token":${lock.token},"state":"held"`) }
   expect(await locks('')).toMatchObject(shown)

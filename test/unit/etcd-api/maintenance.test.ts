@@ -27,7 +27,13 @@ function callWith(access: object): Call {
 
 /** A connection to a config leader with this view of the group. */
 function leaderWith(main: object): Duplex {
-  const body = JSON.stringify({ config: { liveness: { groups: { main } } } })
+  const none = { up: [], down: [] }
+  const liveness = {
+    leader: 'c1',
+    configServers: none,
+    groups: { main: { ...none, wanted: 2, eligible: [], ...main } },
+  }
+  const body = JSON.stringify({ atMs: 0, config: { isLeader: 1, groups: {}, endedGroups: [], liveness } })
   return new Duplex({
     read: () => undefined,
     write(_request, _encoding, done) {

@@ -2,10 +2,11 @@
 // the dashboard and `restart` report.
 import { findingsOf, problemsOf, restartBlockersOf, describeFinding } from '@coppice/monitoring/diagnostics'
 import { describeTolerance, toleranceOf } from '@coppice/monitoring/internal/helpers'
-import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/monitoring/diagnostics'
+import type { InspectedServer, InspectedCluster } from '@coppice/monitoring/diagnostics'
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, remarksOf } from '@coppice/protocol'
 import type { ConfigState, Liveness, ProcessStatus } from '@coppice/protocol'
 import { expect, test } from 'vitest'
+import type { Vitals } from '@coppice/protocol/internal/routes'
 
 const GiB = 2 ** 30
 const entry = (id: string) => ({ id, storeId: `store-${id}`, address: `${id}:1`, zone: `zone-${id}` })

@@ -1,8 +1,8 @@
 // The polls of one server for the dashboard.
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
+import type { Summary } from '@coppice/protocol/internal/routes'
 import { KnownServer } from '../../../packages/monitoring/src/cluster/known-server.js'
-import type { Summary } from '../../../packages/monitoring/src/cluster/summary.js'
 
 test('a request that arrives during the first poll gets the answer of that poll', async () => {
   const summary = { run: 'a', events: [] } as unknown as Summary

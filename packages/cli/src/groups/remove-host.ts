@@ -136,7 +136,7 @@ function shareHost(configServer: Role, replica: Role): boolean {
 async function livenessOf(settings: Settings, { configServers }: ConfigState): Promise<Liveness> {
   const way = { ...(await httpWayTo(settings)), group: DEFAULT_GROUP }
   for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
-    const { answers } = await askServers<Liveness>(configServers, '/liveness', way)
+    const { answers } = await askServers(configServers, '/liveness', way)
     const liveness = answers[0]?.value
     // Wait until the leader has classified every config server as up or down, which takes a moment after an election.
     const isSettled =

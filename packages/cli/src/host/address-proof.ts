@@ -5,11 +5,11 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { DialOutcome } from '@coppice/protocol/internal/routes'
 import type { JoinLine } from '@coppice/server/authority'
 import { parseHostPort } from '@coppice/protocol'
 import { hostOfAddress, isLoopback } from '@coppice/protocol/internal/helpers'
 import { randomId, type Credentials } from '@coppice/runtime'
-import { DIAL_BACK_PATH, dialedBackSchema, type DialOutcome } from '@coppice/server/internal/security'
 import type { Settings } from '../base/settings.js'
 import type { Place } from './place.js'
 
@@ -77,7 +77,7 @@ export class AddressProof {
       for (const [i, address] of this.#addresses.entries()) {
         const { host, port } = parseHostPort(address)!
         const listener = createServer(this.#credentials[i]?.contextOptions ?? certificate, ({ url = '' }, response) => {
-          if (url === DIAL_BACK_PATH) response.end(proof)
+          if (url === '/dial-back') response.end(proof)
           else response.writeHead(HEALTH_CHECK.test(url) ? 200 : 503).end()
         })
         listener.on('connection', (socket) => sockets.push(socket))
@@ -126,7 +126,7 @@ export class AddressProof {
     const [credentials] = this.#credentials
     const trust = credentials === undefined ? { ca } : { credentials }
     try {
-      return (await askServer(peer, trust, DIAL_BACK_PATH, question, dialedBackSchema)).outcomes ?? []
+      return (await askServer(peer, trust, '/dial-back', question)).outcomes ?? []
     } catch (error) {
       if (isRefusal(error as Error)) return []
       throw error

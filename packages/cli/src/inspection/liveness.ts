@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { InspectedServer } from '@coppice/monitoring/diagnostics'
 import type { Liveness } from '@coppice/protocol'
 import { failureTolerance } from '@coppice/protocol/internal/helpers'
-import { askHttp, type HttpWay } from '@coppice/server/internal/base'
+import { tryRoute, type HttpWay } from '@coppice/server/internal/base'
 
 const TIMEOUT_MS = 3_000
 /** The leader notices a failure, or a server that has returned, within its failure timeout plus this many ms. */
@@ -19,9 +19,9 @@ const LONGEST_WAIT_MS = 5_000
  */
 export async function askLiveness(servers: readonly InspectedServer[], way: HttpWay): Promise<Liveness | undefined> {
   const ask = async ({ address }: InspectedServer): Promise<Liveness> => {
-    const { status, body } = await askHttp(address, '/liveness', way, { withinMs: TIMEOUT_MS })
-    if (status !== 200) throw new Error(body)
-    return JSON.parse(body) as Liveness
+    const liveness = await tryRoute(address, '/liveness', way, TIMEOUT_MS)
+    if (liveness === undefined) throw new Error(`${address} knows no config leader`)
+    return liveness
   }
   const responding = servers.filter(({ status }) => status !== undefined)
   const leaders = responding.filter(({ status }) => status?.role === 'leader')

@@ -1,9 +1,9 @@
 // The requests of one collection. Each server is asked once.
 import type { AdminClient } from '@coppice/clerk'
-import type { ServerStats } from '@coppice/monitoring'
-import type { InspectedCluster, InspectedServer, Vitals } from '@coppice/monitoring/diagnostics'
-import type { ConfigState, GroupHere, ProcessStatus } from '@coppice/protocol'
-import { ASK_MS, EXIT, exitCodeOf, messageOf, askHttp, type HttpWay } from '@coppice/server/internal/base'
+import type { InspectedCluster, InspectedServer } from '@coppice/monitoring/diagnostics'
+import type { ConfigState, ProcessStatus } from '@coppice/protocol'
+import type { JsonPath, ReplyOf, Vitals } from '@coppice/protocol/internal/routes'
+import { ASK_MS, EXIT, exitCodeOf, messageOf, tryRoute, type HttpWay } from '@coppice/server/internal/base'
 import { authModeNameOf, authModeAt } from '@coppice/server/internal/security'
 import { configAddresses, wayTo } from '../base/context.js'
 import { httpWayTo } from '../base/http-way.js'
@@ -14,7 +14,6 @@ import { silentOf, type Silent } from './silence.js'
 
 /** In a full inspection, a server that has not responded within this time counts as stalled. */
 const TIMEOUT_MS = 1_500
-const OK = 200
 
 /**
  * How much is collected. `roles`: each server's status. `security`: also its authentication mode and its certificate.
@@ -127,7 +126,7 @@ export class ServerQueries {
 
   /** Returns a replica's counters in `group`, or undefined if the replica does not respond. */
   vitalsIn(group: string, address: string): Promise<Vitals | undefined> {
-    return this.#json<Vitals>(address, '/process', { ...this.way, group })
+    return this.#try(address, '/process', { ...this.way, group })
   }
 
   /** The status comes first, so that on a busy host it does not wait behind the handshakes of the other requests. */
@@ -174,12 +173,12 @@ export class ServerQueries {
     const isReplica = kind === 'replica'
     const [seen, vitals, groups, stats, clientTrust] = await Promise.all([
       events.next(false, this.#parts.timeoutMs).catch(() => undefined),
-      this.#json<Vitals>(address, '/process', this.way),
+      this.#try(address, '/process', this.way),
       // Only the group that the process was started for knows which other groups the process hosts.
-      isReplica ? this.#json<GroupHere[]>(address, '/groups', { ...this.way, group: undefined }) : undefined,
-      isReplica && this.way.trust !== undefined ? this.#json<ServerStats>(address, '/stats', this.way) : undefined,
+      isReplica ? this.#try(address, '/groups', { ...this.way, group: undefined }) : undefined,
+      isReplica && this.way.trust !== undefined ? this.#try(address, '/stats', this.way) : undefined,
       role === 'leader' && this.way.trust !== undefined
-        ? this.#json<{ sources?: Details['trustSources'] }>(address, '/client-ca', { ...this.way, group: undefined })
+        ? this.#try(address, '/client-ca', { ...this.way, group: undefined })
         : undefined,
     ])
     return {
@@ -191,13 +190,8 @@ export class ServerQueries {
     }
   }
 
-  /**
-   * Fetches JSON from a server. Returns undefined if the server's version does not serve `path`, or if the server does
-   * not respond.
-   */
-  async #json<T>(address: string, path: string, way: HttpWay): Promise<T | undefined> {
-    const answer = await askHttp(address, path, way, { withinMs: this.#parts.timeoutMs }).catch(() => undefined)
-    return answer?.status === OK ? (JSON.parse(answer.body) as T) : undefined
+  #try<P extends JsonPath>(address: string, path: P, way: HttpWay): Promise<ReplyOf<P> | undefined> {
+    return tryRoute(address, path, way, this.#parts.timeoutMs)
   }
 }
 

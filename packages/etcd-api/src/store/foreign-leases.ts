@@ -4,8 +4,10 @@
 import { askingFor } from '@coppice/monitoring/internal/helpers'
 import { CoppiceError } from '@coppice/protocol'
 import type { Rights } from '@coppice/protocol/internal/helpers'
-import { askHttp, pathOfGroup } from '@coppice/runtime'
+import { rightsReply } from '@coppice/protocol/internal/routes'
+import { askHttp } from '@coppice/runtime'
 import { identityOf } from '@coppice/runtime/internal/helpers'
+import { replyIn } from '@coppice/runtime/internal/routes'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, QUERY_ETCD_LEASE, readLeaseInfo, type EtcdReply } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { timedOut } from '../errors.js'
@@ -70,13 +72,14 @@ async function rightsOf({ gateway: { access }, token }: Call): Promise<Rights> {
   const local = access.rightsOf(who)
   if (local !== undefined) return local
   const { members = [], servers = [] } = (await access.configuration()) ?? {}
-  const path = pathOfGroup('/keys?query=rights&key=', access.group)
-  const ask = async ({ address }: { address: string }): Promise<Rights> => {
-    const asked = { headers: askingFor(who), withinMs: ASK_TIMEOUT_MS }
-    const { status, body } = await askHttp(address, path, access.connect, asked)
-    if (status !== 200) throw new Error(body)
-    return JSON.parse(body) as Rights
+  const call = {
+    group: access.group,
+    query: { query: 'rights', key: '' },
+    headers: askingFor(who),
+    withinMs: ASK_TIMEOUT_MS,
   }
+  const ask = async ({ address }: { address: string }): Promise<Rights> =>
+    replyIn(await askHttp(address, '/keys', access.connect, call), '/keys', rightsReply)
   return Promise.any(servers.filter(({ id }) => members.includes(id)).map(ask)).catch(() => {
     throw timedOut('no member has reported the rights of the token')
   })

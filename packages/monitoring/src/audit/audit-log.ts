@@ -3,9 +3,10 @@ import { appendFileSync, renameSync, statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { AuditAction } from '@coppice/protocol/internal/helpers'
+import type { AuditEntry } from '@coppice/protocol/internal/routes'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
-import { keyOfActor, type AuditEntry } from './audit-entry.js'
+import { keyOfActor } from './audit-entry.js'
 
 /** A file is rotated at this size, and one older file is kept. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024

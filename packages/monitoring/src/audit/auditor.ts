@@ -1,7 +1,8 @@
 // Turns the admin requests and refusals of one client connection into audit entries.
 import { auditDetailsOf, listedScopesOf, parseUsersRequest, type Message } from '@coppice/protocol'
+import type { Actor } from '@coppice/protocol/internal/routes'
 import { IN_PROCESS, type ClientObserver, type ObservedClient } from '@coppice/runtime/server'
-import { actorOf, type Actor } from './audit-entry.js'
+import { actorOf } from './audit-entry.js'
 import type { NewAuditEntry } from './audit-log.js'
 import type { ClientRegistry } from './client-registry.js'
 

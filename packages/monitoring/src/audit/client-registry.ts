@@ -4,9 +4,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setNewest } from '@coppice/protocol'
+import type { KnownClient, ReplyOf } from '@coppice/protocol/internal/routes'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import { replaceFile } from '@coppice/runtime/internal/files'
-import { keyOfActor, type Actor } from './audit-entry.js'
+import { keyOfActor } from './audit-entry.js'
 
 const FILE = 'token-uses.json'
 /** Token uses are saved at most this often, and at shutdown. */
@@ -16,26 +17,6 @@ const SAVE_EVERY_MS = 60_000
  * forgotten.
  */
 const MAX_REMEMBERED = 4_096
-
-/** A client that is connected, or was served since this process started. */
-export interface KnownClient {
-  readonly group: string
-  readonly actor: Actor
-  /**
-   * The fingerprints of the CAs that the client trusts. Null for HTTP clients, which do not send
-   * fingerprints.
-   */
-  readonly trusts: readonly string[] | null
-  readonly isConnected: boolean
-  readonly lastSeenMs: number
-}
-
-/** The response of `/clients`. */
-export interface KnownClients {
-  readonly clients: readonly KnownClient[]
-  /** The last use of each token secret in ms since 1970, by "GROUP FINGERPRINT". */
-  readonly lastUses: Readonly<Record<string, number>>
-}
 
 type Client = Pick<KnownClient, 'group' | 'actor' | 'trusts'>
 
@@ -77,7 +58,7 @@ export class ClientRegistry {
     if (monotonicMs() >= this.#saveAt) this.save()
   }
 
-  get known(): KnownClients {
+  get known(): ReplyOf<'/clients'> {
     const lastSeenMs = wallMs()
     const connected = [...this.#connected].map(([client, { isFromServer }]) => ({
       ...client,

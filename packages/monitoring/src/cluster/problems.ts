@@ -1,12 +1,11 @@
 // The problems that the dashboard shows: the findings of `coppice doctor`, made from the servers' summaries. Pure.
 import type { ConfigState, GroupName, Liveness, NodeId } from '@coppice/protocol'
 import type { StartedBy } from '@coppice/protocol/internal/helpers'
+import type { ReportedEvent, Summary } from '@coppice/protocol/internal/routes'
 import { describeFinding, listOf } from '../diagnosis/finding.js'
 import { findingsOf, isProblem } from '../diagnosis/index.js'
 import type { InspectedServer } from '../diagnosis/view/inspection.js'
-import type { ReportedEvent } from '../routes/events.js'
 import type { Place } from './known-server.js'
-import type { Summary } from './summary.js'
 
 /** The results of the polls. */
 export interface Polled {

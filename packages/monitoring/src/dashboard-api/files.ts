@@ -1,28 +1,22 @@
 // Serves the dashboard's files and its chart library. The dashboard loads nothing from other origins, and
 // other pages may not embed it in a frame.
 import type { Asset } from '@coppice/dashboard'
-import { sendText, type Call, type Route, type ObservedServer } from '@coppice/runtime/server'
+import { sendText, type Call, type ObservedServer, type Handler } from '@coppice/runtime/server'
 import { configurationOf } from '../ask-itself.js'
 
 /** Any file at /page/NAME. */
-export const fileRoute: Route = {
-  for: 'readers',
-  answer: async (call) => {
-    // That package uses `import.meta`, which Babel cannot convert, so an embedded cluster must start without it.
-    const { readAsset } = await import('@coppice/dashboard')
-    sendFile(call, await readAsset(call.url.pathname.slice('/page/'.length)))
-  },
+export const fileRoute: Handler<'/page/*'> = async (call) => {
+  // That package uses `import.meta`, which Babel cannot convert, so an embedded cluster must start without it.
+  const { readAsset } = await import('@coppice/dashboard')
+  sendFile(call, await readAsset(call.url.pathname.slice('/page/'.length)))
 }
 
-export function startRoute(server: ObservedServer): Route {
-  return {
-    for: 'readers',
-    answer: async (call) => {
-      const others = (await addressesOf(server)).map((address) => `${call.who.secure ? 'https' : 'http'}://${address}`)
-      call.response.setHeader('content-security-policy', policy(others))
-      const { readStartPage } = await import('@coppice/dashboard')
-      sendFile(call, await readStartPage())
-    },
+export function startRoute(server: ObservedServer): Handler<'/'> {
+  return async (call) => {
+    const others = (await addressesOf(server)).map((address) => `${call.who.secure ? 'https' : 'http'}://${address}`)
+    call.response.setHeader('content-security-policy', policy(others))
+    const { readStartPage } = await import('@coppice/dashboard')
+    sendFile(call, await readStartPage())
   }
 }
 

@@ -1,6 +1,7 @@
 // The dashboard's lists and changes: forwards each request to a member of the group, with the viewer's token.
-import { askHttp, pathOfGroup, randomId, readBody, type HttpAnswer } from '@coppice/runtime'
-import { HttpError, sendText, type Call, type Route, type ObservedServer } from '@coppice/runtime/server'
+import type { RoutePath } from '@coppice/protocol/internal/routes'
+import { askHttp, randomId, readBody, type HttpAnswer } from '@coppice/runtime'
+import { HttpError, sendText, type Call, type ObservedServer } from '@coppice/runtime/server'
 import type { IncomingMessage } from '../http/node-types.js'
 import type { Views } from '../cluster/views.js'
 import { askingFor } from '../http/callers.js'
@@ -14,29 +15,28 @@ const TIMEOUT_MS = 40_000
 /** A server takes an unknown path for a WebSocket request that lacks its upgrade. */
 const NO_SUCH_PATH = 426
 
-export function tableRoute(server: ObservedServer, views: Views, path: string): Route {
-  return {
-    for: 'readers',
-    answer: async (call) => {
-      const { response } = call
-      const { status, body } = await askAnyMember(await membersFor(call, server, views, path))
-      if (status === 401) throw new HttpError(status, body.trim())
-      // Only a user-defined state machine has pending work, and only the key-value store has keys.
-      if (status === NO_SUCH_PATH) return void response.writeHead(204).end()
-      response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
-    },
+type Forwarder = (call: Call) => Promise<void>
+
+export function tableRoute(server: ObservedServer, views: Views, path: RoutePath): Forwarder {
+  return async (call) => {
+    const { response } = call
+    const { status, body } = await askAnyMember(await membersFor(call, server, views, path))
+    if (status === 401) throw new HttpError(status, body.trim())
+    // Only a user-defined state machine has pending work, and only the key-value store has keys.
+    if (status === NO_SUCH_PATH) return void response.writeHead(204).end()
+    response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
   }
 }
 
 /** Changes a key or a lock. Several members may get the request, which takes effect once because of its `requestId`. */
-export function keyChangeRoute(server: ObservedServer, views: Views): Route {
+export function keyChangeRoute(server: ObservedServer, views: Views): Forwarder {
   return changeRoute(async (call, question) =>
     askAnyMember(await membersFor(call, server, views, '/keys/change', { ...question, requestId: randomId() })),
   )
 }
 
 /** Changes pending work. Such a request must not be repeated, so it goes to the first member that responds. */
-export function workChangeRoute(server: ObservedServer, views: Views, path: string): Route {
+export function workChangeRoute(server: ObservedServer, views: Views, path: RoutePath): Forwarder {
   return changeRoute(async (call, question) => {
     const members = await membersFor(call, server, views, path, question)
     const { member } = await askAnyMember<{ status: number; member: Member<HttpAnswer> }>(
@@ -47,19 +47,14 @@ export function workChangeRoute(server: ObservedServer, views: Views, path: stri
 }
 
 /** The group checks the viewer's token. */
-function changeRoute(send: (call: Call, question: object) => Promise<HttpAnswer>): Route {
-  return {
-    for: 'readers',
-    method: 'POST',
-    isPageAction: true,
-    answer: async (call) => {
-      const { status, body } = await send(call, await readPageRequest(call.request)).catch((error: Error) => {
-        if (error instanceof HttpError) throw error
-        throw new HttpError(502, `No member has confirmed the change, so its outcome is unknown: ${error.message}`)
-      })
-      if (status === 401) throw new HttpError(status, body.trim())
-      sendText(call.response, body.trim(), status)
-    },
+function changeRoute(send: (call: Call, question: object) => Promise<HttpAnswer>): Forwarder {
+  return async (call) => {
+    const { status, body } = await send(call, await readPageRequest(call.request)).catch((error: Error) => {
+      if (error instanceof HttpError) throw error
+      throw new HttpError(502, `No member has confirmed the change, so its outcome is unknown: ${error.message}`)
+    })
+    if (status === 401) throw new HttpError(status, body.trim())
+    sendText(call.response, body.trim(), status)
   }
 }
 
@@ -68,7 +63,7 @@ async function membersFor(
   { url, who }: Call,
   { connect }: ObservedServer,
   views: Views,
-  path: string,
+  path: RoutePath,
   question?: object,
 ): Promise<Member<HttpAnswer>[]> {
   const view = views.of(who.group)
@@ -76,9 +71,9 @@ async function membersFor(
   // The group may be about to form, so the page keeps asking.
   if (view.isGroupUnknown) throw new HttpError(503, `The cluster has no group named ${who.group}.`)
   if (members.length === 0 || connect === undefined) throw new HttpError(503, 'no member of the group answers')
-  const asked = { headers: askingFor(who), question, withinMs: TIMEOUT_MS }
+  const asked = { group: who.group, headers: askingFor(who), question, withinMs: TIMEOUT_MS }
   return members.map(({ address }) => ({
-    ask: () => askHttp(address, pathOfGroup(path + url.search, who.group), connect, asked),
+    ask: () => askHttp(address, path + url.search, connect, asked),
     ping: () => askHttp(address, '/livez', connect, { withinMs: PING_TIMEOUT_MS }),
   }))
 }

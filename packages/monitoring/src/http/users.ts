@@ -1,10 +1,13 @@
 // Asks a member of the group about a user who calls the HTTP routes, because config servers and spares store no users.
 import type { GroupName } from '@coppice/protocol'
-import { askHttp, pathOfGroup, type HttpAnswer } from '@coppice/runtime'
+import { loginReply } from '@coppice/protocol/internal/routes'
+import { askHttp, type HttpAnswer } from '@coppice/runtime'
+import { replyIn } from '@coppice/runtime/internal/routes'
 import { HttpError, type CallerCredentials, type ObservedServer } from '@coppice/runtime/server'
 import { configurationOf } from '../ask-itself.js'
 import { askingFor, FROM } from './callers.js'
 
+const LOGIN_PATH = '/v3/auth/authenticate'
 /** After a restart, a login may wait for those of a whole fleet. */
 const TIMEOUT_MS = 60_000
 /** Callers who have shown nothing yet cause these requests, each of which takes a connection. */
@@ -29,10 +32,11 @@ export class Users {
 
   /** Returns the user's token. `from` is the caller's address. */
   async logIn(group: GroupName, login: { name: string; password: string }, from: string): Promise<string> {
-    const { status, body } = await this.#ask(group, '/v3/auth/authenticate', { [FROM]: from }, login)
-    if (status === NO_SUCH_PATH) throw new HttpError(401, `group ${group} has no users: give a token as the password`)
-    if (status !== 200) throw new LoginFailed()
-    return (JSON.parse(body) as { token: string }).token
+    const answer = await this.#ask(group, LOGIN_PATH, { [FROM]: from }, login)
+    if (answer.status === NO_SUCH_PATH)
+      throw new HttpError(401, `group ${group} has no users: give a token as the password`)
+    if (answer.status !== 200) throw new LoginFailed()
+    return replyIn(answer, LOGIN_PATH, loginReply).token
   }
 
   /** Rejects unless the user has the role root. */
@@ -57,8 +61,8 @@ export class Users {
     for (const { id, address } of connect === undefined
       ? []
       : order.flatMap((id) => servers.filter((each) => each.id === id))) {
-      const asked = { headers, question, withinMs: TIMEOUT_MS }
-      const answer = await askHttp(address, pathOfGroup(path, group), connect!, asked).catch(({ message }: Error) => ({
+      const asked = { group, headers, question, withinMs: TIMEOUT_MS }
+      const answer = await askHttp(address, path, connect!, asked).catch(({ message }: Error) => ({
         status: 503,
         body: message,
       }))

@@ -1,6 +1,6 @@
 // F6: a standby forwards linearizable reads, so its probes ask whether a member serves them.
 import type { Configuration, ReplicaStats } from '@coppice/protocol'
-import { askHttp, pathOfGroup, type Connect } from '@coppice/runtime'
+import { askHttp, type Connect } from '@coppice/runtime'
 
 const TIMEOUT_MS = 2_000
 
@@ -27,11 +27,11 @@ async function reachesMember({ group, connect, configuration }: Replica): Promis
   const { members = [], servers = [] } = (await configuration()) ?? {}
   if (connect === undefined) return false
   // A former member may be a standby too, and must not pass the question on.
-  const path = pathOfGroup('/readyz/linearizable_read?local', group)
+  const call = { group, query: { local: '' }, withinMs: TIMEOUT_MS }
   const asked = servers
     .filter(({ id }) => members.includes(id))
     .map(async ({ address }) => {
-      const { status } = await askHttp(address, path, connect, { withinMs: TIMEOUT_MS })
+      const { status } = await askHttp(address, '/readyz/linearizable_read', connect, call)
       if (status !== 200) throw new Error(`${address} serves no reads`)
     })
   return Promise.any(asked).then(

@@ -1,18 +1,23 @@
 // /livez and /readyz, for supervisors and load balancers, with the single checks that etcd has below them. A lost quorum
 // makes a server unready but does not fail /livez, because a restart would not help.
 import { historyHolders, type GroupLiveness } from '@coppice/protocol'
-import { sendText, type Route, type ObservedServer } from '@coppice/runtime/server'
+import { sendText, routesOf, type Route, type ObservedServer, type Call } from '@coppice/runtime/server'
 import { configurationOf, itself } from '../ask-itself.js'
 import { whyNoReads } from './forwarded-reads.js'
 import { livenessOf } from './liveness.js'
 
 const LOADING = 'the server is loading its state'
 
-/** Checks by name. Each returns the problem that fails it. */
-type Checks = Readonly<Record<string, (query: URLSearchParams) => string | undefined | Promise<string | undefined>>>
+/** Returns the problem that fails the check. */
+type Check = (query: URLSearchParams) => string | undefined | Promise<string | undefined>
+
+const passes: Check = () => undefined
 
 /** These succeed while the event loop runs. */
-export const LIVE_ROUTES: ReadonlyMap<string, Route> = routesOf('/livez', { serializable_read: () => undefined })
+export const LIVE_ROUTES = routesOf({
+  '/livez': allOf({ serializable_read: passes }),
+  '/livez/serializable_read': only('serializable_read', passes),
+})
 
 /**
  * The routes below /readyz, which succeeds when the server can serve reads. With `?all`, it checks every group of the
@@ -23,45 +28,50 @@ export const LIVE_ROUTES: ReadonlyMap<string, Route> = routesOf('/livez', { seri
 export function readyRoutes(server: ObservedServer, allGroups: () => readonly ObservedServer[]): Map<string, Route> {
   // The statistics of a core in another thread may be old, and a config server has none. A read overrules them.
   const unlessServing = async (problem: string): Promise<string | undefined> => (await problemOf(server)) && problem
-  const routes = routesOf('/readyz', {
+  const checks = {
     // A replica repairs damage from its peers, and raises no alarm for it.
-    data_corruption: () => undefined,
+    data_corruption: passes,
     serializable_read: () => (server.figures().replica === undefined ? unlessServing(LOADING) : undefined),
     linearizable_read: async (query) =>
       explained(server, await (query.has('local') ? problemOf(server) : problemOfReads(server))),
     non_learner: () => (server.figures().replica?.isMember === 0 ? unlessServing('it is no member') : undefined),
-  })
-  // A stale standby still serves its clients, so this check is no part of /readyz.
-  const currentCopy = routesOf('/readyz', { current_copy: () => problemOfCopy(server) })
-  routes.set('/readyz/current_copy', currentCopy.get('/readyz/current_copy')!)
-  const ofGroup = routes.get('/readyz')!
-  return routes.set('/readyz', {
-    for: 'anybody',
-    answer: async (call) => {
-      if (!call.url.searchParams.has('all')) return ofGroup.answer(call)
+  } satisfies Record<string, Check>
+  return routesOf({
+    '/readyz': async (call) => {
+      if (!call.url.searchParams.has('all')) return allOf(checks)(call)
       const problem = explained(server, await problemOfAll(server, allGroups()))
       sendText(call.response, problem ?? 'ok', problem === undefined ? 200 : 503)
     },
+    '/readyz/data_corruption': only('data_corruption', checks.data_corruption),
+    '/readyz/serializable_read': only('serializable_read', checks.serializable_read),
+    '/readyz/linearizable_read': only('linearizable_read', checks.linearizable_read),
+    '/readyz/non_learner': only('non_learner', checks.non_learner),
+    // A stale standby still serves its clients, so this check is no part of /readyz.
+    '/readyz/current_copy': only('current_copy', () => problemOfCopy(server)),
   })
 }
 
-/** `root` runs the checks that `?exclude` does not name, and a path below it runs one. `?verbose` lists those that pass. */
-function routesOf(root: string, checks: Checks): Map<string, Route> {
-  const routeOf = (select: (excluded: string[]) => string[]): Route => ({
-    for: 'anybody',
-    answer: async ({ response, url: { searchParams } }) => {
-      const names = select(searchParams.getAll('exclude'))
-      const problems = await Promise.all(names.map(async (name) => checks[name]!(searchParams)))
-      const lines = names.map((name, i) => (problems[i] ? `[-]${name} failed: ${problems[i]}` : `[+]${name} ok`))
-      if (problems.some((problem) => problem !== undefined)) sendText(response, lines.join('\n'), 503)
-      else sendText(response, [...(searchParams.has('verbose') ? lines : []), 'ok'].join('\n'))
-    },
-  })
-  const all = Object.keys(checks)
-  return new Map([
-    [root, routeOf((excluded) => all.filter((name) => !excluded.includes(name)))],
-    ...all.map((name) => [`${root}/${name}`, routeOf(() => [name])] as const),
-  ])
+/** Runs the checks that `?exclude` does not name. */
+function allOf(checks: Readonly<Record<string, Check>>) {
+  return (call: Call) => {
+    const excluded = call.url.searchParams.getAll('exclude')
+    return report(
+      call,
+      Object.entries(checks).filter(([name]) => !excluded.includes(name)),
+    )
+  }
+}
+
+function only(name: string, check: Check) {
+  return (call: Call) => report(call, [[name, check]])
+}
+
+/** `?verbose` lists the checks that pass. */
+async function report({ response, url: { searchParams } }: Call, checks: readonly [string, Check][]): Promise<void> {
+  const problems = await Promise.all(checks.map(async ([, check]) => check(searchParams)))
+  const lines = checks.map(([name], i) => (problems[i] ? `[-]${name} failed: ${problems[i]}` : `[+]${name} ok`))
+  if (problems.some((problem) => problem !== undefined)) sendText(response, lines.join('\n'), 503)
+  else sendText(response, [...(searchParams.has('verbose') ? lines : []), 'ok'].join('\n'))
 }
 
 /** Names the cause if the server has skipped a release, so that its peers and it refuse each other. */

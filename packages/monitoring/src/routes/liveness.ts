@@ -1,22 +1,17 @@
 // /liveness: the config leader's view of all servers. Any server answers, by asking the leader if necessary. A client
 // that cannot reach the leader can therefore still distinguish a problem of its own network from a problem of the
 // cluster.
-import type { ConfigStats, Liveness } from '@coppice/protocol'
-import { askHttp, type Connect } from '@coppice/runtime'
-import { sendJson, sendText, type Route, type ObservedServer } from '@coppice/runtime/server'
+import type { Liveness } from '@coppice/protocol'
+import type { Connect } from '@coppice/runtime'
+import { askRoute } from '@coppice/runtime/internal/routes'
+import { sendText, type ObservedServer, type Handler } from '@coppice/runtime/server'
 import { configurationOf } from '../ask-itself.js'
 
 const TIMEOUT_MS = 1_000
 
-export function livenessRoute(server: ObservedServer): Route {
-  return {
-    for: 'readers',
-    answer: async ({ response }) => {
-      const liveness = await livenessOf(server)
-      if (liveness === undefined) sendText(response, `${server.id} cannot reach a config leader`, 503)
-      else sendJson(response, liveness)
-    },
-  }
+export function livenessRoute(server: ObservedServer): Handler<'/liveness'> {
+  return async ({ response }) =>
+    (await livenessOf(server)) ?? sendText(response, `${server.id} cannot reach a config leader`, 503)
 }
 
 /**
@@ -34,8 +29,7 @@ export async function livenessOf(server: ObservedServer): Promise<Liveness | und
 /** Like `livenessOf`, for a caller that knows the addresses of the config servers. */
 export function askLiveness(addresses: readonly string[], connect: Connect): Promise<Liveness | undefined> {
   const asked = addresses.map(async (address) => {
-    const { status, body } = await askHttp(address, '/stats', connect, { withinMs: TIMEOUT_MS })
-    const liveness = status === 200 ? (JSON.parse(body) as { config?: ConfigStats }).config?.liveness : undefined
+    const liveness = (await askRoute(address, '/stats', connect, { withinMs: TIMEOUT_MS })).config?.liveness
     if (liveness === undefined) throw new Error(`${address} is not the config leader`)
     return liveness
   })

@@ -1,6 +1,6 @@
 // /metrics: the statistics of all groups of this process in Prometheus format. `?group=NAME` selects one group.
 import type { Metric } from '@coppice/protocol/internal/helpers'
-import type { CallerCredentials, Route } from '@coppice/runtime/server'
+import type { CallerCredentials, Handler } from '@coppice/runtime/server'
 import type { ServerStats } from '../metrics/stats.js'
 import { labelledMetricsOf } from '../metrics/server-metrics.js'
 
@@ -10,20 +10,17 @@ export function metricsRoute(
   stats: (who: CallerCredentials) => ServerStats,
   additionalGroups: (who: CallerCredentials) => readonly ServerStats[],
   foreign?: () => Promise<Metric[]>,
-): Route {
-  return {
-    for: 'readers',
-    answer: async ({ request, response, url, who }) => {
-      // Import the metrics library on demand, so that a server that is never scraped does not load it.
-      const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.js')
-      const others = url.searchParams.has('group') ? [] : additionalGroups(who)
-      // The alerts of other systems aggregate over servers, which a label with the server's name would prevent.
-      const unlabelled = { metrics: (await foreign?.()) ?? [], labels: {} }
-      const labelled = labelledMetricsOf(stats(who), others)
-      const forEtcdctl = mayBeEtcdctl(request.headers) ? labelled[0]!.metrics.filter(({ name }) => name === MEMORY) : []
-      const text = await expositionOf([{ metrics: forEtcdctl, labels: {} }, ...labelled, unlabelled])
-      response.writeHead(200, { 'content-type': CONTENT_TYPE, 'cache-control': 'no-store' }).end(text)
-    },
+): Handler<'/metrics'> {
+  return async ({ request, response, url, who }) => {
+    // Import the metrics library on demand, so that a server that is never scraped does not load it.
+    const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.js')
+    const others = url.searchParams.has('group') ? [] : additionalGroups(who)
+    // The alerts of other systems aggregate over servers, which a label with the server's name would prevent.
+    const unlabelled = { metrics: (await foreign?.()) ?? [], labels: {} }
+    const labelled = labelledMetricsOf(stats(who), others)
+    const forEtcdctl = mayBeEtcdctl(request.headers) ? labelled[0]!.metrics.filter(({ name }) => name === MEMORY) : []
+    const text = await expositionOf([{ metrics: forEtcdctl, labels: {} }, ...labelled, unlabelled])
+    response.writeHead(200, { 'content-type': CONTENT_TYPE, 'cache-control': 'no-store' }).end(text)
   }
 }
 

@@ -1,13 +1,12 @@
-// /status: a line of "coppice status", as JSON.
-import { sendJson, type ObservedServer, type Route } from '@coppice/runtime/server'
+// /status: a line of "coppice status". /backup/source adds what the command must know to choose the replica that supplies
+// a group's backup. The admin of the cluster may ask it here, although the group's own connections do not accept that token.
+import type { Handler, ObservedServer } from '@coppice/runtime/server'
+import { configurationOf, statusFor } from '../ask-itself.js'
 
-export function statusRoute(server: ObservedServer): Route {
-  return {
-    for: 'readers',
-    answer: async ({ response, who }) => {
-      const answer = await server.ask(who, { kind: 'status', requestId: 1 })
-      if (answer.kind !== 'statusAnswer') throw new Error('the server did not return its status')
-      sendJson(response, answer.status)
-    },
-  }
+export function statusRoute(server: ObservedServer): Handler<'/status'> {
+  return ({ who }) => statusFor(server, who)
+}
+
+export function backupSourceRoute(server: ObservedServer): Handler<'/backup/source'> {
+  return async ({ who }) => ({ status: await statusFor(server, who), configuration: await configurationOf(server) })
 }

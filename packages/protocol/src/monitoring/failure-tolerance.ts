@@ -3,7 +3,7 @@
 import type { GroupName, NodeId } from '../cluster/ids.js'
 import { hostOfAddress } from '../parsing/address.js'
 import { choicesToLeaveOut } from './separated-hosts.js'
-import type { GroupLiveness, Liveness } from './stats.js'
+import type { GroupLiveness, Liveness } from '../admin/cluster-replies.js'
 
 /**
  * The factor that limits a group's failure tolerance.

@@ -1,7 +1,7 @@
 // Finds running hosts that do not reach each other, from the failed dials that replicas report (PROTOCOL 2.8, S8).
 import type { NodeId } from '../cluster/ids.js'
 import { hostOfAddress } from '../parsing/address.js'
-import type { Liveness } from './stats.js'
+import type { Liveness } from '../admin/cluster-replies.js'
 
 /** The choices grow exponentially with the pairs. Trying only some can understate the tolerance, but not overstate it. */
 const MAX_CHOICES = 64

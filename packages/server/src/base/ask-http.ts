@@ -1,17 +1,10 @@
 // Sends one HTTP request to a server's port, over TLS if the cluster has certificates.
 import type { IncomingMessage } from 'node:http'
-import {
-  askHttp as askOver,
-  openHttp as openOver,
-  pathOfGroup,
-  plainConnect,
-  proxyConnect,
-  secureConnect,
-  type Connect,
-  type HttpAnswer,
-  type Trust,
-} from '@coppice/runtime'
+import type { JsonPath, ReplyOf } from '@coppice/protocol/internal/routes'
+import { openHttp, plainConnect, proxyConnect, ReplyError, secureConnect } from '@coppice/runtime'
+import type { Connect, HttpCall, Trust } from '@coppice/runtime'
 import { routeTo, type Reach } from './http-route.js'
+import { note } from './note.js'
 
 /** The connection options and credentials for an HTTP request. */
 export interface HttpWay {
@@ -23,31 +16,46 @@ export interface HttpWay {
   /** The group that the request addresses. Default: the group that the server was started for. */
   readonly group?: string | undefined
 }
-interface Asked {
-  /** The body of a POST request, sent as JSON. */
-  readonly question?: object
-  /** The raw body of a POST request, instead of `question`. */
-  readonly bytes?: Uint8Array
-  /** The timeout of the whole request, in ms. */
-  readonly withinMs: number
+
+/** Returns the reply of a route. Rejects with a ReplyError if the server has responded with anything else. */
+export async function askRoute<P extends JsonPath>(
+  address: string,
+  path: P,
+  way: HttpWay,
+  call: HttpCall,
+): Promise<ReplyOf<P>> {
+  // Every command loads this file, but few need the table of routes.
+  const client = await import('@coppice/runtime/internal/routes')
+  const { connect, ...parts } = await requestPartsOf(address, way)
+  return client.askRoute(address, path, connect, { ...call, ...parts })
 }
 
-/** Rejects on a timeout, or when the server's certificate is not trusted. */
-export async function askHttp(address: string, path: string, way: HttpWay, asked: Asked): Promise<HttpAnswer> {
-  const route = await routeTo(address, pathBy(way, path), reachOf(way), connectBy(way))
-  return askOver(address, route.path, route.connect, { ...asked, headers: shownOn(way) })
+/** For a reply that the caller can do without: returns undefined on any failure. Only an invalid reply is reported. */
+export function tryRoute<P extends JsonPath>(
+  address: string,
+  path: P,
+  way: HttpWay,
+  withinMs: number,
+): Promise<ReplyOf<P> | undefined> {
+  return askRoute(address, path, way, { withinMs }).catch((error: unknown) => {
+    if (error instanceof ReplyError && error.status === 200) note(`warning: ${address}: ${error.message}`)
+    return undefined
+  })
 }
 
-/** Like `askHttp`, but streams a response of any length until `signal` is aborted. */
-export async function openHttp(
+/** Streams a response of any length until `signal` is aborted. */
+export async function openRoute(
   address: string,
   path: string,
   way: HttpWay,
   signal: AbortSignal,
-  question?: object,
 ): Promise<IncomingMessage> {
-  const route = await routeTo(address, pathBy(way, path), reachOf(way), connectBy(way))
-  return openOver(address, route.path, route.connect, signal, { question, headers: shownOn(way) })
+  const { connect, ...parts } = await requestPartsOf(address, way)
+  return openHttp(address, path, connect, signal, parts)
+}
+
+async function requestPartsOf(address: string, way: HttpWay) {
+  return { ...(await routeTo(address, reachOf(way), connectBy(way))), group: way.group, headers: shownOn(way) }
 }
 
 /**
@@ -57,10 +65,6 @@ export async function openHttp(
 function reachOf({ reach, trust, token }: HttpWay): Reach {
   const needsCertificate = trust !== undefined && 'credentials' in trust && token === undefined
   return reach === undefined || needsCertificate ? { config: undefined } : reach
-}
-
-function pathBy({ group }: HttpWay, path: string): string {
-  return group === undefined ? path : pathOfGroup(path, group)
 }
 
 function connectBy({ trust, reach }: HttpWay): Connect {

@@ -1,6 +1,8 @@
 // Sends one HTTP request to all servers of a cluster, and collects their JSON responses.
 import type { ConfigState } from '@coppice/protocol'
-import { askHttp, type HttpWay } from './ask-http.js'
+import type { JsonPath, ReplyOf } from '@coppice/protocol/internal/routes'
+import { ReplyError, type HttpCall } from '@coppice/runtime'
+import { askRoute, type HttpWay } from './ask-http.js'
 import { ExitError, EXIT, messageOf } from './exit.js'
 
 const TIMEOUT_MS = 5_000
@@ -21,18 +23,18 @@ export function serversOf(...states: readonly ConfigState[]): Server[] {
   return [...new Map(all.map(({ id, address }) => [address, { id, address }])).values()]
 }
 
-export async function askServers<T>(servers: readonly Server[], path: string, way: HttpWay): Promise<Responses<T>> {
+export async function askServers<P extends JsonPath>(
+  servers: readonly Server[],
+  path: P,
+  way: HttpWay,
+  query?: HttpCall['query'],
+): Promise<Responses<ReplyOf<P>>> {
   const results = await Promise.all(
     servers.map(async (server) => {
-      const failed = (code: number, why: string): Responses<T>['failures'][number] => {
-        return { ...server, error: new ExitError(code, `${server.id} ${why}`) }
-      }
       try {
-        const { status, body } = await askHttp(server.address, path, way, { withinMs: TIMEOUT_MS })
-        if (status === 200) return { ...server, value: JSON.parse(body) as T }
-        return failed(status === 401 || status === 403 ? EXIT.auth : EXIT.error, `refuses: ${body.trim()}`)
+        return { ...server, value: await askRoute(server.address, path, way, { query, withinMs: TIMEOUT_MS }) }
       } catch (error) {
-        return failed(EXIT.noQuorum, `does not answer: ${messageOf(error)}`)
+        return { ...server, error: failureOf(server, error) }
       }
     }),
   )
@@ -40,4 +42,10 @@ export async function askServers<T>(servers: readonly Server[], path: string, wa
     answers: results.flatMap((result) => ('value' in result ? [result] : [])),
     failures: results.flatMap((result) => ('error' in result ? [result] : [])),
   }
+}
+
+function failureOf({ id }: Server, error: unknown): ExitError {
+  if (!(error instanceof ReplyError)) return new ExitError(EXIT.noQuorum, `${id} does not answer: ${messageOf(error)}`)
+  const verb = error.status === 200 ? '' : ' refuses'
+  return new ExitError(error.isDenied ? EXIT.auth : EXIT.error, `${id}${verb}: ${error.message}`)
 }

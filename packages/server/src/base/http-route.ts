@@ -2,7 +2,7 @@
 // Connections that use the Coppice protocol find their routes from the servers' handshake messages
 // (runtime/src/network/link/routes.ts), but HTTP has no such handshake.
 import { within } from '@coppice/protocol'
-import { systemClock, askHttp, relayPath, type Connect } from '@coppice/runtime'
+import { systemClock, askHttp, type Connect } from '@coppice/runtime'
 
 /**
  * How long to wait for a direct connection before asking another server to relay the request. A timeout is needed
@@ -23,27 +23,28 @@ export interface Reach {
 }
 
 export interface HttpRoute {
-  readonly path: string
+  /** Whether the connection leads to another server, which forwards the request. */
+  readonly isRelayed: boolean
   readonly connect: Connect
 }
 
 /**
- * Returns the connection and the path with which to request `path` from the server that advertises `address`. Rejects
+ * Returns the connection for a request to the server that advertises `address`. Rejects
  * if the server must be reached through a relay and no server relays to it.
  */
-export async function routeTo(address: string, path: string, reach: Reach, connect: Connect): Promise<HttpRoute> {
+export async function routeTo(address: string, reach: Reach, connect: Connect): Promise<HttpRoute> {
   const { config = [], addressMap = {}, proxy = false } = reach
   const entries = config.map((entry) => entry.slice(entry.indexOf('=') + 1)).map((entry) => addressMap[entry] ?? entry)
   const mapped = addressMap[address] ?? address
   if (entries.length === 0 || entries.includes(mapped) || mapped !== address)
-    return { path, connect: () => connect(mapped) }
+    return { isRelayed: false, connect: () => connect(mapped) }
   const ask = async (entry: string, of: string): Promise<number> =>
-    (await askHttp(entry, relayPath(of, '/livez'), connect, { withinMs: PROBE_TIMEOUT_MS })).status
+    (await askHttp(of, '/livez', () => connect(entry), { isRelayed: true, withinMs: PROBE_TIMEOUT_MS })).status
   const relayed = async (): Promise<HttpRoute> => {
     const relays = entries.map(async (entry) => {
       const status = await ask(entry, address)
       if (status !== 200) throw new Error(`${entry} does not relay to ${address} (HTTP status ${status})`)
-      return { path: relayPath(address, path), connect: () => connect(entry) }
+      return { isRelayed: true, connect: () => connect(entry) }
     })
     return Promise.any(relays).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
   }
@@ -54,7 +55,7 @@ export async function routeTo(address: string, path: string, reach: Reach, conne
     Promise.any(entries.map(async (entry) => (await ask(entry, entry)) === 404)).catch(() => false)
   if (proxy || (LOOPBACK.test(address) && (await isForwarded()))) return relayed()
   const socket = connect(address)
-  const direct = { path, connect: () => socket }
+  const direct = { isRelayed: false, connect: () => socket }
   const connected = socket.then(() => direct)
   const first = await within(systemClock, RELAY_AFTER_MS, connected).catch(() => undefined)
   if (first !== undefined) return first

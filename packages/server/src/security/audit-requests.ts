@@ -1,28 +1,9 @@
 // Audits the HTTP requests that change a server's certificates, its authentication mode or the CAs of users.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { actorOf, AuditLog } from '@coppice/monitoring'
-import type { AuditAction } from '@coppice/protocol/internal/helpers'
+import { ROUTES, type RoutePath, type RouteRule } from '@coppice/protocol/internal/routes'
 import { certificatesIn, fingerprintOf, type CertificateName } from '@coppice/runtime'
 import { urlOf, type ClientTrust, type Logger } from '@coppice/runtime/server'
-
-const ACTIONS: ReadonlyMap<string, AuditAction> = new Map([
-  ['/certificate', 'tls.enable'],
-  ['/close', 'tls.enforce'],
-  // Each step of a CA rotation asks every server to renew its certificate.
-  ['/renew-now', 'ca.rotate'],
-  ['/reissue', 'certificate.renew'],
-])
-/**
- * Servers request these paths routinely, so only refused requests are recorded here. A successful join is recorded by
- * the primary.
- */
-const ROUTINE: ReadonlyMap<string, AuditAction> = new Map([
-  ['/join', 'host.join'],
-  ['/renew', 'certificate.renew'],
-  ['/certificate-names', 'certificate.names'],
-  ['/client-trust', 'client-ca.replicate'],
-  ['/authority', 'ca.replicate'],
-])
 
 type Audit = (request: IncomingMessage, response: ServerResponse, peer: CertificateName | undefined) => void
 
@@ -43,7 +24,8 @@ export function certificateAudit(
   return ({ url, socket }, response, peer) => {
     // Ignore the URL's query string, as the router does.
     const path = urlOf(url)?.pathname ?? ''
-    const action = ACTIONS.get(path) ?? ROUTINE.get(path)
+    const rule: Partial<RouteRule> = Object.hasOwn(ROUTES, path) ? ROUTES[path as RoutePath] : {}
+    const action = rule.audit ?? rule.auditRefusals
     if (action === undefined) return
     const actor = actorOf({ peer, token: '' }, `${socket.remoteAddress}:${socket.remotePort}`)
     const before = clientTrust()
@@ -59,7 +41,7 @@ export function certificateAudit(
         }
         log.record({ group: 'main', actor, action: 'client-ca.change', outcome: 'ok', details })
       }
-      if (statusCode === 200 && ACTIONS.has(path))
+      if (statusCode === 200 && rule.audit !== undefined)
         log.record({ group: 'main', actor, action, outcome: 'ok', details: { cas: trustedCas() } })
       else if (statusCode === 403) log.record({ group: 'main', actor, action, outcome: 'denied' })
     })

@@ -3,19 +3,19 @@
 import { isIP } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { AdminClient } from '@coppice/clerk'
-import type { TokenFingerprints } from '@coppice/monitoring/diagnostics'
 import { dialProblem, parseHostPort } from '@coppice/protocol'
-import { askHttp, openHttp, plainConnect, readBody, secureConnect, tokenHash, type Connect } from '@coppice/runtime'
+import type { DialOutcome, ReplyOf } from '@coppice/protocol/internal/routes'
+import { openHttp, plainConnect, readBody, secureConnect, tokenHash, type Connect } from '@coppice/runtime'
 import type { CertificateName, Credentials } from '@coppice/runtime'
-import { HttpError } from '@coppice/runtime/server'
 import * as z from 'zod'
+import { askRoute } from '@coppice/runtime/internal/routes'
+import { HttpError, questionOf, tokenlessRouter, type OnRequest } from '@coppice/runtime/server'
 import { ASK_MS } from '../base/ask-server.js'
 
-export const DIAL_BACK_PATH = '/dial-back'
 const DIAL_MS = 3_000
 const MAX_PROOF_BYTES = 64
 
-export const dialBackSchema = z.strictObject({
+const dialBackSchema = z.strictObject({
   /** The join secret. The request does not count as a use of it. A host that has its certificates shows one instead. */
   secret: z.string().max(100),
   addresses: z
@@ -29,18 +29,19 @@ export const dialBackSchema = z.strictObject({
   proof: z.string().min(1).max(MAX_PROOF_BYTES),
 })
 
-/** `stranger`: something accepted the connection, but did not send the proof. */
-const outcomeSchema = z.enum(['reached', 'unresolved', 'refused', 'silent', 'stranger'])
-export type DialOutcome = z.infer<typeof outcomeSchema>
-/** One outcome for each address. Null if the secret admits no host, for which POST /join gives the reason. */
-export const dialedBackSchema = z.object({ outcomes: z.array(outcomeSchema).nullable() })
+export function dialBackRouter(cluster: AdminClient, credentials: Credentials): OnRequest {
+  return tokenlessRouter({
+    '/dial-back': async (exchange) =>
+      answerDialBack(await questionOf(exchange, dialBackSchema), cluster, credentials, exchange.asker.peer),
+  })
+}
 
-export async function answerDialBack(
+async function answerDialBack(
   { secret, addresses, proof }: z.infer<typeof dialBackSchema>,
   cluster: AdminClient,
   credentials: Credentials,
   peer: CertificateName | undefined,
-): Promise<z.infer<typeof dialedBackSchema>> {
+): Promise<ReplyOf<'/dial-back'>> {
   // Otherwise anyone could have this server scan the ports of its network.
   const isServer = peer !== undefined && peer.role !== 'client'
   if (!isServer && !(await admitsHost(secret, cluster, credentials))) return { outcomes: null }
@@ -52,11 +53,7 @@ async function admitsHost(secret: string, cluster: AdminClient, credentials: Cre
   const [tokens, { state }] = await Promise.all([cluster.tokens.list(), cluster.getGroup()])
   const connect: Connect = (address) => secureConnect(address, { credentials })
   const members = state.servers.filter(({ id }) => state.members.includes(id))
-  const asked = members.map(async ({ address }) => {
-    const { status, body } = await askHttp(address, '/tokens', connect, { withinMs: ASK_MS })
-    if (status !== 200) throw new Error(body)
-    return JSON.parse(body) as TokenFingerprints[]
-  })
+  const asked = members.map(({ address }) => askRoute(address, '/tokens', connect, { withinMs: ASK_MS }))
   const known = await Promise.any(asked).catch(() => {
     throw new HttpError(503, 'no member of the group can verify the join line now')
   })
@@ -77,7 +74,7 @@ async function dial(address: string, proof: string): Promise<DialOutcome> {
     return connectTls({ socket, servername: isIP(host) === 0 ? host : '', rejectUnauthorized: false })
   }
   try {
-    const response = await openHttp(address, DIAL_BACK_PATH, connect, AbortSignal.timeout(DIAL_MS))
+    const response = await openHttp(address, '/dial-back', connect, AbortSignal.timeout(DIAL_MS))
     const text = await readBody(response, MAX_PROOF_BYTES).finally(() => response.destroy())
     return text === proof ? 'reached' : 'stranger'
   } catch (error) {

@@ -1,5 +1,5 @@
 // Merges the audit logs of all servers in time order.
-import type { AuditEntry } from '@coppice/monitoring/diagnostics'
+import type { AuditEntry } from '@coppice/protocol/internal/routes'
 import { askServers, serversOf } from '../base/ask-servers.js'
 import { EXIT } from '../base/exit.js'
 import { configStateOf, type Operator } from '../base/operator.js'
@@ -12,8 +12,8 @@ export async function readAudit(
   newest: number,
 ): Promise<{ entries: AuditEntry[]; problems: string[] }> {
   const state = await configStateOf(operator)
-  const path = `/audit?since=${sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs)}&limit=${newest}`
-  const { answers, failures } = await askServers<AuditEntry[]>(serversOf(state), path, await operator.httpWay())
+  const query = { since: sinceMs === undefined ? 0 : Math.max(0, Date.now() - sinceMs), limit: newest }
+  const { answers, failures } = await askServers(serversOf(state), '/audit', await operator.httpWay(), query)
   if (answers.length === 0) throw (failures.find(({ error }) => error.exitCode === EXIT.auth) ?? failures[0]!).error
   const found = answers
     .flatMap(({ value }) => value)

@@ -7,25 +7,25 @@ import type { KeptCertificates } from './authority/keep-certificates.js'
 import type { SharedClientTrust } from './authority/settings/share-client-trust.js'
 import type { AdminClient } from '@coppice/clerk'
 import { parseHostPort, type ConfigState } from '@coppice/protocol'
-import { Credentials, secureDial, type CertificateName, type Transport } from '@coppice/runtime'
+import type { SecurityAnswer } from '@coppice/protocol/internal/routes'
+import { Credentials, secureDial, type Transport } from '@coppice/runtime'
 import {
   HttpError,
-  jsonEndpoint,
   plainTransport,
-  router,
   secureTransport,
   sendJson,
+  questionOf,
+  tokenlessRouter,
   type ClientTrust,
-  type Endpoint,
   type ListenOptions,
   type Logger,
   type OnRequest,
+  type Exchange,
 } from '@coppice/runtime/server'
-import type * as z from 'zod'
 import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
-import { answerDialBack, DIAL_BACK_PATH, dialBackSchema } from './dial-back.js'
-import { authModeNameOf, certificateSchema, closeSchema, type AuthModeName, type SecurityAnswer } from './messages.js'
+import { dialBackRouter } from './dial-back.js'
+import { authModeNameOf, certificateSchema, emptySchema, type AuthModeName } from './messages.js'
 import { checkClientCa, checkServerIsNoUser } from './certificates/client-ca.js'
 import { PendingRequest } from './secure/pending-request.js'
 import { recordExternalCertificates } from './certificates/external-certificates.js'
@@ -146,6 +146,9 @@ export class ServerSecurity {
     this.#cluster = cluster
     const flags = { cas: etcdClientCa, requiresCertificate: etcdClientCertAuth }
     this.#trust = new SharedClientTrust({ dataDir, credentials, cluster, configServers, flags, log })
+    this.#routers.push(this.#trust.requests)
+    // Only the servers that admit new hosts dial them.
+    if (credentials.name.role === 'config') this.#routers.push(dialBackRouter(cluster, credentials))
     if (certificates !== undefined) return
     this.#kept = await keepCertificates({
       dataDir,
@@ -157,6 +160,7 @@ export class ServerSecurity {
       host: () => this.#host,
       log,
     })
+    this.#routers.push(this.#kept.requests)
   }
 
   get #listenOptions(): ListenOptions {
@@ -165,72 +169,46 @@ export class ServerSecurity {
   }
 
   readonly #answer: OnRequest = (request, response, asker) => {
-    this.#audit(request, response, asker.peer)
-    return this.#ownRequests(request, response, asker) || (this.#kept?.requests(request, response, asker) ?? false)
+    const isTaken = this.#routers.some((take) => take(request, response, asker))
+    // No handler has run further than to its first wait, so the audit sees the state before the request.
+    if (isTaken) this.#audit(request, response, asker.peer)
+    return isTaken
   }
 
-  readonly #ownRequests = router((path) => {
-    switch (path) {
-      case '/door':
-        return { methods: ['GET', 'POST'], handle: ({ response }) => sendJson(response, this.#state) }
-      case '/request':
-        return jsonEndpoint(() => this.#requestCertificate())
-      case '/certificate':
-        return this.#certificateEndpoint()
-      case '/close':
-        return validating(closeSchema, async (_, peer) => this.#enforce(peer))
-      case DIAL_BACK_PATH:
-        return this.#dialBackEndpoint()
-      case '/client-ca':
-        return {
-          methods: ['GET'],
-          handle: ({ response }) => sendJson(response, { ...this.#clientTrust, sources: this.#trust?.sources }),
-        }
-      default:
-        return this.#trust?.endpointOf(path)
-    }
-  })
+  /** Further routes are added when the server has a certificate. */
+  readonly #routers = [
+    tokenlessRouter({
+      '/door': () => this.#state,
+      '/client-ca': () => ({ ...this.#clientTrust, sources: this.#trust?.sources }),
+      '/request': (exchange) => this.#requestCertificate(exchange),
+      '/certificate': (exchange) => this.#installCertificate(exchange),
+      '/close': async (exchange) => {
+        await questionOf(exchange, emptySchema)
+        this.#credentials?.setAuthMode('closed')
+        return this.#state
+      },
+    }),
+  ]
 
-  /** Only the servers that admit new hosts dial them. */
-  #dialBackEndpoint(): Endpoint | undefined {
-    const [cluster, credentials] = [this.#cluster, this.#credentials]
-    if (cluster === undefined || credentials?.name.role !== 'config') return undefined
-    return validating(dialBackSchema, (asked, peer) => answerDialBack(asked, cluster, credentials, peer))
-  }
-
-  async #requestCertificate(): Promise<object> {
+  async #requestCertificate(exchange: Exchange): Promise<{ request: string }> {
+    await questionOf(exchange, emptySchema)
     if (this.#credentials !== undefined) throw new HttpError(409, `${this.#options.id} already has a certificate`)
     this.#pending ??= PendingRequest.make(this.#options.dataDir)
     return { request: (await this.#pending).text }
   }
 
-  /** Creates the endpoint for one request that installs the server's first certificate. */
-  #certificateEndpoint(): Endpoint {
-    let installed: Credentials | undefined
-    const endpoint = validating(certificateSchema, async (certificate) => {
-      installed = (await this.#pending)?.certified(certificate)
-      this.#pending = undefined
-      return this.#state
-    })
-    return {
-      ...endpoint,
-      handle: async (exchange) => {
-        await endpoint.handle(exchange)
-        // Switch the transport only after the response has been sent, because the request's connection belongs to the
-        // old listener.
-        await finished(exchange.response).catch(() => undefined)
-        // A failure to switch the listener can no longer be reported to the client. It is left unhandled, so that it
-        // ends the process.
-        if (installed !== undefined) void this.#use(installed).then(() => this.#startSharing())
-      },
-    }
-  }
-
-  #enforce(peer: CertificateName | undefined): SecurityAnswer {
-    if (peer === undefined || peer.role === 'client')
-      throw new HttpError(403, 'this request requires the certificate of a server of this cluster')
-    this.#credentials?.setAuthMode('closed')
-    return this.#state
+  /** Installs the server's first certificate. */
+  async #installCertificate(exchange: Exchange): Promise<void> {
+    const certificate = await questionOf(exchange, certificateSchema)
+    const installed = (await this.#pending)?.certified(certificate)
+    this.#pending = undefined
+    sendJson(exchange.response, this.#state)
+    // Switch the transport only after the response has been sent, because the request's connection belongs to the old
+    // listener.
+    await finished(exchange.response).catch(() => undefined)
+    // A failure to switch the listener can no longer be reported to the client. It is left unhandled, so that it ends
+    // the process.
+    if (installed !== undefined) void this.#use(installed).then(() => this.#startSharing())
   }
 
   get #clientTrust(): ClientTrust {
@@ -248,14 +226,4 @@ export class ServerSecurity {
     }
     return names.length === 0 ? state : { ...state, names }
   }
-}
-
-/** Creates a JSON endpoint that validates its requests. The certificate code is loaded with the first request. */
-function validating<T extends z.ZodType>(
-  schema: T,
-  answer: (body: z.infer<T>, peer: CertificateName | undefined) => Promise<object>,
-): Endpoint {
-  return jsonEndpoint(async (body, peer) =>
-    (await import('./authority/http-answers.js')).answering(schema, answer)(body, peer),
-  )
 }

@@ -3,7 +3,7 @@
 import { readPageRequest, ViewerClients, type KeyAction, type KeyAnswers } from '@coppice/monitoring'
 import { CoppiceError, MAX_KEY_BYTES, type ErrorCode } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { HttpError, sendJson, sendText, type Call, type Route } from '@coppice/runtime/server'
+import { HttpError, sendText, routesOf, type Call, type Route } from '@coppice/runtime/server'
 import { isServer, showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { Db } from '../client/db.js'
 import { earlier, head, history, list, readerOf, valueOf, type Read } from './key-queries.js'
@@ -54,10 +54,7 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
     })
     sendText(call.response, await withDb(clients, access, call, (db) => change(db, readerFor(call), key, given)))
   }
-  return new Map<string, Route>([
-    ['/keys', { for: 'readers', answer: async (call) => sendJson(call.response, await query(call)) }],
-    ['/keys/change', { for: 'readers', method: 'POST', isPageAction: true, audit: 'key.change', answer: answerChange }],
-  ])
+  return routesOf({ '/keys': query, '/keys/change': answerChange })
 }
 
 function rightsOf({ who }: Call, access: GroupAccess): KeyAnswers['rights'] {

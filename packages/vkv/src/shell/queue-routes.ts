@@ -1,7 +1,7 @@
 // The HTTP routes from which the dashboard gets the counts of queues and their dead jobs. They run with the caller's token.
 import type { DeadJobEntry, Listing, QueueEntry } from '@coppice/monitoring'
 import type { ReadAs } from '@coppice/replica/server'
-import { HttpError, sendJson, type Route } from '@coppice/runtime/server'
+import { HttpError, routesOf, type Route, type Call } from '@coppice/runtime/server'
 import { MAX_QUEUE_NAME_BYTES } from '../core/wire/queues/job-names.js'
 import { decodeDeadJobs, decodeQueues, encodeQueueQuery } from '../core/wire/queues/queue-queries.js'
 import { QUERY_DEAD_JOBS, QUERY_QUEUES } from '../core/wire/queues/queue-queries.js'
@@ -12,19 +12,15 @@ const MAX_ENTRIES = 100
 
 /** `/queues?prefix=TEXT` lists queues, and `/queues/dead?queue=NAME` the dead jobs of one, without their payloads. */
 export function queueRoutes(readAs: ReadAs): ReadonlyMap<string, Route> {
-  const route = (parameter: string, list: (read: Read, name: Uint8Array) => Promise<object>): Route => ({
-    for: 'readers',
-    answer: async ({ response, url, who }) => {
+  const route =
+    (parameter: string, list: (read: Read, name: Uint8Array) => Promise<object>) =>
+    async ({ url, who }: Call) => {
       const name = Buffer.from(url.searchParams.get(parameter) ?? '')
       if (name.length > MAX_QUEUE_NAME_BYTES || name.includes(0) || (parameter === 'queue' && name.length === 0))
         throw new HttpError(400, `${parameter} must have at most ${MAX_QUEUE_NAME_BYTES} bytes, and name a queue`)
-      sendJson(response, await list(readerOf(readAs, who), name))
-    },
-  })
-  return new Map([
-    ['/queues', route('prefix', queues)],
-    ['/queues/dead', route('queue', deadJobs)],
-  ])
+      return list(readerOf(readAs, who), name)
+    }
+  return routesOf({ '/queues': route('prefix', queues), '/queues/dead': route('queue', deadJobs) })
 }
 
 async function queues(read: Read, prefix: Uint8Array): Promise<Listing<QueueEntry>> {

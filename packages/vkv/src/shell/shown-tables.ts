@@ -1,7 +1,7 @@
 // The HTTP routes /locks and /sessions of a replica, for callers that are authorized to list them.
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { nodeText } from '@coppice/runtime'
-import { sendJson, type Route } from '@coppice/runtime/server'
+import { routesOf, type Route } from '@coppice/runtime/server'
 import { queueOfSemaphore, readLocks, waitersOf } from '../client/locks/list-locks.js'
 import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'
@@ -22,16 +22,10 @@ type AgeOf = GroupAccess['entryAge']
  * semaphore one entry.
  */
 export function shownTables(readAs: ReadAs, ageOf: AgeOf): ReadonlyMap<string, Route> {
-  const route = (list: (read: Read, parameters: URLSearchParams) => Promise<object>): Route => ({
-    for: 'readers',
-    answer: async ({ response, url, who }) => {
-      sendJson(response, await list(readerOf(readAs, who), url.searchParams))
-    },
+  return routesOf({
+    '/locks': ({ who, url }) => locksShown(readerOf(readAs, who), url.searchParams, ageOf),
+    '/sessions': ({ who }) => sessionsShown(readerOf(readAs, who)),
   })
-  return new Map([
-    ['/locks', route((read, parameters) => locksShown(read, parameters, ageOf))],
-    ['/sessions', route(sessionsShown)],
-  ])
 }
 
 async function locksShown(read: Read, parameters: URLSearchParams, ageOf: AgeOf): Promise<object> {

@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs'
 import type { EtcdImport, EtcdSource } from '@coppice/etcd-api'
 import { CoppiceError, parseHostPort } from '@coppice/protocol'
 import { ExitError, EXIT, shellWord, askServers } from '@coppice/server/internal/base'
-import { fetchClientTrust, type SecurityAnswer } from '@coppice/server/internal/security'
+import { fetchClientTrust } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { httpWayTo } from '../../base/http-way.js'
@@ -81,7 +81,7 @@ For an etcd on this host, without TLS: coppice import --from etcd://127.0.0.1:23
 /** A cluster that is still being secured serves clients without a token, too. */
 async function requireSecured(settings: Settings): Promise<void> {
   const { servers } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getConfig())
-  const { answers } = await askServers<SecurityAnswer>(servers, '/door', await httpWayTo(settings))
+  const { answers } = await askServers(servers, '/door', await httpWayTo(settings))
   if (answers.length > 0 && answers.every(({ value }) => value.door === 'closed')) return
   throw new CoppiceError(
     'nothing was copied, because etcd protects its keys, and this cluster would show them to everybody. Run "coppice secure" first, or add --allow-open',

@@ -1,7 +1,7 @@
 // coppice audit: the audit logs of all servers, merged in time order.
-import type { AuditEntry } from '@coppice/monitoring/diagnostics'
-import { readAudit } from '@coppice/server/internal/security'
+import type { AuditEntry } from '@coppice/protocol/internal/routes'
 import type { Command } from 'commander'
+import { readAudit } from '@coppice/server/internal/security'
 import { settingsFor } from '../../base/context.js'
 import { operatorOf } from '../../base/operator.js'
 import { countOption, durationOption } from '../../base/options.js'

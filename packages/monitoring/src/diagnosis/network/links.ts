@@ -1,6 +1,6 @@
 // Finds running servers that cannot reach each other, because of a network partition or a wrong
 // advertised address.
-import type { PeerLink } from '@coppice/runtime/server'
+import type { Vitals } from '@coppice/protocol/internal/routes'
 import { listOf, type Finding } from '../finding.js'
 import type { InspectedServer, InspectedCluster } from '../view/inspection.js'
 
@@ -14,7 +14,7 @@ const SLOW_ANSWER_MS = 1_000
 interface Cut {
   readonly to: InspectedServer
   readonly from: InspectedServer[]
-  readonly link: PeerLink
+  readonly link: Vitals['links'][number]
 }
 
 export function linkFindings({ servers, liveness }: InspectedCluster): Finding[] {

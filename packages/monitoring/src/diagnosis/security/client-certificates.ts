@@ -1,13 +1,11 @@
 // Finds the certificates of etcd clients that expire soon.
-import type { ServerStats } from '../../metrics/stats.js'
+import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import type { Finding } from '../finding.js'
 
 /** A warning is due when less than this time is left, and also less than this part of the certificate's lifetime. */
 export const CLIENT_CERTIFICATE_WARNING = { seconds: 30 * 86_400, part: 1 / 4 }
 
-export function clientCertificateFindings(
-  servers: readonly Pick<ServerStats, 'atMs' | 'clientCertificates'>[],
-): Finding[] {
+export function clientCertificateFindings(servers: readonly ReplyOf<'/stats'>[]): Finding[] {
   const { seconds, part } = CLIENT_CERTIFICATE_WARNING
   const ends = new Map<string, number>()
   for (const { atMs, clientCertificates = [] } of servers)

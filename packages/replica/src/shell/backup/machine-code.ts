@@ -1,8 +1,7 @@
-// Serves the stored code of a group's state machine at /backup/code, so that a backup file can include it.
+// Reads the stored code of a group's state machine, so that a backup file can include it.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { MachineCode } from '@coppice/protocol'
-import { sendJson, sendText, type CallerCredentials, type HttpRefusal, type Route } from '@coppice/runtime/server'
 
 const STORED_FILE = /^[^/\\]+-\d+\.(mjs|json)$/
 
@@ -15,20 +14,4 @@ export function readMachineCode(dataDir: string): MachineCode {
   const names = existsSync(dir) ? readdirSync(dir) : []
   const stored = names.filter((name) => STORED_FILE.test(name) && !name.startsWith('loading-')).sort()
   return Object.fromEntries(stored.map((name) => [name, readFileSync(join(dir, name), 'utf8')]))
-}
-
-/** Creates the route /backup/code, which is open to the same callers as /backup. */
-export function machineCodeRoute(
-  dataDir: string | undefined,
-  refusalOf: (who: CallerCredentials) => Promise<HttpRefusal | undefined>,
-): Route {
-  return {
-    for: 'readers',
-    isForClusterAdmin: true,
-    answer: async ({ response, who }) => {
-      const refusal = await refusalOf(who)
-      if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
-      sendJson(response, dataDir === undefined ? {} : readMachineCode(dataDir))
-    },
-  }
 }

@@ -3,7 +3,8 @@
 // recovery from it would lose a group that was created while its link was down (F7).
 import type { GroupHere, GroupName, GroupSpec, Liveness, ServerEntry } from '@coppice/protocol'
 import { registeredReplicas } from '@coppice/protocol/internal/helpers'
-import { askHttp, clearTimeout, setTimeout, type Connect, type Timer } from '@coppice/runtime'
+import { clearTimeout, setTimeout, type Connect, type Timer } from '@coppice/runtime'
+import { askRoute } from '@coppice/runtime/internal/routes'
 import type { Logger } from '@coppice/runtime/server'
 
 const FIRST_RETRY_MS = 250
@@ -90,10 +91,8 @@ export class GroupAdoption {
     return isDone
   }
 
-  async #additionalGroupsOf({ id, address }: ServerEntry): Promise<readonly GroupHere[]> {
-    const { status, body } = await askHttp(address, '/groups', this.#ports.connect, { withinMs: ASK_TIMEOUT_MS })
-    if (status !== 200) throw new Error(`${id} responded with status ${status}`)
-    return (JSON.parse(body) as GroupHere[]).slice(1)
+  async #additionalGroupsOf({ address }: ServerEntry): Promise<readonly GroupHere[]> {
+    return (await askRoute(address, '/groups', this.#ports.connect, { withinMs: ASK_TIMEOUT_MS })).slice(1)
   }
 
   async #adopt(hosted: GroupHere): Promise<boolean> {

@@ -1,11 +1,17 @@
 // What a replica shows its monitor: the figures for health checks and metrics, backups, and its state machine's routes.
 import { Durations } from '@coppice/protocol'
 import type { OwnStats, ReplicaVitals } from '@coppice/protocol/internal/helpers'
-import { wsTransport, type CallerCredentials, type ServerMonitor, type AttachMonitor } from '@coppice/runtime/server'
+import {
+  wsTransport,
+  routesOf,
+  type CallerCredentials,
+  type ServerMonitor,
+  type AttachMonitor,
+} from '@coppice/runtime/server'
 import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
 import { refusalOfAll } from '../backup/authorization.js'
 import { backupOf } from '../backup/backup-of.js'
-import { machineCodeRoute } from '../backup/machine-code.js'
+import { readMachineCode } from '../backup/machine-code.js'
 import type { GroupAccess, HostReplicaOptions } from '../options.js'
 import { rightsAt, type CallersAccess } from './callers-access.js'
 import type { CoreRunner } from './core-runner.js'
@@ -91,7 +97,7 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica,
     ask: (who, question) => wire().ask(who, question),
     connect: transport.connect,
     routes: new Map([
-      ['/backup/code', machineCodeRoute(options.dataDir, refusalOf)],
+      ...routesOf({ '/backup/code': () => (options.dataDir === undefined ? {} : readMachineCode(options.dataDir)) }),
       ...(routes?.((who, query) => readAs(wire(), who, query), groupAccess()) ?? []),
     ]),
   })

@@ -4,16 +4,13 @@ import type { EventName, Millis } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
 import { ServerLife, VERSION } from '@coppice/runtime/server'
 import type {
-  CallerCredentials,
   GroupOnWire,
   LivingServer,
   LogFields,
   Logger,
-  HttpRefusal,
   ServerMonitor,
   AttachMonitor,
 } from '@coppice/runtime/server'
-import { refusalOfAll } from '../backup/authorization.js'
 import { StallMeter } from '../monitor/stall-meter.js'
 import type { HostedReplica, HostReplicaOptions, SharedHost } from '../options.js'
 import type { ReplicaStorage } from '../store/storage.js'
@@ -134,11 +131,6 @@ export class ReplicaHost implements LivingServer {
   /** The resources that the groups of this process share. */
   get sharedHost(): SharedHost {
     return this.#process.shared
-  }
-
-  /** Returns the reason why a caller may not change the groups that this server hosts, or undefined if it may. */
-  refusalOfAll(who: CallerCredentials): Promise<HttpRefusal | undefined> {
-    return refusalOfAll(who, this.#process.wire)
   }
 
   readonly configServers = (): string[] => [...new Set(this.#process.configServers.map(({ address }) => address))]

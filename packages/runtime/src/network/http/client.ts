@@ -3,11 +3,12 @@ import { request } from 'node:http'
 import { connect as connectPlain } from 'node:net'
 import { constants } from 'node:os'
 import { readBody } from './body.js'
-import { parseHostPort, whenAborted } from '@coppice/protocol'
+import { parseHostPort, whenAborted, type GroupName } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../../process/node-types.js'
 import { lookup } from '../dns/lookup.js'
 import { endpointOf } from '../dns/own-addresses.js'
 import { clearTimeout, setTimeout } from '../../process/time/timers.js'
+import { relayPath } from './relay-path.js'
 
 /**
  * Opens a socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error.
@@ -16,18 +17,45 @@ import { clearTimeout, setTimeout } from '../../process/time/timers.js'
  */
 export type Connect = (address: string, signal?: AbortSignal) => Promise<Socket>
 
-/** @internal The body and headers of a request. */
+/** @internal The parts of a request besides its path. */
 export interface HttpQuestion {
+  /** Parameters that are added to the path's query, unless they are undefined. */
+  readonly query?: Readonly<Record<string, string | number | undefined>> | undefined
+  /** The group that the request addresses. Default: the group that the server was started for. */
+  readonly group?: GroupName | undefined
+  /** Whether the connection leads to another server, which forwards the request. */
+  readonly isRelayed?: boolean | undefined
   /** A body that is sent as JSON in a POST request. */
   readonly question?: object | undefined
   /** A body that is sent unchanged in a POST request, instead of `question`. */
   readonly bytes?: Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
+/** @internal A request whose whole response is read. */
+export interface HttpCall extends HttpQuestion {
+  readonly withinMs: number
+  /** A longer response is an error. Default: no limit. */
+  readonly maxBytes?: number
+}
 /** @internal The status and body of a response. */
 export interface HttpAnswer {
   readonly status: number
   readonly body: string
+}
+
+/** @internal A server has responded, but not with the expected reply. */
+export class ReplyError extends Error {
+  /** The HTTP status. It is 200 if the reply does not fit its schema. Otherwise the message is the server's own. */
+  readonly status: number
+  constructor(status: number, message: string) {
+    super(message)
+    this.status = status
+  }
+
+  /** Whether the server has refused the caller's credentials. */
+  get isDenied(): boolean {
+    return this.status === 401 || this.status === 403
+  }
 }
 
 /** Without this limit, an address that drops packets would keep the process alive for minutes, in ms. */
@@ -60,12 +88,14 @@ export async function askHttp(
   address: string,
   path: string,
   connect: Connect,
-  { withinMs, ...asked }: HttpQuestion & { readonly withinMs: number },
+  { withinMs, maxBytes = Infinity, ...asked }: HttpCall,
 ): Promise<HttpAnswer> {
   const timeout = AbortSignal.timeout(withinMs)
   try {
     const response = await openHttp(address, path, connect, timeout, asked)
-    return { status: response.statusCode ?? 0, body: await textOf(response) }
+    const body = await readBody(response, maxBytes)
+    if (body === undefined) throw new Error(`the response is longer than ${maxBytes} bytes`)
+    return { status: response.statusCode ?? 0, body }
   } catch (cause) {
     if (!timeout.aborted) throw cause
     // Node reports an aborted request, which callers would take for an interruption by the user.
@@ -80,7 +110,7 @@ export async function openHttp(
   path: string,
   connect: Connect,
   signal: AbortSignal,
-  { question, bytes, headers }: HttpQuestion = {},
+  { query, group, isRelayed, question, bytes, headers }: HttpQuestion = {},
 ): Promise<IncomingMessage> {
   const socket = await inTime(connect(address), signal)
   const body = question === undefined ? bytes : JSON.stringify(question)
@@ -92,12 +122,22 @@ export async function openHttp(
     ...headers,
     ...(body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) }),
   }
+  const own = withQuery(path, { ...query, group })
+  const target = isRelayed === true ? relayPath(address, own) : own
   const method = body === undefined ? 'GET' : 'POST'
   return new Promise((resolve, reject) => {
-    request({ createConnection: () => socket, path, method, headers: all, signal }, resolve)
+    request({ createConnection: () => socket, path: target, method, headers: all, signal }, resolve)
       .once('error', reject)
       .end(body)
   })
+}
+
+function withQuery(path: string, query: NonNullable<HttpQuestion['query']>): string {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined)
+  if (given.length === 0) return path
+  const { pathname, searchParams } = new URL(`http://server${path}`)
+  for (const [name, value] of given) searchParams.set(name, String(value))
+  return `${pathname}?${searchParams.toString()}`
 }
 
 function inTime(made: Promise<Socket>, signal: AbortSignal): Promise<Socket> {

@@ -1,8 +1,9 @@
-// An HTTP route on a server's port.
-import type { AuditAction } from '@coppice/protocol/internal/helpers'
+// An HTTP route on a server's port: a rule from the table of routes, and a handler.
+import { ROUTES, type JsonPath, type ReplyOf, type RoutePath, type RouteRule } from '@coppice/protocol/internal/routes'
 import type { IncomingMessage, ServerResponse } from '../../process/node-types.js'
 import type { CallerCredentials } from '../server/caller.js'
 import type { Http2Connection, WebSocketOffer } from './request.js'
+import { sendJson } from './responses.js'
 
 /** @internal The HTTP status and the message of a refusal. */
 export interface HttpRefusal {
@@ -23,37 +24,35 @@ export interface Call {
   readonly authenticated?: (() => void) | undefined
 }
 
-/** @internal The handler of one path. */
-export interface Route {
-  /**
-   * The callers that may use the route. With `anybody`, no token is needed. With `readers`, the caller must be
-   * authorised to read the server's status.
-   */
-  readonly for: 'anybody' | 'readers'
-  /**
-   * Whether an admin of the group `main` may use the route of every group. Such a token gains nothing by that, because
-   * it can let a host join.
-   */
-  readonly isForClusterAdmin?: boolean
-  /** Default: GET. */
-  readonly method?: 'GET' | 'POST'
-  /** Whether the response is a stream, which a HEAD request must not start. */
-  readonly isStream?: boolean
-  /** Whether the route is an action of the dashboard. It takes JSON, and no other web page may call it. */
-  readonly isPageAction?: boolean
-  /**
-   * If set, every request to this route is recorded in the audit log under this action name. By default, only refusals
-   * are recorded.
-   */
-  readonly audit?: AuditAction
+/** @internal The rule and the handler of one path. */
+export interface Route<C = Call> extends RouteRule {
   /** Whether the route records its refusals itself, because it identifies callers in its own way. */
   readonly auditsItself?: boolean
-  /** Handles the request. A thrown error is sent with status 500. */
-  answer(call: Call): void | Promise<void>
+  /** Handles the request. A thrown HttpError is sent with its status, and any other error with status 500. */
+  answer(call: C): void | Promise<void>
   /** Only for a route that checks tokens itself: takes a request for a WebSocket. */
   webSocket?(offer: WebSocketOffer): Promise<void>
   /** Only for the route at `HTTP2_PATH`: starts a new HTTP/2 connection, and serves its gRPC calls. */
   http2?(connection: Http2Connection): Promise<void>
+}
+
+/** @internal Returns the reply, which is sent as JSON, or else responds itself. */
+export type Handler<P extends RoutePath, C = Call> = (call: C) => Outcome<P> | Promise<Outcome<P>>
+type Outcome<P extends RoutePath> = (P extends JsonPath ? ReplyOf<P> : object) | void
+
+/** @internal Gives each handler the rule of its path. */
+export function routesOf<C extends Pick<Call, 'response'> = Call>(handlers: {
+  readonly [P in RoutePath]?: Handler<P, C>
+}): Map<string, Route<C>> {
+  const routes = new Map<string, Route<C>>()
+  for (const [path, handler] of Object.entries(handlers)) {
+    const answer = async (call: C): Promise<void> => {
+      const reply = await handler(call)
+      if (reply !== undefined) sendJson(call.response, reply)
+    }
+    routes.set(path, { ...ROUTES[path as RoutePath], answer })
+  }
+  return routes
 }
 
 /**

@@ -1,11 +1,12 @@
 // The client side of `POST /succession` (PROTOCOL P8). It also reaches a server with which this one shares no CA any more.
-import { successionMessageSchema, type SuccessionMessage } from '@coppice/protocol'
-import { readBody } from '../http/body.js'
-import { openHttp, type Connect } from '../http/client.js'
+import type { SuccessionMessage } from '@coppice/protocol'
+import { clusterIdReply, type ReplyOf } from '@coppice/protocol/internal/routes'
+import { askHttp, ReplyError, type Connect } from '../http/client.js'
 import { NotProved } from '../tls/proof.js'
 import { unverifiedConnect } from '../websocket/secure-dial.js'
+import { askRoute, replyIn } from '../http/ask-route.js'
+import { monotonicMs } from '../../process/time/timers.js'
 
-export const SUCCESSION_PATH = '/succession'
 /** Enough for dozens of notices of a cluster with the maximum number of groups. */
 export const MAX_SUCCESSION_BYTES = 4 * 1024 * 1024
 const FORBIDDEN = 403
@@ -13,7 +14,7 @@ const FORBIDDEN = 403
 const NO_ROUTE = 426
 
 /** @internal */
-export interface SuccessionAnswer extends SuccessionMessage {
+export interface SuccessionAnswer extends ReplyOf<'/succession'> {
   /** Whether the answer came through `connect`. Otherwise only its signed parts can be believed. */
   readonly isAuthentic: boolean
 }
@@ -28,22 +29,23 @@ export async function askSuccession(
   connect: Connect,
   withinMs: number,
 ): Promise<SuccessionAnswer | undefined> {
-  const signal = AbortSignal.timeout(withinMs)
-  const ask = async (over: Connect, path: string): Promise<{ status: number | undefined; body: string }> => {
-    const response = await openHttp(address, path, over, signal, path === SUCCESSION_PATH ? { question } : {})
-    return { status: response.statusCode, body: (await readBody(response, MAX_SUCCESSION_BYTES)) ?? '' }
+  const deadline = monotonicMs() + withinMs
+  const limits = () => ({ withinMs: Math.max(0, Math.round(deadline - monotonicMs())), maxBytes: MAX_SUCCESSION_BYTES })
+  const ask = async (over: Connect): Promise<SuccessionAnswer> => ({
+    ...(await askRoute(address, '/succession', over, { question, ...limits() })),
+    isAuthentic: true,
+  })
+  const askOtherwise = async (error: unknown): Promise<SuccessionAnswer> => {
+    const status = error instanceof ReplyError ? error.status : undefined
+    if (error instanceof NotProved || status === FORBIDDEN)
+      return { ...(await ask(unverifiedConnect)), isAuthentic: false }
+    if (status !== NO_ROUTE) throw error
+    // A cluster that is being replaced may run any release, so nothing but the id is expected of this reply.
+    const answer = await askHttp(address, '/process', connect, limits())
+    return { clusterId: replyIn(answer, '/process', clusterIdReply).clusterId, notices: [], isAuthentic: true }
   }
-  try {
-    let answer = await ask(connect, SUCCESSION_PATH).catch((error: unknown) => {
-      if (error instanceof NotProved) return { status: FORBIDDEN, body: '' }
-      throw error
-    })
-    const isAuthentic = answer.status !== FORBIDDEN
-    if (!isAuthentic) answer = await ask(unverifiedConnect, SUCCESSION_PATH)
-    else if (answer.status === NO_ROUTE) answer = await ask(connect, '/process')
-    return { ...successionMessageSchema.parse({ notices: [], ...JSON.parse(answer.body) }), isAuthentic }
-  } catch {
-    // Whatever is at the address, it is no evidence about a successor.
-    return undefined
-  }
+  // Whatever else is at the address, it is no evidence about a successor.
+  return ask(connect)
+    .catch(askOtherwise)
+    .catch(() => undefined)
 }

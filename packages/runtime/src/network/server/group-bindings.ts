@@ -1,12 +1,12 @@
 // The groups that one server process hosts, with the message handlers and the clients of each.
 import type { GroupName, Message, Sender } from '@coppice/protocol'
 import type { GroupAddress } from '../link/group-frames.js'
-import { groupInPath } from '../http/group-in-path.js'
 import type { Hello } from '../link/hello.js'
 import type { Http2Connection, OnRequest, WebSocketOffer } from '../http/request.js'
 import type { IncomingMessage } from '../../process/node-types.js'
 import type { ServerClients } from './server-clients.js'
 import type { ServerRole, WireHandlers, WireMessages } from './wire-types.js'
+import { urlOf } from '../http/url.js'
 
 /** The handlers and clients of one group. */
 export interface GroupBinding<R extends ServerRole> extends GroupAddress {
@@ -66,7 +66,7 @@ export class GroupBindings<R extends ServerRole> {
    * authorizes the caller before reporting that the requested group is unknown.
    */
   #routesOf({ url }: IncomingMessage): OnRequest | undefined {
-    return (this.of(groupInPath(url) ?? this.#first.group) ?? this.#first).requests
+    return (this.of(urlOf(url)?.searchParams.get('group') ?? this.#first.group) ?? this.#first).requests
   }
 
   readonly #onRequest: OnRequest = (request, response, asker) =>

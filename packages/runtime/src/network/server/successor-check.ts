@@ -9,12 +9,12 @@ import { noticesIn, readSuccession, writeSuccession } from '../../disk/successio
 import { readBody } from '../http/body.js'
 import type { OnRequest } from '../http/request.js'
 import { sendJson } from '../http/responses.js'
-import { HttpError, router, type Exchange } from '../http/router.js'
+import { HttpError, tokenlessRouter, type Exchange } from '../http/router.js'
 import type { Transport } from '../link/channel.js'
 import type { LogFields, Logger } from '../../process/logger.js'
 import { clearTimeout, monotonicMs, setTimeout, wallMs, type Timer } from '../../process/time/timers.js'
 import { isSignedBy, signStatement, type Signers } from '../tls/statements.js'
-import { askSuccession, MAX_SUCCESSION_BYTES, SUCCESSION_PATH, type SuccessionAnswer } from './ask-succession.js'
+import { askSuccession, MAX_SUCCESSION_BYTES, type SuccessionAnswer } from './ask-succession.js'
 
 const ASK_TIMEOUT_MS = 5_000
 /** How long a server that is about to be fenced waits for others, in ms. It still serves during that time. */
@@ -153,9 +153,7 @@ export class SuccessorCheck {
     else await this.#consider(notices, peers, undefined, address)
   }
 
-  readonly requests: OnRequest = router((path) =>
-    path === SUCCESSION_PATH ? { methods: ['POST'], handle: (exchange) => this.#answer(exchange) } : undefined,
-  )
+  readonly requests: OnRequest = tokenlessRouter({ '/succession': (exchange) => this.#answer(exchange) })
 
   async #answer({ request, response, asker }: Exchange): Promise<void> {
     const question = bodyOf(successionMessageSchema, { body: (await readBody(request, MAX_SUCCESSION_BYTES)) ?? '' })

@@ -2,7 +2,8 @@
 import { join, resolve } from 'node:path'
 import { GENESIS_NEXT } from '@coppice/protocol'
 import { hasStore } from '@coppice/runtime/server'
-import { askHttp } from '../../base/ask-http.js'
+import { ReplyError } from '@coppice/runtime'
+import { askRoute } from '../../base/ask-http.js'
 import { EXIT, ExitError } from '../../base/exit.js'
 import { note } from '../../base/note.js'
 import { configStateOf, type Operator } from '../../base/operator.js'
@@ -58,9 +59,9 @@ export async function dismissStranded(operator: Operator): Promise<string[]> {
   const question = { clusterId: state.clusterId, notices: [], dismiss: true }
   const servers = [...state.configServers, ...state.servers]
   const answers = await Promise.allSettled(
-    servers.map(({ address }) => askHttp(address, '/succession', way, { question, withinMs: TIMEOUT_MS })),
+    servers.map(({ address }) => askRoute(address, '/succession', way, { question, withinMs: TIMEOUT_MS })),
   )
-  if (answers.some((each) => each.status === 'fulfilled' && [401, 403].includes(each.value.status)))
+  if (answers.some((each) => each.status === 'rejected' && each.reason instanceof ReplyError && each.reason.isDenied))
     throw new ExitError(EXIT.auth, 'run this command on a host of the cluster, with --data')
   return servers.filter((_, i) => answers[i]!.status === 'rejected').map(({ id }) => id)
 }

@@ -8,7 +8,7 @@ import type { BackupHead, GroupName } from '@coppice/protocol'
 import { BackupError, encodeBackupFile, packBackup, type BackupTaker } from '@coppice/replica/server'
 import { textOf } from '@coppice/runtime'
 import { tuneCollectorForStreaming } from '@coppice/runtime/server'
-import { openHttp } from '../../base/ask-http.js'
+import { openRoute } from '../../base/ask-http.js'
 import { ExitError, EXIT, messageOf } from '../../base/exit.js'
 import { endProgress, showProgress, note } from '../../base/note.js'
 import type { Operator } from '../../base/operator.js'
@@ -166,7 +166,7 @@ async function openFirst(
   let exitCode: number = EXIT.error
   for (; addresses.length > 0; addresses.shift()) {
     try {
-      const response = await openHttp(
+      const response = await openRoute(
         addresses[0]!,
         `/backup?lost=list${withoutHistory ? '&history=none' : ''}`,
         way,

@@ -34,7 +34,7 @@ export async function rankAsClusterAdmin(
   addresses: readonly string[],
   prefer: string | undefined,
 ): Promise<{ addresses: string[]; configuration: Configuration | undefined }> {
-  const { answers, failures } = await askServers<{ status: ProcessStatus; configuration?: Configuration }>(
+  const { answers, failures } = await askServers(
     addresses.map((address) => ({ id: address, address })),
     '/backup/source',
     await operator.httpWay(),

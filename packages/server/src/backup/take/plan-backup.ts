@@ -1,15 +1,15 @@
 // Decides what a backup file will hold: the groups, their settings and code, and the replicas to read them from. Every
 // step also works without the config service, because a backup may be needed after the config service has been lost.
 import type { GroupView } from '@coppice/clerk'
-import { CoppiceError, machineCodeSchema } from '@coppice/protocol'
+import { CoppiceError } from '@coppice/protocol'
 import type { BackupManifest, ConfigState, GroupHere, GroupName, GroupSettings, MachineCode } from '@coppice/protocol'
-import { askHttp } from '../../base/ask-http.js'
+import { ReplyError } from '@coppice/runtime'
+import { askRoute, tryRoute } from '../../base/ask-http.js'
 import { ExitError, EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
 import { note } from '../../base/note.js'
 import type { Operator } from '../../base/operator.js'
 import { readClusterFile } from '../../host/cluster-file.js'
 import { readMachine } from '../../host/machine-file.js'
-import { securityAnswerSchema } from '../../security/messages.js'
 import { ASK_TIMEOUT_MS, rankAsClusterAdmin, rankReplicas } from './find-replica.js'
 import { localAuthority } from './local-authority.js'
 import { NOT_STARTED, notSelected } from '../read/omissions.js'
@@ -172,8 +172,8 @@ async function removedGroups(operator: Operator): Promise<readonly GroupName[] |
 async function fetchNames(operator: Operator, addresses: readonly string[]): Promise<string[] | undefined> {
   const way = await operator.httpWay()
   for (const address of addresses) {
-    const answer = await askHttp(address, '/door', way, { withinMs: ASK_TIMEOUT_MS }).catch(() => undefined)
-    if (answer?.status === 200) return securityAnswerSchema.parse(JSON.parse(answer.body)).names
+    const state = await tryRoute(address, '/door', way, ASK_TIMEOUT_MS)
+    if (state !== undefined) return state.names && [...state.names]
   }
   note("the backup lacks the additional names of the servers' certificates, because no replica has reported them")
   return undefined
@@ -201,12 +201,12 @@ async function fetchCode(operator: Operator, addresses: string[]): Promise<Machi
   const problems: string[] = []
   let exitCode: number = EXIT.error
   for (; addresses.length > 0; addresses.shift()) {
-    const { status, body } = await askHttp(addresses[0]!, '/backup/code', way, { withinMs: ASK_TIMEOUT_MS }).catch(
-      (error: Error) => ({ status: 0, body: error.message }),
-    )
-    if (status === 200) return machineCodeSchema.parse(JSON.parse(body))
-    if (status === 401 || status === 403) exitCode = EXIT.auth
-    problems.push(`${addresses[0]}: ${body.trim()}`)
+    try {
+      return await askRoute(addresses[0]!, '/backup/code', way, { withinMs: ASK_TIMEOUT_MS })
+    } catch (error) {
+      if (error instanceof ReplyError && error.isDenied) exitCode = EXIT.auth
+      problems.push(`${addresses[0]}: ${(error as Error).message}`)
+    }
   }
   throw new ExitError(exitCode, problems.join('; '))
 }

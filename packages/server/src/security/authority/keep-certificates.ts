@@ -2,12 +2,11 @@
 // servers.
 import type { ConfigState } from '@coppice/protocol'
 import type { CertificateName, Credentials } from '@coppice/runtime'
-import { HttpError, jsonEndpoint, router, type OnRequest } from '@coppice/runtime/server'
+import { HttpError, questionOf, tokenlessRouter, type OnRequest, type TokenlessHandlers } from '@coppice/runtime/server'
 import { Authority } from './ca/authority.js'
-import { CLIENT_CERTIFICATE_PATH, clientCertificateAnswer } from './x509/client-certificate.js'
+import { clientCertificateSchema } from './x509/client-certificate.js'
 import { readClientTrust } from './settings/client-trust.js'
 import { HandOver } from './ca/hand-over.js'
-import { answering, type Answer } from './http-answers.js'
 import { answerJoin } from './issuing/join-answer.js'
 import { exchangeSchema, joinSchema, renewNowSchema, renewSchema } from './messages.js'
 import type { ClusterClient } from './ports.js'
@@ -15,7 +14,7 @@ import { answerReissue, reissueSchema } from './issuing/reissue.js'
 import { answerRenew } from './issuing/renew-answer.js'
 import { currentNames } from './settings/names.js'
 import { Renewal } from './issuing/renewal.js'
-import { NAMES_PATH, namesMessageSchema, SharedNames } from './settings/share-names.js'
+import { namesMessageSchema, SharedNames } from './settings/share-names.js'
 
 /** @internal The options of `keepCertificates`. */
 export interface CertificatesOptions {
@@ -64,11 +63,10 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
     ...answersOfAll(options, renewal, shared),
     ...(authority && answersOfConfigServers(options, authority)),
   }
-  const endpoints = new Map(Object.entries(answers).map(([path, answer]) => [path, jsonEndpoint(answer)]))
   handOver?.start()
   renewal.start()
   return {
-    requests: router((path) => endpoints.get(path)),
+    requests: tokenlessRouter(answers),
     names: () => currentNames(shared.names),
     check: () => {
       renewal.start()
@@ -87,51 +85,61 @@ function answersOfAll(
   { credentials, cluster }: CertificatesOptions,
   renewal: Renewal,
   shared: SharedNames,
-): Record<string, Answer> {
+): TokenlessHandlers {
   return {
-    [NAMES_PATH]: answering(namesMessageSchema, async ({ names }, peer) => {
-      if (peer === undefined || peer.role === 'client') throw new HttpError(403, 'only servers may make this request')
+    '/certificate-names': async (exchange) => {
+      const { names } = await questionOf(exchange, namesMessageSchema)
       if (names.length > 0) {
         shared.merge(names)
         await renewal.followNames()
       }
       return { names: shared.names }
-    }),
-    '/renew-now': answering(renewNowSchema, async (_, peer) => {
-      await checkConfigServer(peer, cluster)
+    },
+    '/renew-now': async (exchange) => {
+      await questionOf(exchange, renewNowSchema)
+      await requireVoter(exchange.asker.peer!, cluster)
       await renewal.renew()
       return { serial: credentials.serial }
-    }),
+    },
   }
 }
 
 function answersOfConfigServers(
   { dataDir, credentials, cluster, register }: CertificatesOptions,
   authority: Authority,
-): Record<string, Answer> {
+): TokenlessHandlers {
   return {
-    '/join': answering(joinSchema, async (asked) => {
+    '/join': async (exchange) => {
+      const asked = await questionOf(exchange, joinSchema)
       checkReady(authority)
       return {
         ...(await answerJoin(asked, authority, cluster, credentials.authMode)),
         clientTrust: readClientTrust(dataDir),
       }
-    }),
-    '/renew': answering(renewSchema, (asked) => {
+    },
+    '/renew': async (exchange) => {
+      const asked = await questionOf(exchange, renewSchema)
       checkReady(authority)
       return answerRenew(asked, authority)
-    }),
-    '/reissue': answering(reissueSchema, (asked, peer) => {
+    },
+    '/reissue': async (exchange) => {
+      const asked = await questionOf(exchange, reissueSchema)
       checkReady(authority)
-      return answerReissue(asked, peer, authority, register?.())
-    }),
-    [CLIENT_CERTIFICATE_PATH]: clientCertificateAnswer(authority),
-    '/authority': answering(exchangeSchema, async (asked, peer) => {
-      await checkConfigServer(peer, cluster)
-      if (authority.leavesOut(peer!.id)) throw new HttpError(403, `${peer!.id} was excluded when the CA was replaced`)
+      return answerReissue(asked, exchange.asker.peer!, authority, register?.())
+    },
+    '/client-certificate': async (exchange) => {
+      const { id, request, lifetimeMs } = await questionOf(exchange, clientCertificateSchema)
+      checkReady(authority)
+      return { chain: await authority.issueForClient(request, id, lifetimeMs ?? Infinity), roots: authority.roots }
+    },
+    '/authority': async (exchange) => {
+      const asked = await questionOf(exchange, exchangeSchema)
+      const peer = exchange.asker.peer!
+      await requireVoter(peer, cluster)
+      if (authority.leavesOut(peer.id)) throw new HttpError(403, `${peer.id} was excluded when the CA was replaced`)
       if (asked.authority !== null) await authority.adopt(asked.authority)
       return { authority: authority.texts ?? null }
-    }),
+    },
   }
 }
 
@@ -145,8 +153,7 @@ function checkReady(authority: Authority): void {
  * idle config server has such a certificate too. The caller's id must therefore also be in the cluster's list of
  * config servers.
  */
-async function checkConfigServer(peer: CertificateName | undefined, cluster: ClusterClient): Promise<void> {
-  if (peer?.role !== 'config') throw new HttpError(403, 'only config servers may make this request')
+async function requireVoter(peer: CertificateName, cluster: ClusterClient): Promise<void> {
   const { state } = await cluster.getGroup()
   if (!state.configServers.some(({ id }) => id === peer.id))
     throw new HttpError(403, `${peer.id} is not one of the config servers`)

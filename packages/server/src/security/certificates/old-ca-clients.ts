@@ -1,6 +1,6 @@
 // Finds the clients that would be locked out if the old CA were dropped.
-import type { KnownClient, KnownClients } from '@coppice/monitoring/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
+import type { KnownClient } from '@coppice/protocol/internal/routes'
 import { askServers, serversOf } from '../../base/ask-servers.js'
 import type { Operator } from '../../base/operator.js'
 import { table } from '../../base/table.js'
@@ -32,7 +32,7 @@ export async function oldCaClients(
   without: readonly string[] = [],
 ): Promise<{ readonly clients: readonly OldCaClient[]; readonly unchecked: readonly string[] }> {
   const servers = serversOf(state).filter(({ id }) => !without.includes(id))
-  const { answers, failures } = await askServers<KnownClients>(servers, '/clients', await operator.httpWay())
+  const { answers, failures } = await askServers(servers, '/clients', await operator.httpWay())
   const { identityOf } = await import('@coppice/runtime/internal/helpers')
   const own = identityOf({ token: operator.token ?? '' })
   const isOwn = ({ kind, name, fingerprint }: KnownClient['actor']): boolean =>

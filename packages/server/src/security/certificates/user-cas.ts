@@ -1,10 +1,9 @@
 // Shows and changes what a running cluster requires of the certificates of its users.
 import { certificatesIn, fingerprintOf } from '@coppice/runtime'
 import type { ClientTrust } from '@coppice/runtime/server'
-import { askHttp } from '../../base/ask-http.js'
+import { tryRoute } from '../../base/ask-http.js'
 import { EXIT, ExitError } from '../../base/exit.js'
 import { configStateOf, type Operator } from '../../base/operator.js'
-import { clientTrustSchema } from '../messages.js'
 import { requireCredentials } from '../own-credentials.js'
 import { checkServerIsNoUser } from './client-ca.js'
 
@@ -73,8 +72,8 @@ export async function fetchClientTrust(
 ): Promise<ClientTrust | undefined> {
   const way = { ...(await operator.httpWay()), group: undefined }
   for (const address of addresses) {
-    const answer = await askHttp(address, '/client-ca', way, { withinMs: ASK_TIMEOUT_MS }).catch(() => undefined)
-    if (answer?.status === 200) return clientTrustSchema.parse(JSON.parse(answer.body))
+    const trust = await tryRoute(address, '/client-ca', way, ASK_TIMEOUT_MS)
+    if (trust !== undefined) return { cas: trust.cas, requiresCertificate: trust.requiresCertificate }
   }
   return undefined
 }

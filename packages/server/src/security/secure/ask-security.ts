@@ -1,12 +1,11 @@
 // Queries the authentication mode of servers, and delivers certificates to unsecured ones. These requests use HTTP,
 // because they precede any protocol connection.
-import type { Trust, HttpAnswer } from '@coppice/runtime'
-import type * as z from 'zod'
-import { askHttp } from '../../base/ask-http.js'
+import type { SecurityAnswer, ReplyOf } from '@coppice/protocol/internal/routes'
+import { ReplyError, type Trust } from '@coppice/runtime'
+import { askRoute, type HttpWay } from '../../base/ask-http.js'
 import { ASK_MS } from '../../base/ask-server.js'
 import { ExitError, EXIT } from '../../base/exit.js'
 import type { Reach } from '../../base/http-route.js'
-import { securityAnswerSchema, type SecurityAnswer } from '../messages.js'
 
 /** The timeout of a request, which is long enough for a busy server to generate its key. */
 const CHANGE_MS = 30_000
@@ -20,14 +19,17 @@ export type ReportedAuthMode = Pick<SecurityAnswer, 'door' | 'ca'> | 'silent'
  * rejects and logs requests without TLS.
  */
 export async function askSecurity(address: string, trust?: Trust, reach?: Reach): Promise<ReportedAuthMode> {
-  const asked = { question: {}, withinMs: ASK_MS }
-  const plainly = (): Promise<HttpAnswer> =>
-    askHttp(address, '/door', { reach }, asked).catch(() => ({ status: 0, body: '' }))
-  const { status, body } =
-    trust === undefined ? await plainly() : await askHttp(address, '/door', { trust, reach }, asked).catch(plainly)
-  // A secured server rejects requests without TLS.
-  if (status === FORBIDDEN) return { door: 'closed', ca: [] }
-  return status === 200 ? securityAnswerSchema.parse(JSON.parse(body)) : 'silent'
+  const ask = (way: HttpWay) => askRoute(address, '/door', way, { withinMs: ASK_MS })
+  const plainly = (error: unknown) =>
+    trust === undefined || error instanceof ReplyError ? Promise.reject(error) : ask({ reach })
+  try {
+    return await ask({ trust, reach }).catch(plainly)
+  } catch (error) {
+    if (!(error instanceof ReplyError)) return 'silent'
+    if (error.status === 200) throw new ExitError(EXIT.error, `${address}: ${error.message}`)
+    // A secured server rejects requests without TLS.
+    return error.status === FORBIDDEN ? { door: 'closed', ca: [] } : 'silent'
+  }
 }
 
 /** Returns a server's authentication mode, or null if it does not respond. */
@@ -41,18 +43,17 @@ export async function authModeAt(
 }
 
 /** Sends a request to an unsecured server. On failure, throws an ExitError with the server's message. */
-export async function askOpen<T extends z.ZodType>(
+export function askOpen<P extends '/request' | '/certificate'>(
   address: string,
-  path: '/request' | '/certificate',
+  path: P,
   question: object,
-  answer: T,
-): Promise<z.infer<T>> {
-  const { status, body } = await askHttp(address, path, {}, { question, withinMs: CHANGE_MS }).catch((error: Error) => {
-    throw new ExitError(EXIT.error, `${address} does not answer: ${error.message}`)
+): Promise<ReplyOf<P>> {
+  return askRoute(address, path, {}, { question, withinMs: CHANGE_MS }).catch((error: Error) => {
+    throw new ExitError(
+      EXIT.error,
+      `${address}${error instanceof ReplyError ? '' : ' does not answer'}: ${error.message}`,
+    )
   })
-  const parsed = JSON.parse(body) as { error?: string }
-  if (status !== 200) throw new ExitError(EXIT.error, `${address}: ${parsed.error ?? status}`)
-  return answer.parse(parsed)
 }
 
 /** A server and its authentication mode. */

@@ -9,7 +9,6 @@ import { ExitError, EXIT } from '../../base/exit.js'
 import { note } from '../../base/note.js'
 import type { Operator } from '../../base/operator.js'
 import type { Authority } from '../authority/ca/authority.js'
-import { securityAnswerSchema, requestSchema } from '../messages.js'
 import { urlOf } from '../tokens/cluster-url.js'
 import { firstToken } from '../tokens/first-secrets.js'
 import { askSecurity, askOpen, isOpen, type ServerAuthMode } from './ask-security.js'
@@ -92,7 +91,7 @@ async function certifyAll(authority: Authority, authModes: readonly ServerAuthMo
       )
     if (!isOpen(authMode)) continue
     const chain = await authority.issue(await requestOf(address), { role, id }, [parseHostPort(address)!.host])
-    await askOpen(address, '/certificate', { chain, roots: authority.roots }, securityAnswerSchema)
+    await askOpen(address, '/certificate', { chain, roots: authority.roots })
     await switched(id, address)
     note(`${id} now accepts TLS`)
   }
@@ -103,7 +102,7 @@ async function closeAll(credentials: Credentials, authModes: readonly ServerAuth
   const { askServer } = await import('../authority/ask.js')
   for (const { id, address, authMode } of authModes) {
     if (typeof authMode === 'string' || authMode.door !== 'both') continue
-    await askServer(address, { credentials }, '/close', {}, securityAnswerSchema).catch((error: Error) => {
+    await askServer(address, { credentials }, '/close', {}).catch((error: Error) => {
       throw new ExitError(EXIT.error, error.message)
     })
     note(`${id} now requires TLS and a token`)
@@ -111,7 +110,7 @@ async function closeAll(credentials: Credentials, authModes: readonly ServerAuth
 }
 
 async function requestOf(address: string): Promise<string> {
-  return (await askOpen(address, '/request', {}, requestSchema)).request
+  return (await askOpen(address, '/request', {})).request
 }
 
 async function switched(id: string, address: string): Promise<void> {

@@ -1,7 +1,7 @@
 // Tokens across groups. Each group stores its own tokens, and a token covers several groups when they all
 // store the same name with the same secret.
-import type { KnownClients, TokenFingerprints } from '@coppice/monitoring/diagnostics'
 import type { TokenUsage, TokenInfo } from '@coppice/protocol'
+import type { TokenFingerprints } from '@coppice/protocol/internal/routes'
 import { askServers, serversOf } from '../../base/ask-servers.js'
 import { EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
 import { note } from '../../base/note.js'
@@ -14,7 +14,7 @@ export function fingerprintsIn(operator: Operator, group: string): Promise<reado
   return operator.inGroup(group).withAdmin(TIMEOUT_MS, async (admin) => {
     const { members, servers } = await admin.getConfig()
     const primary = servers.filter(({ id }) => id === members[0])
-    const { answers, failures } = await askServers<TokenFingerprints[]>(primary, '/tokens', {
+    const { answers, failures } = await askServers(primary, '/tokens', {
       ...(await operator.httpWay()),
       group,
     })
@@ -27,7 +27,7 @@ export function fingerprintsIn(operator: Operator, group: string): Promise<reado
 async function fingerprintsAsClusterAdmin(operator: Operator, group: string): Promise<readonly TokenFingerprints[]> {
   const { servers } = await operator.withAdmin(TIMEOUT_MS, (admin) => admin.getConfig())
   const way = { ...(await operator.httpWay()), group }
-  const { answers, failures } = await askServers<TokenFingerprints[]>(servers, '/tokens', way)
+  const { answers, failures } = await askServers(servers, '/tokens', way)
   if (answers.length === 0) throw failures[0]!.error
   return answers.flatMap(({ value }) => value)
 }
@@ -72,7 +72,7 @@ export async function groupsSharing(
 /** Returns, for each of `tokens`, the time of its last use on any server, in ms since 1970. */
 async function lastUsesOf(operator: Operator, tokens: readonly TokenFingerprints[]): Promise<(number | undefined)[]> {
   const state = await configStateOf(operator)
-  const { answers, failures } = await askServers<KnownClients>(serversOf(state), '/clients', await operator.httpWay())
+  const { answers, failures } = await askServers(serversOf(state), '/clients', await operator.httpWay())
   for (const { error } of failures) note(`the last uses may be incomplete: ${error.message}`)
   return tokens.map(({ fingerprints }) => {
     const uses = answers.flatMap(({ value }) =>
@@ -87,7 +87,7 @@ async function usageOf(operator: Operator, tokens: readonly TokenFingerprints[])
   const { members, standbys = [], servers } = await operator.withAdmin(TIMEOUT_MS, (admin) => admin.getConfig())
   const others = servers.filter(({ id }) => members.indexOf(id) > 0 || standbys.includes(id))
   const way = { ...(await operator.httpWay()), group: operator.group }
-  const { answers, failures } = await askServers<TokenFingerprints[]>(others, '/tokens', way)
+  const { answers, failures } = await askServers(others, '/tokens', way)
   for (const { error } of failures) note(`the usage may be incomplete: ${error.message}`)
   // A fingerprint identifies a token even if its name was used before.
   const elsewhere = answers.map(({ value }) => new Map(value.map((token) => [token.fingerprints.at(-1), token.usage])))

@@ -5,7 +5,6 @@ import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice
 import { askServer } from '../ask.js'
 import type { Authority } from './authority.js'
 import type { AuthorityTexts } from './authority-texts.js'
-import { exchangedSchema } from '../messages.js'
 import { askToRenew } from '../issuing/renewal.js'
 import { newRequest } from '../x509/request.js'
 
@@ -107,5 +106,5 @@ export async function exchange(
   credentials: Credentials,
   authority: AuthorityTexts | null,
 ): Promise<AuthorityTexts | null> {
-  return (await askServer(address, { credentials }, '/authority', { authority }, exchangedSchema)).authority
+  return (await askServer(address, { credentials }, '/authority', { authority })).authority
 }

@@ -13,7 +13,6 @@ import {
   type ReadAuthority,
 } from './authority-texts.js'
 import { exchange } from './hand-over.js'
-import { renewedNowSchema } from '../messages.js'
 import { shownCertificate } from '../x509/shown-certificate.js'
 
 /** How long a renewal is retried, in ms. A dropped CA ends the links between servers, which can cause an election. */
@@ -118,7 +117,7 @@ async function follow(
 ): Promise<string | undefined> {
   if ((await whyBehind(server, newest, credentials)) === undefined) return undefined
   try {
-    const renew = (address: string) => askServer(address, { credentials }, '/renew-now', {}, renewedNowSchema)
+    const renew = (address: string) => askServer(address, { credentials }, '/renew-now', {})
     await askFirst([server.address], renew, RENEW_WITHIN_MS)
     // Check the certificate again, because the server may have finished an earlier renewal that still used the old CA.
     const behind = await whyBehind(server, newest, credentials)

@@ -4,8 +4,7 @@ import type { ConfigServerEntry, NodeId } from '@coppice/protocol'
 import { Credentials } from '@coppice/runtime'
 import { askFirst, askServer } from '../ask.js'
 import type { ServerName } from '../ca/authority.js'
-import { storeClientTrust } from '../settings/client-trust.js'
-import { joinedSchema } from '../messages.js'
+import { storeClientTrust, trustItemsSchema } from '../settings/client-trust.js'
 import { newRequest } from '../x509/request.js'
 
 /** The time to wait for a cluster that is starting or failing over. */
@@ -55,13 +54,15 @@ export async function enrol(
   }
   const ask = async (address: string) => {
     await before?.(address)
-    return askServer(address, { ca }, '/join', question, joinedSchema)
+    return askServer(address, { ca }, '/join', question)
   }
   const answer = await askFirst(configServers, ask, TIMEOUT_MS)
   const { cluster, roots, door: authMode } = answer
+  const clientTrust = trustItemsSchema.parse(answer.clientTrust ?? [])
   answer.servers.forEach(({ id, chain }, i) => {
-    storeClientTrust(dataDirOf(id), answer.clientTrust)
+    storeClientTrust(dataDirOf(id), clientTrust)
     Credentials.write(dataDirOf(id), { key: requests[i]!.key, chain, roots, authMode })
   })
-  return { cluster, ids: answer.servers.map(({ id }) => id), configServers: answer.configServers }
+  const voters = answer.configServers.map(({ id, address }) => ({ id, address }))
+  return { cluster, ids: answer.servers.map(({ id }) => id), configServers: voters }
 }

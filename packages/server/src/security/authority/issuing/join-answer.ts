@@ -2,11 +2,12 @@
 // servers, and issues their certificates.
 import { createHash } from 'node:crypto'
 import type { ConfigState, NodeId } from '@coppice/protocol'
+import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import { tokenHash, type AuthMode } from '@coppice/runtime'
-import { HttpError } from '@coppice/runtime/server'
 import type * as z from 'zod'
+import { HttpError } from '@coppice/runtime/server'
 import type { Authority } from '../ca/authority.js'
-import type { joinedSchema, joinSchema } from '../messages.js'
+import type { joinSchema } from '../messages.js'
 import type { ClusterClient } from '../ports.js'
 
 type Asked = z.infer<typeof joinSchema>
@@ -17,7 +18,7 @@ export async function answerJoin(
   authority: Authority,
   cluster: ClusterClient,
   authMode: AuthMode,
-): Promise<Omit<z.infer<typeof joinedSchema>, 'clientTrust'>> {
+): Promise<ReplyOf<'/join'>> {
   const { state } = await cluster.getGroup()
   // Identify this use of the join secret by a hash of the request, so that a retry after a lost response is not counted
   // again.

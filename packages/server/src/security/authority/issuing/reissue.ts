@@ -5,15 +5,15 @@ import { verify, type KeyObject } from 'node:crypto'
 import { TLSSocket } from 'node:tls'
 import { nodeIdSchema, parseHostPort, textOfHostPort, type ConfigState, type NodeId } from '@coppice/protocol'
 import { areIdsOfOneHost, REPLICA_PORT_OFFSET, sharesHost } from '@coppice/protocol/internal/helpers'
+import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import { certificateFrom, type CertificateName, type Credentials, type Listener } from '@coppice/runtime'
 import { unverifiedConnect } from '@coppice/runtime/internal/helpers'
-import { HttpError } from '@coppice/runtime/server'
 import * as z from 'zod'
+import { HttpError } from '@coppice/runtime/server'
 import { askFirst, askServer } from '../ask.js'
 import type { Authority } from '../ca/authority.js'
 import { rankOfChain } from '../ca/authority-texts.js'
 import { certificateOf, hostsIn } from '../x509/certificates.js'
-import { renewedSchema } from '../messages.js'
 import { checkNotOlder, signatureOf } from './renewal.js'
 import { newRequest } from '../x509/request.js'
 
@@ -43,23 +43,22 @@ export async function reissueOutdated(
   const hosts = hostsIn(certificateOf(outdated.chain)!)
   const question = { id: outdated.name.id, request, signature: signatureOf(request, outdated), hosts }
   const listener = await standIn?.(outdated)
-  const renewed = await askFirst(configServers, async (address) => {
-    const answer = await askServer(address, { credentials: current }, '/reissue', question, renewedSchema)
+  const { chain, roots } = await askFirst(configServers, async (address) => {
+    const answer = await askServer(address, { credentials: current }, '/reissue', question)
     checkNotOlder(address, answer.chain, rankOfChain(current.chain))
     return answer
   }).finally(() => listener?.close())
-  outdated.replace({ key, ...renewed })
+  outdated.replace({ key, chain, roots })
   return true
 }
 
 /** `state` is the server's own copy of the register, because outdated certificates may have cost the quorum. */
 export async function answerReissue(
   { id, request, signature, hosts }: z.infer<typeof reissueSchema>,
-  peer: CertificateName | undefined,
+  peer: CertificateName,
   authority: Authority,
   state: ConfigState | undefined,
-): Promise<z.infer<typeof renewedSchema>> {
-  if (peer === undefined || peer.role === 'client') throw new HttpError(403, 'only servers may make this request')
+): Promise<ReplyOf<'/reissue'>> {
   if (state === undefined) throw new HttpError(503, 'this config server does not know the servers yet')
   const role = peer.role === 'config' ? 'replica' : 'config'
   const [configId, replicaId] = role === 'config' ? [id, peer.id] : [peer.id, id]

@@ -1,18 +1,19 @@
 // A config server's handler for a certificate renewal. The old certificate may have expired, for example because the
 // host was off for a month. The caller only has to prove that it has the old certificate's key.
 import { verify } from 'node:crypto'
+import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import { nameIn } from '@coppice/runtime'
-import { HttpError } from '@coppice/runtime/server'
 import type * as z from 'zod'
+import { HttpError } from '@coppice/runtime/server'
 import type { Authority } from '../ca/authority.js'
 import { certificateOf } from '../x509/certificates.js'
-import type { renewedSchema, renewSchema } from '../messages.js'
+import type { renewSchema } from '../messages.js'
 import { hostsFor } from '../x509/request.js'
 
 export async function answerRenew(
   { certificate, request, signature }: z.infer<typeof renewSchema>,
   authority: Authority,
-): Promise<z.infer<typeof renewedSchema>> {
+): Promise<ReplyOf<'/renew'>> {
   const shown = certificateOf(certificate)
   const name = shown && nameIn(shown)
   if (shown === undefined || name === undefined || name.role === 'client')

@@ -8,7 +8,6 @@ import type { Authority } from '../ca/authority.js'
 import { rankOfChain } from '../ca/authority-texts.js'
 import { certificateOf, hostsIn, namesHost } from '../x509/certificates.js'
 import { followsNames, type Names } from '../settings/names.js'
-import { renewedSchema } from '../messages.js'
 import { hostsFor, newRequest } from '../x509/request.js'
 
 /**
@@ -125,11 +124,11 @@ export class Renewal {
   async #renew(): Promise<void> {
     const { credentials, authority, configServers } = this.#options
     const { key, request } = await newRequest(this.#options.host?.())
-    const renewed =
+    const { chain, roots } =
       authority?.ready === true
         ? await this.#byItself(authority, request)
         : await askToRenew(credentials, configServers(), request)
-    credentials.replace({ key, ...renewed })
+    credentials.replace({ key, chain, roots })
     this.#logOnce(`has a new certificate, which expires on ${dayOf(credentials.notAfterMs)}`)
   }
 
@@ -161,7 +160,7 @@ export function askToRenew(
   const certificate = certificateOf(credentials.chain)!.toString()
   const question = { certificate, request, signature: signatureOf(request, credentials) }
   return askFirst(configServers, async (address) => {
-    const answer = await askServer(address, { ca: credentials.roots }, '/renew', question, renewedSchema)
+    const answer = await askServer(address, { ca: credentials.roots }, '/renew', question)
     checkNotOlder(address, answer.chain, leastRank)
     return answer
   })

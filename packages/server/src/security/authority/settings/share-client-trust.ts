@@ -5,9 +5,8 @@ import type { ConfigState } from '@coppice/protocol'
 import { backoffMs } from '@coppice/protocol'
 import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
-import { HttpError, jsonEndpoint } from '@coppice/runtime/server'
-import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
-import type { ChangingClientTrust, ClientTrust, Endpoint } from '@coppice/runtime/server'
+import { questionOf, tokenlessRouter, type OnRequest } from '@coppice/runtime/server'
+import type { ChangingClientTrust, ClientTrust } from '@coppice/runtime/server'
 import * as z from 'zod'
 import { askServer, isUnanswered } from '../ask.js'
 import {
@@ -22,12 +21,10 @@ import {
   withdrawForFormer,
 } from './client-trust.js'
 import type { TrustItems, TrustPart } from './client-trust.js'
-import { answering } from '../http-answers.js'
 import { mergedNames } from './names.js'
 import type { ClusterClient } from '../ports.js'
 
 /** The receiver merges the items into its copy, applies them to its connections, and returns its copy. */
-const PATH = '/client-trust'
 const messageSchema = z.object({ items: trustItemsSchema })
 /** An operator may name a bundle of all public CAs. */
 const MAX_MESSAGE_BYTES = 4 * 2 ** 20
@@ -39,7 +36,8 @@ const REPEAT_MS = 3_600_000
 /** Returns the merged copies of the servers that have answered, and the error of each other one by its address. */
 async function exchange(addresses: readonly string[], credentials: Credentials, items: TrustItems) {
   const errors = new Map<string, string>()
-  const ask = (address: string) => askServer(address, { credentials }, PATH, { items }, messageSchema)
+  const ask = async (address: string) =>
+    messageSchema.parse(await askServer(address, { credentials }, '/client-trust', { items }))
   // A server that learns of a dropped CA from another one aborts the handshakes in progress, so it is asked again.
   const askTwice = (address: string) =>
     ask(address).catch((error: Error) => (isUnanswered(error) ? ask(address) : Promise.reject(error)))
@@ -117,17 +115,12 @@ export class SharedClientTrust implements ChangingClientTrust {
     return () => this.#listeners.delete(run)
   }
 
-  endpointOf(path: string): Endpoint | undefined {
-    if (path !== PATH) return undefined
-    const answer = answering(messageSchema, async ({ items }) => {
-      this.#merge(items)
+  readonly requests: OnRequest = tokenlessRouter({
+    '/client-trust': async (asked) => {
+      this.#merge((await questionOf(asked, messageSchema, MAX_MESSAGE_BYTES)).items)
       return { items: this.#items }
-    })
-    return jsonEndpoint(async (body, peer) => {
-      if (!showsServerCertificate({ peer })) throw new HttpError(403, 'only servers may make this request')
-      return answer(body, peer)
-    }, MAX_MESSAGE_BYTES)
-  }
+    },
+  })
 
   /** Call this once the server listens. */
   start(): void {

@@ -7,7 +7,6 @@ import { askServer } from '../ask.js'
 import { changedNames, currentNames, mergedNames, namesSchema, readNames, storeNames, type Names } from './names.js'
 
 /** The receiver merges the names into its copy, renews its certificate if necessary, and returns its copy. */
-export const NAMES_PATH = '/certificate-names'
 export const namesMessageSchema = z.object({ names: namesSchema })
 
 const FIRST_RETRY_MS = 1_000
@@ -21,7 +20,9 @@ async function exchange(
   names: Names,
 ): Promise<{ names: Names; errors: string[] }> {
   const answers = await Promise.allSettled(
-    addresses.map((address) => askServer(address, { credentials }, NAMES_PATH, { names }, namesMessageSchema)),
+    addresses.map(async (address) =>
+      namesMessageSchema.parse(await askServer(address, { credentials }, '/certificate-names', { names })),
+    ),
   )
   return {
     names: mergedNames(names, ...answers.map((each) => (each.status === 'fulfilled' ? each.value.names : []))),

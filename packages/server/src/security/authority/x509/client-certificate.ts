@@ -2,18 +2,12 @@
 // The rights come from a token that the group stores and that is derived from the certificate's public key. That token
 // has its own scopes, expiry and revocation.
 import { nodeIdSchema } from '@coppice/protocol'
-import { certificatesIn, certificateToken, type CertificateName, type Credentials } from '@coppice/runtime'
-import { HttpError } from '@coppice/runtime/server'
+import { certificatesIn, certificateToken, type Credentials } from '@coppice/runtime'
 import * as z from 'zod'
 import { askFirst, askServer } from '../ask.js'
-import type { Authority } from '../ca/authority.js'
-import { answering, type Answer } from '../http-answers.js'
-import { renewedSchema } from '../messages.js'
 import { newRequest } from './request.js'
 
-export const CLIENT_CERTIFICATE_PATH = '/client-certificate'
-
-const requestSchema = z.strictObject({
+export const clientCertificateSchema = z.strictObject({
   id: nodeIdSchema,
   request: z.string().max(20_000),
   /** The certificate's lifetime in ms. Null means ten years, the same lifetime as a CA. */
@@ -40,17 +34,7 @@ export async function requestClientCertificate(
 ): Promise<ClientCertificate> {
   const { key, request } = await newRequest()
   const { chain, roots } = await askFirst(configServers, (address) =>
-    askServer(address, { credentials }, CLIENT_CERTIFICATE_PATH, { ...wanted, request }, renewedSchema),
+    askServer(address, { credentials }, '/client-certificate', { ...wanted, request }),
   )
   return { key, chain, roots, token: certificateToken(certificatesIn(chain)[0]!.publicKey) }
-}
-
-export function clientCertificateAnswer(authority: Authority): Answer {
-  return answering(requestSchema, async ({ id, request, lifetimeMs }, peer: CertificateName | undefined) => {
-    if (peer === undefined || peer.role === 'client')
-      throw new HttpError(403, 'only an operator on a host of the cluster may ask for a client certificate')
-    if (!authority.ready)
-      throw new HttpError(503, 'this config server does not have the CA yet: ask another config server')
-    return { chain: await authority.issueForClient(request, id, lifetimeMs ?? Infinity), roots: authority.roots }
-  })
 }
