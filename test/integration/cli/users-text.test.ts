@@ -193,5 +193,5 @@ test('pasting the command that kv del prints restores the deleted keys', async (
 test('the colours of the command reach a terminal, but not those in a key', async () => {
   vi.stubEnv('NO_COLOR', '').stubEnv('FORCE_COLOR', '1')
   const { err } = await coppice(['kv', 'get', '\u001b[31mred'])
-  expect(err).toBe('\u001b[31merror:\u001b[0m no key \\x1b[31mred\n')
+  expect(err).toBe('\u001b[31merror:\u001b[39m no key \\x1b[31mred\n')
 })

@@ -1,9 +1,7 @@
 // Colours and tables for a terminal. NO_COLOR disables colours.
-import { coloured, onOneLine } from './terminal.js'
+import { coloured, onOneLine, type Colour } from './terminal.js'
 
-const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, blue: 34, cyan: 36 } as const
-export type Colour = keyof typeof CODES
-
+/** `styleText` looks at the stream only in later releases of Node 20 and 22. */
 function isColoured(stream: NodeJS.WriteStream): boolean {
   const { NO_COLOR, FORCE_COLOR, TERM } = process.env
   if (NO_COLOR !== undefined && NO_COLOR !== '') return false
@@ -13,7 +11,7 @@ function isColoured(stream: NodeJS.WriteStream): boolean {
 
 /** The text in colour when `stream` shows colours. Print the result with `print` or `note`. */
 export function paint(colour: Colour, text: string, stream: NodeJS.WriteStream = process.stdout): string {
-  return isColoured(stream) ? coloured(CODES[colour], text) : text
+  return isColoured(stream) ? coloured(colour, text) : text
 }
 
 /** Formats a table with aligned columns. Numbers are right-aligned. */

@@ -1,5 +1,8 @@
 // Keeps users' text as text on a terminal. Keys, values, names and paths may contain any character, so everything that
 // the command prints passes through `forTerminal`, and only the command's own colours become escape sequences.
+import { styleText } from 'node:util'
+
+export type Colour = Parameters<typeof styleText>[0]
 
 /** Control characters, line separators, and the marks that reverse the direction of text. */
 const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
@@ -21,9 +24,11 @@ export function forTerminal(text: string): string {
   return text.split(COLOUR_MARK).map(safe).join('\u001b[')
 }
 
-/** Marks a text with an ANSI colour code. The result must be printed through `forTerminal`. */
-export function coloured(code: number, text: string): string {
-  return `${COLOUR_MARK}${code}m${text}${COLOUR_MARK}0m`
+/** Marks a text with a colour. The result must be printed through `forTerminal`. */
+export function coloured(colour: Colour, text: string): string {
+  // Only the codes around the text are marked, so that an escape sequence inside it stays text.
+  const codes = styleText(colour, ' ', { validateStream: false }).replaceAll('\u001b[', COLOUR_MARK)
+  return codes.replace(' ', () => text)
 }
 
 /** `JSON.stringify`, which also escapes the control characters that JSON allows. `forTerminal` leaves it unchanged. */

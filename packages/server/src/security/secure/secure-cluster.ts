@@ -2,6 +2,7 @@
 // certificate and accepts both plain and TLS connections; then the servers start to require TLS. Each step checks the
 // current state, so it can be repeated.
 import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseHostPort } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, Credentials, type AuthMode } from '@coppice/runtime'
@@ -118,6 +119,6 @@ async function switched(id: string, address: string): Promise<void> {
   while (isOpen(await askSecurity(address))) {
     if (performance.now() > deadline)
       throw new ExitError(EXIT.error, `${id} has its certificate, but does not accept TLS yet`)
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
+    await sleep(POLL_MS)
   }
 }

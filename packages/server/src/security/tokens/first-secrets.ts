@@ -1,5 +1,6 @@
 // Creates the first access tokens and join secrets of a secured cluster. The holder of the admin token can create all
 // further tokens.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { CoppiceError } from '@coppice/protocol'
 import type { Duration } from '@coppice/protocol'
@@ -55,6 +56,6 @@ async function whenReady<T>(admin: AdminClient, ask: () => Promise<T>): Promise<
       const mayPass = error instanceof CoppiceError && ['CONFLICT', 'UNAVAILABLE', 'TIMEOUT'].includes(error.code)
       if (!mayPass || performance.now() > deadline) throw error
     }
-    await new Promise((resolve) => setTimeout(resolve, AGAIN_MS))
+    await sleep(AGAIN_MS)
   }
 }
