@@ -43,9 +43,10 @@ test('the test runner names the versions of Node that its tools need', () => {
   expect(versions.filter((each) => toolsProblem(each) === undefined)).toEqual(['20.19.0', '22.12.0', '24.0.0'])
 })
 
-test('the library refuses a Node whose private Buffer methods fail', () => {
-  const { stderr } = runWith('Buffer.prototype.latin1Write = () => 0', 'packages/runtime/dist/process/node-bytes.js')
-  expect(stderr).toContain(`Coppice cannot run on Node ${process.versions.node}`)
+test('the library refuses Node 22.7.0 too', () => {
+  const preload = `Object.defineProperty(process.versions, 'node', { value: '22.7.0' })`
+  const { stderr } = runWith(preload, 'packages/runtime/dist/process/node-bytes.js')
+  expect(stderr).toContain('Coppice cannot run on Node 22.7.0')
 })
 
 test('every package states the same versions of Node', () => {

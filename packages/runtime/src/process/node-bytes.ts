@@ -1,49 +1,44 @@
-// Implements BytesPort and TextPort, the conversions between bytes and strings, with Buffer's native methods.
+// Implements BytesPort and TextPort, the conversions between bytes and strings.
+import { TextDecoder, TextEncoder } from 'node:util'
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import type { BytesPort, TextPort } from '@coppice/protocol'
 
-// Buffer's native methods accept any Uint8Array as `this`. Calling them that way avoids creating a Buffer object for
-// each use.
-type Slice = (this: Uint8Array, start: number, end: number) => string
-type Write = (this: Uint8Array, text: string, offset: number) => number
-interface NativeMethods {
-  readonly latin1Slice: Slice
-  readonly utf8Slice: Slice
-  readonly latin1Write: Write
-  readonly utf8Write: Write
-}
-const { latin1Slice, utf8Slice, latin1Write, utf8Write } = Buffer.prototype as unknown as NativeMethods
-
-/** The methods are private, and Node 22.7.0 has broken them. A failure now is better than one in the middle of a log. */
-function checkNativeMethods(): void {
-  const bytes = new Uint8Array(4)
-  let cause: unknown
-  try {
-    const written = latin1Write.call(bytes, 'é', 1) + utf8Write.call(bytes, 'ü', 2)
-    if (written === 3 && latin1Slice.call(bytes, 1, 2) + utf8Slice.call(bytes, 2, 4) === 'éü') return
-  } catch (error) {
-    cause = error
-  }
+// That release silently writes other bytes than UTF-8, once a function has been optimized.
+if (process.versions.node.startsWith('22.7.'))
   throw new Error(
     `Coppice cannot run on Node ${process.versions.node}, whose Buffer methods fail. Use the latest Node 20, 22, 24 or 26.`,
-    { cause },
   )
+
+const encoder = new TextEncoder()
+// A leading byte order mark stays part of the string.
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
+
+/** Throws for a range that malformed input has put outside of `bytes`, which a view would not report. */
+function checkRange(bytes: Uint8Array, start: number, end: number): void {
+  if (start < 0 || start > bytes.length || end > bytes.length) throw new RangeError('Index out of range')
 }
-checkNativeMethods()
+
+const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
 /** For strings up to this length, a JavaScript loop is several times faster than a call into native code. */
 const SHORT = 32
 
-/** The BytesPort of Node: native methods of Buffer and zlib. */
+/** The BytesPort of Node. */
 export const nodeBytes: BytesPort = {
-  latin1: (bytes, start, end) => latin1Slice.call(bytes, start, end),
+  latin1(bytes, start, end) {
+    checkRange(bytes, start, end)
+    return bufferOf(bytes).toString('latin1', start, end)
+  },
   writeLatin1(target, text, offset) {
-    if (text.length > SHORT || offset + text.length > target.length) return latin1Write.call(target, text, offset)
+    if (text.length > SHORT || offset + text.length > target.length) return bufferOf(target).write(text, offset, 'latin1')
     for (let i = 0; i < text.length; i++) target[offset + i] = text.charCodeAt(i)
     return text.length
   },
-  utf8: (bytes, start, end) => utf8Slice.call(bytes, start, end),
-  writeUtf8: (target, text, offset) => utf8Write.call(target, text, offset),
+  utf8(bytes, start, end) {
+    checkRange(bytes, start, end)
+    return decoder.decode(bytes.subarray(start, end))
+  },
+  writeUtf8: (target, text, offset) => encoder.encodeInto(text, target.subarray(offset)).written,
   utf8Length: (text) => Buffer.byteLength(text, 'utf8'),
   crc32: (bytes, start, end) => zlibCrc32(bytes.subarray(start, end)),
 }
@@ -53,18 +48,18 @@ const SHARED_CHARS = 512
 const SLAB_BYTES = 8 * 1024
 const MAX_BYTES_PER_CHAR = 3
 
-let slab = new Uint8Array(0)
+let slab = Buffer.alloc(0)
 let slabBuffer = slab.buffer
 let used = 0
 
 function encode(text: string): Uint8Array {
   if (text.length > SHARED_CHARS) return plain(Buffer.from(text, 'utf8'))
   if (used + MAX_BYTES_PER_CHAR * text.length >= slab.length) {
-    slab = new Uint8Array(SLAB_BYTES)
+    slab = Buffer.alloc(SLAB_BYTES)
     slabBuffer = slab.buffer
     used = 0
   }
-  const bytes = new Uint8Array(slabBuffer, used, utf8Write.call(slab, text, used))
+  const bytes = new Uint8Array(slabBuffer, used, slab.write(text, used))
   // Align to eight bytes, so that numeric typed arrays can be created over the result.
   used += (bytes.length + 7) & ~7
   return bytes
@@ -73,7 +68,7 @@ function encode(text: string): Uint8Array {
 /** The TextPort of Node: UTF-8. */
 export const nodeText: TextPort = {
   encode,
-  decode: (bytes) => utf8Slice.call(bytes, 0, bytes.length),
+  decode: (bytes) => decoder.decode(bytes),
 }
 
 /**
