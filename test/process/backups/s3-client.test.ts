@@ -2,7 +2,10 @@
 // support/s3-checks.mjs. They run in a network namespace that has only loopback, with nothing of the caller's
 // environment, so that no mistake can reach a real service or a real metadata address.
 import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -12,6 +15,7 @@ import { endOf } from '../../kit/command.mjs'
 import { WITHOUT_AWS } from '../../kit/without-aws.mjs'
 
 const CHECKS = fileURLToPath(new URL('../support/s3-checks.mjs', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../../dist/packages/cli/bin/coppice.js', import.meta.url))
 const UNSHARE = [process.getuid?.() === 0 ? '-n' : '-rn', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
 const canIsolate = spawnSync('unshare', [...UNSHARE, 'true']).status === 0
 
@@ -29,4 +33,21 @@ test.skipIf(!canIsolate)('the S3 client repeats transient errors, renews credent
   const { code, out, err } = await endOf(child)
   expect(code, out + err).toBe(0)
   expect(out).toMatch(/^# pass 30$/m)
+})
+
+test("the bundled command lists a bucket with the package's own SDK, and prints no warning", async () => {
+  const paths: string[] = []
+  const server = createServer(({ url }, response) => (paths.push(url!), response.end('<ListBucketResult/>')))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  const env = {
+    ...WITHOUT_AWS,
+    HOME: tmpdir(),
+    AWS_ENDPOINT_URL_S3: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    AWS_ACCESS_KEY_ID: 'id',
+    AWS_SECRET_ACCESS_KEY: 'secret',
+  }
+  const ran = await endOf(spawn(process.execPath, [COMMAND, 'backup', 'ls', 's3://bucket/own/'], { env }))
+  expect(ran).toMatchObject({ code: 0, err: 's3://bucket/own/ holds no such backups\n' })
+  expect(paths).toEqual(['/bucket/?list-type=2&prefix=own%2F'])
 })

@@ -30,7 +30,8 @@ export const nodeBytes: BytesPort = {
     return bufferOf(bytes).toString('latin1', start, end)
   },
   writeLatin1(target, text, offset) {
-    if (text.length > SHORT || offset + text.length > target.length) return bufferOf(target).write(text, offset, 'latin1')
+    if (text.length > SHORT || offset + text.length > target.length)
+      return bufferOf(target).write(text, offset, 'latin1')
     for (let i = 0; i < text.length; i++) target[offset + i] = text.charCodeAt(i)
     return text.length
   },
