@@ -30,7 +30,7 @@ function viewOf(length: number): { rows: Row[]; transaction: Transaction } {
   return { rows: (transaction.root.view as { rows: Row[] }).rows, transaction }
 }
 
-describe.each(['some', 'every', 'find', 'findIndex', 'forEach', 'filter'])('%s', (method) => {
+describe.each(['some', 'every', 'find', 'findIndex', 'forEach', 'filter', 'map'])('%s', (method) => {
   const call = (rows: Row[], ...args: unknown[]): unknown => Reflect.apply(Reflect.get(rows, method), rows, args)
 
   function observe(rows: Row[], callback: Callback): string {
@@ -54,6 +54,11 @@ describe.each(['some', 'every', 'find', 'findIndex', 'forEach', 'filter'])('%s',
     }
   })
 
+  test.each(Object.keys(CALLBACKS).slice(0, 4))('does the same in a query with a callback that %s', (name) => {
+    const rows = (): Row[] => rowsOf(MAX_SMALL_ARRAY + 7, (row) => row)
+    expect(observe(storedArray(rows()) as Row[], CALLBACKS[name]!)).toBe(observe(rows(), CALLBACKS[name]!))
+  })
+
   test('rejects a callback that is not a function', () => {
     expect(() => call(viewOf(0).rows, 5)).toThrow(TypeError)
   })
@@ -62,4 +67,24 @@ describe.each(['some', 'every', 'find', 'findIndex', 'forEach', 'filter'])('%s',
     const { rows, transaction } = viewOf(7)
     expect(() => call(rows, () => (transaction.close(), method === 'every'))).toThrow('after its command had returned')
   })
+})
+
+test.each<[string, (array: unknown[]) => unknown]>([
+  ['reduce', (a) => [a.reduce((all, each, i, array) => `${all}${each}${i}${array === a}`, ''), a.reduce((_, x) => x)]],
+  ['indexOf', (a) => [5, -0, NaN, undefined, 'none'].flatMap((x) => [a.indexOf(x), a.indexOf(x, 7)])],
+  ['includes', (a) => [5, -0, NaN, undefined, 'none'].flatMap((x) => [a.includes(x), a.includes(x, -1)])],
+  ['slice', (a) => [[], [1, 4], [-3], [4, 1], [-1e6, 1e6], [1.5], [undefined, 3]].map((args) => a.slice(...args))],
+  ['toSorted', (a) => [a.toSorted(), a.toSorted((x, y) => String(y).length - String(x).length)]],
+  ['entries', (a) => [...a.entries()]],
+  ['names', (a) => ['', '01', '1', '-1', '1e1', '4294967295'].map((name) => [name in a, a[name as never]])],
+])('%s behaves as on a plain array, in a command and in a query', (_, read) => {
+  const plain = (): unknown[] => {
+    const array: unknown[] = Array.from({ length: MAX_SMALL_ARRAY + 7 }, (__, i) => (i === 4 ? NaN : i % 9))
+    Reflect.deleteProperty(array, 2)
+    return array
+  }
+  const stored = storedArray(plain()) as unknown[]
+  const { view } = new Transaction(Mark.add({ stored })).root
+  expect(read(stored)).toStrictEqual(read(plain()))
+  expect(read((view as { stored: unknown[] }).stored)).toStrictEqual(read(plain()))
 })

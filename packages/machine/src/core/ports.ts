@@ -108,9 +108,12 @@ export interface MachinePorts {
    * that limit with small states.
    */
   readonly maxDrafts?: number
-  /** Development mode: detects every write in a query, and reloads the state from a snapshot at random points. */
+  /** Development mode: reloads the state from a snapshot at random points. */
   readonly isDevelopment: boolean
-  /** Runs every command twice and fails it if the runs differ, because a seed must always give the same simulation. */
+  /**
+   * Runs every command twice and fails it if the runs differ, because a seed must always give the same simulation. Also
+   * detects every write in a query.
+   */
   readonly isSimulation?: boolean
   readonly identify?: Identify | undefined
   /** See `Outcomes.retain`. */

@@ -25,8 +25,6 @@ export function* imageOf(root: Root, port: BytesPort): Generator<Uint8Array, voi
 export class RootHolder {
   /** The root of the committed state. It is read-only: see state/stored.ts. */
   root = NO_ROOT
-  /** True if the application's state may contain byte arrays, which cannot be frozen. */
-  hasBytes = false
   work = new WorkIndex(false)
   readonly outcomes = new OutcomeWriter()
   /**
@@ -44,7 +42,7 @@ export class RootHolder {
   }
 
   /** Makes a change the current state. A call that was interrupted can be repeated. */
-  readonly install = ({ root, edits, storesBytes }: Change): void => {
+  readonly install = ({ root, edits }: Change): void => {
     if (this.#installed?.edits !== edits) this.#installed = { edits, count: 0 }
     for (const progress = this.#installed; progress.count < edits.length; progress.count++) {
       const edit = edits[progress.count]!
@@ -54,7 +52,6 @@ export class RootHolder {
       this.work.follow(edit)
     }
     this.root = root as Root
-    this.hasBytes ||= storesBytes
   }
 
   /** Makes an internal change, which runs no user code. */
@@ -74,9 +71,9 @@ export class RootHolder {
   /** Replaces the state. The old one is released first, so that the heap need not hold both. */
   applyImage(pieces: readonly Uint8Array[]): void {
     const build = new StateBuild(this.#port)
-    this.load(NO_ROOT, build)
+    this.load(NO_ROOT)
     for (const piece of pieces) build.add(piece)
-    this.load((build.finish() as [Root])[0], build)
+    this.load((build.finish() as [Root])[0])
   }
 
   /**
@@ -88,9 +85,8 @@ export class RootHolder {
     return () => void this.#walks.delete(walk)
   }
 
-  load(root: Root, build: StateBuild): void {
+  load(root: Root): void {
     this.root = root
-    this.hasBytes = build.storesBytes
     this.#installed = undefined
   }
 }

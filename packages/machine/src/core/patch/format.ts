@@ -32,7 +32,16 @@ import type { Reader, Writer } from '@coppice/protocol'
 import { isObject } from '../data/data.js'
 import { isDate } from '../data/dates.js'
 import { TAG } from '../data/encode.js'
-import { elementsOf, inPropertyOrder, keyOf, MAX_SMALL_OBJECT, propertiesOf } from '../state/stored.js'
+import { inPropertyOrder, keyOf } from '../state/properties.js'
+import {
+  contentsOfObject,
+  elementsOf,
+  fieldsOf,
+  MAX_SMALL_OBJECT,
+  propertiesOf,
+  storedValueAt,
+  storedValuesOf,
+} from '../state/stored.js'
 
 /** These tags extend those of data. */
 export const PATCH = {
@@ -89,17 +98,19 @@ export function keysOf(container: object): readonly unknown[] {
 
 /** Returns the values that belong to `keysOf(container)`. A Set has none. */
 export function valuesOf(container: object, keys: readonly unknown[]): readonly unknown[] {
-  if (container instanceof Map) return [...container.values()]
+  if (container instanceof Map) return [...storedValuesOf(container)]
   if (container instanceof Set) return []
-  return keys.length > MAX_SMALL_OBJECT ? keys.map((key) => childOf(container, key)) : Object.values(container)
+  return keys.length > MAX_SMALL_OBJECT
+    ? keys.map((key) => childOf(container, key))
+    : Object.values(fieldsOf(container))
 }
 
 /** Returns the entry of a stored container, or undefined if it has none. */
 export function childOf(container: object, key: unknown): unknown {
-  if (container instanceof Map) return container.get(key)
+  if (container instanceof Map) return storedValueAt(container, key)
   if (container instanceof Set) return undefined
   if (Array.isArray(container)) return elementsOf(container)[key as number]
-  const large = propertiesOf(container)
-  if (large !== undefined) return large.get(typeof key === 'string' ? keyOf(key) : key)
-  return Object.hasOwn(container, key as string) ? (container as Record<string, unknown>)[key as string] : undefined
+  const contents = contentsOfObject(container)
+  if (contents instanceof Map) return contents.get(typeof key === 'string' ? keyOf(key) : key)
+  return Object.hasOwn(contents, key as string) ? contents[key as string] : undefined
 }

@@ -34,7 +34,8 @@ class PatchReader {
 
   read(): Change {
     const from = this.#from
-    const storesBytes = from.u8() === 1
+    // Skip `storesBytes`, which only 0.10.0 and earlier need.
+    from.u8()
     const root = this.#value(this.#root) as object
     const edits: Edit[] = []
     for (let container = root; from.at < from.end;) {
@@ -43,7 +44,7 @@ class PatchReader {
       const key = this.#value(undefined)
       edits.push({ container, kind, key, value: kind === EDIT.put ? this.#value(childOf(container, key)) : undefined })
     }
-    return { root, edits, storesBytes }
+    return { root, edits }
   }
 
   /** Consumes the next byte if it is `tag`. */

@@ -3,7 +3,7 @@
 import { isObject } from '../data/data.js'
 import { isDate } from '../data/dates.js'
 import type { Sequence } from '../state/reads.js'
-import { elementsOf, propertiesOf } from '../state/stored.js'
+import { elementsOf, fieldsOf, propertiesOf } from '../state/stored.js'
 
 /** A sequence is sampled at this many units from its start, from its end, and from its whole length. */
 const SAMPLED_UNITS = 32
@@ -48,10 +48,11 @@ export function sampleOf(container: object, count: number): Sample {
   const all = isCollection ? container : Array.isArray(container) ? elementsOf(container) : propertiesOf(container)
   if (all === undefined) {
     const names = Object.keys(container)
-    const entries = names.slice(0, count).map((name) => [name, (container as Record<string, unknown>)[name]] as const)
+    const entries = names.slice(0, count).map((name) => [name, fieldsOf(container)[name]] as const)
     return { size: names.length, entries }
   }
   const entries: [unknown, unknown][] = []
-  for (const entry of all.entries()) if (entries.push(entry) === count) break
+  const stored = all instanceof Map ? Map.prototype.entries.call(all) : all.entries()
+  for (const entry of stored) if (entries.push(entry) === count) break
   return { size: Array.isArray(all) ? all.length : all.size, entries }
 }

@@ -1,4 +1,4 @@
-// The task that runs one query. Where possible, the query reads the frozen state directly, without copy-on-write views.
+// The task that runs one query. The query reads the frozen state directly, without copy-on-write views.
 import type { Millis } from '@coppice/protocol'
 import { failed } from './attempt.js'
 import { stateError } from '../data/data.js'
@@ -11,6 +11,7 @@ import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from '../root-holder.js'
 import type { Root } from '../root.js'
 import { generatorOf } from '../sources.js'
+import { withLoans } from '../state/loans.js'
 import { Transaction } from '../state/transaction.js'
 import type { Outcome, Task, TaskScope } from '../task.js'
 import { decodeQuery, doneReply, formOf } from '../wire.js'
@@ -49,17 +50,20 @@ export function queryTask(
   }
 
   const attempt = (scope: TaskScope): Outcome => {
-    // Read the frozen state directly if possible. Drafts (copy-on-write views) are slower, but only drafts detect
-    // writes to byte arrays and writes from code that is not in strict mode.
-    if (!holder.hasBytes && !ports.isDevelopment) {
-      try {
-        return look(holder.root, scope)
-      } catch (thrown) {
-        // An error from the JavaScript engine may mean that the query tried to write to the frozen state. In that case,
-        // run the query again on copy-on-write views, which report such a write with a clear error.
-        if (!ports.guard.isEngineError(thrown)) return failed(thrown, task, scope, ports)
-      }
+    if (ports.isSimulation === true) return findWrite(scope)
+    try {
+      return withLoans(() => look(holder.root, scope)) ?? findWrite(scope)
+    } catch (thrown) {
+      // An error from the JavaScript engine may mean that the query tried to write to the frozen state.
+      return ports.guard.isEngineError(thrown) ? findWrite(scope) : failed(thrown, task, scope, ports)
     }
+  }
+
+  /**
+   * Runs the query on drafts (copy-on-write views), which report a write with a clear error. They are slow, but they also
+   * detect the writes of code outside strict mode, which a frozen object ignores.
+   */
+  const findWrite = (scope: TaskScope): Outcome => {
     const transaction = new Transaction(holder.root, `query ${name}`)
     try {
       const outcome = look(transaction.root.view as Root, scope)

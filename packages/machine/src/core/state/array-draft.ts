@@ -1,26 +1,27 @@
 // Drafts (copy-on-write views) of arrays. For a large array, the draft records `push`, `pop`, `shift` and element
 // assignments without copying the array. Any other write, and every write to a small array, works on a private copy.
 import { StateError } from '../data/data.js'
-import { DELETED, DRAFT, draftOf, INSPECT, ProxyDraft, type Draft, type DraftOwner, type Settlement } from './draft.js'
+import {
+  ARRAY_TARGET,
+  describeProperty,
+  getProperty,
+  hasProperty,
+  propertyNames,
+  READING_METHODS,
+  shortcut,
+  type Elements,
+} from './array-reads.js'
+import { DELETED, DRAFT, ProxyDraft, type Draft, type DraftOwner, type Settlement } from './draft.js'
 import { EDIT } from './edit.js'
-import { iterate } from './overlay.js'
-import { dataProperty, elementsOf, keyOf, MAX_SMALL_ARRAY, storedArray } from './stored.js'
-
-/**
- * The empty proxy target that all array views share (see TARGET in object-draft.ts). It is an array, so that
- * `Array.isArray` accepts the proxy.
- */
-const TARGET: object = Object.assign([], {
-  [INSPECT](this: unknown[]): unknown {
-    return this.slice()
-  },
-})
+import { keyOf } from './properties.js'
+import { isTinyArray } from './reads.js'
+import { elementsOf, MAX_SMALL_ARRAY, storedArray } from './stored.js'
 
 /** A large array is replaced if more than this share of its elements was assigned, as by `sort`. */
 const MAX_EDITED_SHARE = 1 / 64
 
 /** The array consists of `#items[#start … #end)` with `#updated` applied, followed by `#tail`. */
-export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
+export class ArrayDraft extends ProxyDraft<readonly unknown[]> implements Elements {
   readonly #items: unknown[]
   #start = 0
   #end: number
@@ -34,8 +35,13 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
     super(transaction, base, parent, key)
     this.#items = elementsOf(base)
     this.#end = this.#items.length
-    this.view = new Proxy(TARGET, this)
-    transaction.reads?.addContainer(this)
+    this.view = new Proxy(ARRAY_TARGET, this)
+    if (!this.isTiny) transaction.reads?.addContainer(this)
+  }
+
+  /** Whether the committed array is so short that a patch gains nothing by referring to it. */
+  get isTiny(): boolean {
+    return isTinyArray(this.#items)
   }
 
   get length(): number {
@@ -43,7 +49,6 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
     return this.#end - this.#start + this.#tail.length
   }
 
-  /** Returns the element that the command sees at `index`. */
   element(index: number): unknown {
     const content = this.#contentAt(index)
     const at = this.#start + index
@@ -54,27 +59,19 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
 
   get(_: object, name: string | symbol, receiver: unknown): unknown {
     this.transaction.checkOpen()
-    if (name === 'length') return this.length
-    if (name === DRAFT) return this
-    const key = typeof name === 'string' ? keyOf(name) : name
-    return typeof key === 'number' ? this.element(key) : Reflect.get(METHODS, key, receiver)
+    return name === DRAFT ? this : getProperty(this, name, receiver, METHODS)
   }
 
   has(_: object, name: string | symbol): boolean {
-    const key = typeof name === 'string' ? keyOf(name) : name
-    return typeof key === 'number' ? this.hasElement(key) : key in Array.prototype
+    return hasProperty(this, name)
   }
 
   ownKeys(): string[] {
-    const names: string[] = []
-    for (let i = 0; i < this.length; i++) if (this.hasElement(i)) names.push(String(i))
-    return [...names, 'length']
+    return propertyNames(this)
   }
 
   getOwnPropertyDescriptor(_: object, name: string | symbol): PropertyDescriptor | undefined {
-    if (name === 'length') return { value: this.length, writable: true, enumerable: false, configurable: false }
-    const key = typeof name === 'string' ? keyOf(name) : name
-    return typeof key === 'number' && this.hasElement(key) ? dataProperty(this.element(key)) : undefined
+    return describeProperty(this, name)
   }
 
   deleteProperty(_: object, name: string | symbol): boolean {
@@ -126,7 +123,7 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
   settle(commit: Settlement): object {
     const { length } = this
     commit.checkSize(length)
-    const isLarge = this.#items !== this.base && length > MAX_SMALL_ARRAY
+    const isLarge = this.#items.length > MAX_SMALL_ARRAY && length > MAX_SMALL_ARRAY
     // The patch of a copy names moved elements in runs, whereas each edit in place has a size of its own.
     const isRewritten = (this.#updated?.size ?? 0) > MAX_EDITED_SHARE * length
     if (isLarge && !this.#isCopied && !isRewritten) return this.#settleInPlace(commit)
@@ -145,7 +142,7 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
     if (index === this.length) return void this.push([value])
     this.willWrite(value)
     this.release(this.#contentAt(index))
-    if (this.#items === this.base || index > this.length) this.#copy()
+    if (this.#items.length <= MAX_SMALL_ARRAY || index > this.length) this.#copy()
     const inItems = this.#end - this.#start
     if (index >= inItems) this.#tail[index - inItems] = value
     else (this.#updated ??= new Map()).set(this.#start + index, value)
@@ -182,7 +179,6 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
     return this.#updated?.has(at) === true ? this.#updated.get(at) : this.#items[at]
   }
 
-  /** False for a hole. */
   hasElement(index: number): boolean {
     this.transaction.checkOpen()
     const at = this.#start + index
@@ -201,73 +197,13 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
   }
 }
 
-/**
- * Returns an array method that calls `run` if `this` is a view of the state, and calls the built-in method otherwise.
- */
-function shortcut(name: keyof unknown[], run: (draft: ArrayDraft, args: unknown[]) => unknown): PropertyDescriptor {
-  const native = Array.prototype[name] as (...args: unknown[]) => unknown
-  return dataProperty(function (this: unknown, ...args: unknown[]) {
-    const draft = draftOf(this)
-    return draft instanceof ArrayDraft ? run(draft, args) : native.apply(this, args)
-  })
-}
+const writing = (name: keyof unknown[], run: (draft: ArrayDraft, args: unknown[]) => unknown): PropertyDescriptor =>
+  shortcut(name, run, (_, array) => array instanceof ArrayDraft)
 
-function values(draft: ArrayDraft): unknown {
-  let index = 0
-  return iterate(() => {
-    if (index < draft.length) return { value: draft.element(index++), done: false }
-    index = Infinity
-    return { value: undefined, done: true }
-  })
-}
-
-type Callback = (element: unknown, index: number, array: object) => unknown
-
-/**
- * Returns a method that behaves like the built-in `name`, but reads the elements directly. Through the proxy, every
- * index would be converted to a string and back twice. `run` gets a function that passes each element and the result of
- * the caller's callback to `visit`, until `visit` returns true, and returns that element's index or -1.
- */
-function scan(
-  name: 'some' | 'every' | 'find' | 'findIndex' | 'forEach' | 'filter',
-  run: (until: (visit: (result: unknown, element: unknown) => unknown) => number) => unknown,
-): PropertyDescriptor {
-  const native = Array.prototype[name] as (...args: unknown[]) => unknown
-  const visitsHoles = name === 'find' || name === 'findIndex'
-  return shortcut(name, (draft, args) => {
-    const [callback, thisArg] = args
-    if (typeof callback !== 'function') return native.apply(draft.view, args)
-    return run((visit) => {
-      const { length, view } = draft
-      for (let i = 0; i < length; i++) {
-        if (!draft.hasElement(i) && !visitsHoles) continue
-        const element = draft.element(i)
-        if (visit((callback as Callback).call(thisArg, element, i, view), element)) return i
-      }
-      return -1
-    })
-  })
-}
-
-const METHODS = Object.create(Array.prototype, {
-  some: scan('some', (until) => until((result) => result) >= 0),
-  every: scan('every', (until) => until((result) => !result) < 0),
-  findIndex: scan('findIndex', (until) => until((result) => result)),
-  forEach: scan('forEach', (until) => void until(() => false)),
-  find: scan('find', (until) => {
-    let last: unknown
-    return until((result, element) => ((last = element), result)) < 0 ? undefined : last
-  }),
-  filter: scan('filter', (until) => {
-    const kept: unknown[] = []
-    until((result, element) => void (result && kept.push(element)))
-    return kept
-  }),
-  push: shortcut('push', (draft, args) => draft.push(args)),
-  pop: shortcut('pop', (draft) => draft.remove('last')),
-  shift: shortcut('shift', (draft) => draft.remove('first')),
-  unshift: shortcut('unshift', (draft, args) => (draft.splice([0, 0, ...args]), draft.length)),
-  splice: shortcut('splice', (draft, args) => draft.splice(args)),
-  values: shortcut('values', values),
-  [Symbol.iterator]: shortcut('values', values),
+const METHODS = Object.create(READING_METHODS, {
+  push: writing('push', (draft, args) => draft.push(args)),
+  pop: writing('pop', (draft) => draft.remove('last')),
+  shift: writing('shift', (draft) => draft.remove('first')),
+  unshift: writing('unshift', (draft, args) => (draft.splice([0, 0, ...args]), draft.length)),
+  splice: writing('splice', (draft, args) => draft.splice(args)),
 }) as object

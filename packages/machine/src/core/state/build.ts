@@ -15,8 +15,6 @@ interface Open {
 }
 
 export class StateBuild {
-  /** True if the application's state contains a byte array. */
-  storesBytes = false
   readonly #port: BytesPort
   readonly #open: Open[] = []
   #root: { readonly value: unknown } | undefined
@@ -64,9 +62,6 @@ export class StateBuild {
       return isDate(value) ? storedDate(value.getTime()) : value
     }
     from.u8()
-    // Check whether these bytes belong to the application's state. A snapshot is an array whose first element is the
-    // root object, so the root is at nesting level 1.
-    this.storesBytes ||= this.#open[1]?.key === 'state'
     const bytes = new Uint8Array(from.bytes())
     return Mark.add(tag === TAG.buffer ? asBuffer(bytes) : bytes)
   }

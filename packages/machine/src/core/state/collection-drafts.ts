@@ -2,7 +2,8 @@
 // test for those classes, but they read and write their entries through an Overlay.
 import { NO_PROPERTIES, StateError } from '../data/data.js'
 import { Draft, DRAFT, INSPECT, type DraftOwner, type Settlement } from './draft.js'
-import { iterate, Overlay, type Collection } from './overlay.js'
+import { iterate } from './iterate.js'
+import { Overlay, type Collection } from './overlay.js'
 
 export class CollectionDraft extends Draft<Collection> {
   readonly overlay: Overlay

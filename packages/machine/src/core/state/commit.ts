@@ -22,7 +22,6 @@ import type { Draft, Settlement } from './draft.js'
 import type { Change, Edit } from './edit.js'
 import {
   isStored,
-  keyOf,
   Mark,
   newStoredMap,
   newStoredSet,
@@ -33,6 +32,7 @@ import {
   storedDate,
   VALUE_BYTES,
 } from './stored.js'
+import { keyOf } from './properties.js'
 import type { Reads } from './reads.js'
 import type { Transaction } from './transaction.js'
 
@@ -60,7 +60,7 @@ export class Commit implements Change, Settlement {
   readonly origins: Draft[] = []
   /** The estimated size of the data that the command has added. */
   addedBytes: number
-  /** True if the command has stored a byte array in the application's state. */
+  /** Upgrade from 0.10.0: its replicas must be told if the command has stored a byte array in the application's state. */
   storesBytes = false
   readonly #aliasRule: AliasRule
   /**

@@ -24,8 +24,6 @@ export interface Change {
   readonly root: object
   /** The edits of one container must be applied in this order. */
   readonly edits: readonly Edit[]
-  /** True if the change stores a byte array in the application's state. */
-  readonly storesBytes: boolean
 }
 
 type Backing = unknown[] | Map<unknown, unknown> | Set<unknown>

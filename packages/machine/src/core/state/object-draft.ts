@@ -2,8 +2,10 @@
 // are collected in an Overlay.
 import { putOwn } from '../data/data.js'
 import { DELETED, DRAFT, INSPECT, ProxyDraft, type Draft, type DraftOwner, type Settlement } from './draft.js'
-import { iterate, Overlay } from './overlay.js'
-import { dataProperty, inPropertyOrder, keyOf, MAX_SMALL_OBJECT, ObjectBuilder } from './stored.js'
+import { iterate } from './iterate.js'
+import { Overlay } from './overlay.js'
+import { dataProperty, inPropertyOrder, keyOf } from './properties.js'
+import { fieldsOf, MAX_SMALL_OBJECT, ObjectBuilder } from './stored.js'
 
 type Properties = Record<string, unknown>
 
@@ -40,12 +42,12 @@ abstract class ObjectDraft extends ProxyDraft<Properties> {
 }
 
 export class SmallObjectDraft extends ObjectDraft {
-  /** The committed object until the first write, and a private copy afterwards. */
+  /** The committed fields until the first write, and a private copy afterwards. */
   declare private current: Properties
 
-  constructor(transaction: DraftOwner, base: Properties, parent: Draft | undefined, key: unknown) {
+  constructor(transaction: DraftOwner, base: Properties, parent: Draft | undefined, key: unknown, fields: Properties) {
     super(transaction, base, parent, key)
-    this.current = base
+    this.current = fields
     this.view = new Proxy(TARGET, this)
   }
 
@@ -73,7 +75,8 @@ export class SmallObjectDraft extends ObjectDraft {
   }
 
   settle(commit: Settlement): object {
-    const { current, base } = this
+    const { current } = this
+    const base = fieldsOf(this.base)
     const names = Object.keys(current)
     let isSame = current === base
     const values: unknown[] = names.slice()
@@ -87,7 +90,7 @@ export class SmallObjectDraft extends ObjectDraft {
       if (isNew) commit.key(name)
       values[i] = stored
     }
-    if (isSame) return base
+    if (isSame) return this.base
     const builder = new ObjectBuilder(names.length, this.getPrototypeOf() !== null)
     for (let i = 0; i < names.length; i++) builder.put(names[i]!, values[i])
     return builder.finish()
@@ -105,7 +108,7 @@ export class SmallObjectDraft extends ObjectDraft {
   }
 
   #writable(): Properties {
-    const { base } = this
+    const base = fieldsOf(this.base)
     if (this.current === base)
       this.current = this.getPrototypeOf() === null ? Object.assign(Object.create(null), base) : { ...base }
     return this.current

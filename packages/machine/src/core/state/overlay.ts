@@ -2,6 +2,7 @@
 // insertion order, including for iterators that are in use while entries are added and deleted.
 import { DELETED, type Draft, type Settlement } from './draft.js'
 import { EDIT } from './edit.js'
+import { storedValueAt, storedValuesOf } from './stored.js'
 
 export type Collection = Map<unknown, unknown> | Set<unknown>
 
@@ -40,7 +41,7 @@ export class Overlay {
   contentAt(key: unknown): unknown {
     if (this.#isDeleted(key) || this.#appended?.has(key) === true) return this.#appended?.get(key)
     if (this.#updated?.has(key) === true) return this.#updated.get(key)
-    return this.#base instanceof Map ? this.#base.get(key) : undefined
+    return this.#base instanceof Map ? storedValueAt(this.#base, key) : undefined
   }
 
   set(key: unknown, value: unknown): void {
@@ -76,7 +77,7 @@ export class Overlay {
   cursor(kind: 'keys' | 'values' | 'entries'): () => IteratorResult<unknown, undefined> {
     const owner = this.#owner
     const keys = this.#base.keys()
-    const values = this.#base.values()
+    const values = kind !== 'keys' && this.#base instanceof Map ? storedValuesOf(this.#base) : undefined
     let appended: Iterator<unknown, undefined> | undefined
     const { reads } = owner.transaction
     // The order in which a large object holds its properties can differ between replicas.
@@ -91,7 +92,7 @@ export class Overlay {
           appended = (this.#appended ?? NO_ENTRIES)[kind]()
           break
         }
-        const stored: unknown = values.next().value
+        const stored: unknown = values?.next().value
         position++
         if (this.#deleted?.has(key) === true) continue
         if (typeof key === 'string' && hasPositions) reads?.addSequence(key, owner, position, true)
@@ -132,22 +133,3 @@ export class Overlay {
 }
 
 const NO_ENTRIES: ReadonlyMap<unknown, unknown> = new Map()
-
-const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
-
-/** An iterator that inherits the built-in helpers, such as `toArray`, on versions of Node.js that have them. */
-class DraftIterator {
-  readonly #next: () => IteratorResult<unknown, undefined>
-
-  constructor(next: () => IteratorResult<unknown, undefined>) {
-    this.#next = next
-  }
-
-  next(): IteratorResult<unknown, undefined> {
-    return this.#next()
-  }
-}
-Object.setPrototypeOf(DraftIterator.prototype, ITERATOR_PROTOTYPE)
-
-export const iterate = <T>(next: () => IteratorResult<unknown, undefined>): MapIterator<T> =>
-  new DraftIterator(next) as unknown as MapIterator<T>

@@ -1,4 +1,5 @@
 // The parts of the committed state that a command has read, and may therefore have copied. Its patch can refer to them.
+import { isObject } from '../data/data.js'
 
 /** A shorter string or byte array takes about as much space as a reference to it. */
 const MIN_LONG_LENGTH = 65
@@ -9,6 +10,16 @@ export type Sequence = string | Uint8Array
 
 export const isLong = (value: unknown): value is Sequence =>
   (typeof value === 'string' || value instanceof Uint8Array) && value.length >= MIN_LONG_LENGTH
+
+/** Whether an array has only primitives, which together take about as much space as a reference to it. */
+export function isTinyArray(elements: readonly unknown[]): boolean {
+  let bytes = 0
+  for (let i = 0; i < elements.length && bytes < MIN_LONG_LENGTH; i++) {
+    const element = elements[i]
+    bytes += typeof element === 'string' ? 10 + element.length : isObject(element) ? Infinity : 10
+  }
+  return bytes < MIN_LONG_LENGTH
+}
 
 /** A value and the place at which the command has found it. Every `Draft` is one. */
 export interface Place<Value = unknown> {
@@ -23,7 +34,7 @@ export interface Place<Value = unknown> {
 export class Reads {
   /** Long strings and byte arrays. The list can include strings that the command itself has assigned. */
   readonly sequences: Place<Sequence>[] = []
-  /** Arrays, and the other containers whose entries the command has listed. */
+  /** Arrays that are not tiny, and the other containers whose entries the command has listed. */
   readonly containers: Place<object>[] = []
 
   addSequence(base: Sequence, parent: Place<object>, key: unknown, isKey = false): void {

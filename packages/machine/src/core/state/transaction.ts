@@ -8,18 +8,20 @@ import { draftOf, type Draft } from './draft.js'
 import { LeafDraft } from './leaf-draft.js'
 import { LargeObjectDraft, SmallObjectDraft } from './object-draft.js'
 import { Reads } from './reads.js'
-import { Mark, propertiesOf } from './stored.js'
+import { contentsOfObject, Mark } from './stored.js'
 
 /**
  * A counter that gives each transaction its own marker for the drafts that it drops. If the counter wraps around and
  * repeats a marker, a command at worst runs a second time.
  */
 let lastStamp = 0
+/** The number of dropped drafts that can still be recalled. The body of a loop often reads an object several times. */
+const RECENT_DRAFTS = 32
 
 export class Transaction {
   /**
    * The number of drafts (copy-on-write views) that the transaction keeps before it starts dropping unmodified drafts
-   * of small objects. Keeping drafts ensures that each object has only one view, but in a scan of a large collection it
+   * of small objects and tiny arrays. Keeping drafts ensures that each object has only one view, but in a scan of a large collection it
    * makes garbage collection take most of the time. If the command needs a dropped draft again, the transaction fails
    * and sets `needsAllDrafts`.
    */
@@ -55,8 +57,9 @@ export class Transaction {
   #isOpen = true
   /** The negative number that this transaction writes into an object's Mark when it drops the object's draft. */
   #stamp: number | undefined
-  /** The most recently dropped draft, which a loop body is likely to need again. */
-  #newest: Draft | undefined
+  /** The drafts that were dropped last, in a ring, and the number of drafts that have entered it. */
+  #recent: Draft[] = []
+  #recentCount = 0
 
   /**
    * If `reader` is given, the transaction is read-only, and error messages use `reader` as the name of the code that
@@ -78,8 +81,15 @@ export class Transaction {
    * was dropped and cannot be recovered.
    */
   recall(stored: object): Draft | undefined {
-    if (Mark.slotOf(stored) !== this.#stamp) return this.find(stored)
-    if (this.#newest?.base === stored) return this.keep(this.#newest)
+    const slot = Mark.slotOf(stored)
+    if (slot !== this.#stamp) return this.#keptAt(slot, stored)
+    for (let age = 1; age <= this.#recent.length; age++) {
+      const draft = this.#recent[(this.#recentCount - age) % RECENT_DRAFTS]!
+      if (draft.base !== stored) continue
+      // An object that every round of a loop reads must not leave the ring.
+      if (age > RECENT_DRAFTS / 2) this.#addRecent(draft)
+      return draft
+    }
     this.needsAllDrafts = true
     this.close()
     throw new StateError('the command is restarted')
@@ -96,9 +106,7 @@ export class Transaction {
    * object is always kept.
    */
   find(stored: object): Draft | undefined {
-    const slot = Mark.slotOf(stored)
-    const draft = slot >= 0 && slot < this.#drafts.length ? this.#drafts[slot]! : undefined
-    return draft?.base === stored ? draft : undefined
+    return this.#keptAt(Mark.slotOf(stored), stored)
   }
 
   /** Returns the Draft that backs `value` if `value` is one of this transaction's views, and otherwise undefined. */
@@ -141,7 +149,17 @@ export class Transaction {
   close(): void {
     this.#isOpen = false
     this.#drafts = []
-    this.#newest = undefined
+    this.#recent = []
+    this.#recentCount = 0
+  }
+
+  #keptAt(slot: number, stored: object): Draft | undefined {
+    const draft = slot >= 0 && slot < this.#drafts.length ? this.#drafts[slot]! : undefined
+    return draft?.base === stored ? draft : undefined
+  }
+
+  #addRecent(draft: Draft): void {
+    this.#recent[this.#recentCount++ % RECENT_DRAFTS] = draft
   }
 
   #open(stored: object, parent: Draft | undefined, key: unknown): Draft {
@@ -151,11 +169,14 @@ export class Transaction {
       throw new StateError('the command is restarted')
     }
     const draft = this.#create(stored, parent, key)
-    if (this.#drafts.length < this.maxDrafts || !(draft instanceof SmallObjectDraft))
+    if (
+      this.#drafts.length < this.maxDrafts ||
+      !(draft instanceof SmallObjectDraft || (draft instanceof ArrayDraft && draft.isTiny))
+    )
       Mark.setSlot(stored, this.#drafts.push(draft) - 1)
     else {
       Mark.setSlot(stored, (this.#stamp ??= -(lastStamp = (lastStamp % 2 ** 29) + 1)))
-      this.#newest = draft
+      this.#addRecent(draft)
     }
     return draft
   }
@@ -173,9 +194,9 @@ export class Transaction {
       return this.#watch(new LeafDraft(this, stored as Date | Uint8Array, parent, key))
     }
     const object = stored as Record<string, unknown>
-    const properties = propertiesOf(object)
-    return properties === undefined
-      ? new SmallObjectDraft(this, object, parent, key)
-      : new LargeObjectDraft(this, object, parent, key, properties)
+    const contents = contentsOfObject(object)
+    return contents !== object && contents instanceof Map
+      ? new LargeObjectDraft(this, object, parent, key, contents)
+      : new SmallObjectDraft(this, object, parent, key, contents as typeof object)
   }
 }

@@ -6,7 +6,8 @@ import { isBuffer } from '../data/bytes.js'
 import { isObject } from '../data/data.js'
 import { isDate } from '../data/dates.js'
 import { Encoder, TAG } from '../data/encode.js'
-import { elementsOf, isInPropertyOrder, propertiesOf } from './stored.js'
+import { isInPropertyOrder } from './properties.js'
+import { contentsOfObject, elementsOf, storedValuesOf } from './stored.js'
 
 /** The contents of a container. An array has no keys, and a Set has no values. */
 interface Contents {
@@ -91,8 +92,8 @@ export class StateWalk {
     if (!isObject(value) || isDate(value)) return this.#encoder.value(value)
     const tag = this.#tagOf(value)
     const isCollection = tag === TAG.map || tag === TAG.set
-    const backing = tag === TAG.array ? elementsOf(value as unknown[]) : isCollection ? value : propertiesOf(value)
-    const { keys, values } = this.#reach(backing ?? value)
+    const backing = tag === TAG.array ? elementsOf(value as unknown[]) : isCollection ? value : contentsOfObject(value)
+    const { keys, values } = this.#reach(backing)
     const size = (keys ?? values)!.length
     const order = backing instanceof Map && !isCollection ? propertyOrder(keys!) : undefined
     out.u8(tag)
@@ -120,7 +121,7 @@ export class StateWalk {
 
 function contentsOf(container: object): Contents {
   if (Array.isArray(container)) return { values: container.slice() }
-  if (container instanceof Map) return { keys: [...container.keys()], values: [...container.values()] }
+  if (container instanceof Map) return { keys: [...container.keys()], values: [...storedValuesOf(container)] }
   if (container instanceof Set) return { keys: [...container.values()] }
   return { keys: Object.keys(container), values: Object.values(container) }
 }

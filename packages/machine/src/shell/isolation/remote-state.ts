@@ -122,7 +122,7 @@ export class RemoteState {
   /** Makes a request that changes nothing. */
   ask(method: Method, body: Uint8Array = NO_BODY): ReturnType<MachineProcess['call']> {
     this.catchUp()
-    if (method.name === 'validate' || method.name === 'tick') this.#adoptSavedCode()
+    if (method.name === 'validate' || method.name === 'read' || method.name === 'tick') this.#adoptSavedCode()
     const begun = monotonicMs()
     const request = { method, replayed: this.#replayed, originMs: this.inputs?.originMs() }
     const response = this.#process.call(this.#guest, request, body)

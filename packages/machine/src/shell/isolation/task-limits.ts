@@ -72,7 +72,7 @@ for (;;) {
 }`
 
 export class TaskLimits {
-  /** The position of the running query or schema in its request. */
+  /** The position of the running query or schema among those of its request. */
   position = 0
   readonly #channel: Channel
   /** A counter that is odd while a task runs, a cell to sleep on, and a flag that the thread has started. */
