@@ -120,15 +120,20 @@ export function applyDelta(base: string, delta: unknown, longest = Infinity): st
 }
 
 function pieceOf(base: string, reference: unknown): string {
-  const [from, length] = Array.isArray(reference) && reference.length === 2 ? (reference as unknown[]) : []
-  const isInside =
-    Number.isSafeInteger(from) &&
-    Number.isSafeInteger(length) &&
-    (from as number) >= 0 &&
-    (length as number) >= 0 &&
-    (from as number) + (length as number) <= base.length
-  if (!isInside) throw invalid(MESSAGES.wrongDeltaBase())
-  return base.slice(from as number, (from as number) + (length as number))
+  if (!isRangeOf(reference, base.length)) throw invalid(MESSAGES.wrongDeltaBase())
+  return base.slice(reference[0], reference[0] + reference[1])
+}
+
+function isRangeOf(part: unknown, baseLength: number): part is readonly [from: number, length: number] {
+  const isPair = Array.isArray(part) && part.length === 2 && part.every((n) => Number.isSafeInteger(n) && n >= 0)
+  return isPair && part[0] + part[1] <= baseLength
+}
+
+/** Whether `applyDelta` accepts a delta for a base of this length. */
+export function isDeltaOf(delta: unknown, baseLength: number, longest: number): delta is Delta {
+  if (!Array.isArray(delta) || !delta.every((part) => typeof part === 'string' || isRangeOf(part, baseLength)))
+    return false
+  return (delta as Delta).reduce((sum, part) => sum + (typeof part === 'string' ? part.length : part[1]), 0) <= longest
 }
 
 /**
@@ -164,7 +169,7 @@ export function composeDeltas(deltas: readonly Delta[]): Delta {
  * The position of the first number in an ascending array that is greater than `value`.
  * @internal
  */
-export function firstAbove(sorted: readonly number[], value: number): number {
+export function firstAbove(sorted: ArrayLike<number>, value: number): number {
   let low = 0
   let high = sorted.length
   while (low < high) {

@@ -7,7 +7,7 @@
 // A suffix `:2`, `:3` and so on distinguishes elements of one list that would have the same id.
 import type { MergeType } from '../merge-type.js'
 import { type Step, traitsOf } from '../structure/traits.js'
-import type { Identified } from '../types/list-of.js'
+import { Item, type Items } from '../types/list-items.js'
 import { mapChildren, type Member } from './collections.js'
 
 /** The scheme of ids that are made from content. Such an id changes with every edit before the migration. */
@@ -67,8 +67,5 @@ export function renamed(type: MergeType, value: unknown, renaming: Renaming | un
   if (container.kind !== 'listOf') return result
   // An element that is not renamed gives way if another element takes its id.
   const taken = new Map([...renaming.values()].flatMap(({ id }) => (id === undefined ? [] : [[id, 1] as const])))
-  return (result as readonly Identified<unknown>[]).map((item) => ({
-    id: renaming.get(item.id)?.id ?? uniqueId(item.id, taken),
-    value: item.value,
-  }))
+  return (result as Items).map(({ id, value: each }) => new Item(renaming.get(id)?.id ?? uniqueId(id, taken), each))
 }

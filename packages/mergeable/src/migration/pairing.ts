@@ -4,7 +4,7 @@ import type { Json } from '../elements/element.js'
 import { textOf } from '../elements/order.js'
 import type { MergeType } from '../merge-type.js'
 import { type Step, traitsOf } from '../structure/traits.js'
-import type { Identified } from '../types/list-of.js'
+import type { Identified } from '../types/list-items.js'
 import { contentOf, withoutMembers } from './collections.js'
 import { BY_CONTENT, BY_EDIT, hashOf, parseId, type Renaming } from './element-ids.js'
 

@@ -27,3 +27,25 @@ export function withLegacyRules<T>(work: () => T): T {
     scope.isLegacy = before
   }
 }
+
+let isComparingTexts = false
+
+/** Whether the caller runs inside `withTextDeltas`. */
+export function hasTextDeltas(): boolean {
+  return isComparingTexts
+}
+
+/**
+ * Runs `work` synchronously under the rules of vkv/7 to vkv/12, which find the delta between two versions of a `listOf`
+ * by comparing their whole texts.
+ * @internal
+ */
+export function withTextDeltas<T>(work: () => T): T {
+  const before = isComparingTexts
+  isComparingTexts = true
+  try {
+    return work()
+  } finally {
+    isComparingTexts = before
+  }
+}

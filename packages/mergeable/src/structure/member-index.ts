@@ -8,7 +8,7 @@ const MARK_SPACING = 2_048
 /** A value with at least this many characters has an index of its own. */
 export const LONG_CHARS = 2 * MARK_SPACING
 
-/** A long shared text in a stored value. */
+/** A long `sharedText` or `listOf` in a stored value. */
 interface LongText {
   /** The length of its stored text. */
   readonly length: number
@@ -17,20 +17,20 @@ interface LongText {
 }
 
 /**
- * The index of one object, or of one long shared text.
+ * The index of one object, or of one LongText.
  * @internal
  */
 export class MemberIndex {
   /** The positions at which the keys of some members begin, ascending. */
   readonly marks: number[] = []
-  /** The indexes of long members that are maps, records or shared texts. */
+  /** The indexes of long members that are maps, records or LongTexts. */
   readonly children = new Map<string, MemberIndex>()
-  /** Set if this is the index of a shared text. */
+  /** Set if this is the index of a LongText. */
   text: LongText | undefined = undefined
   /** For a whole value: the size of the parsed texts that only the index of the previous version has, in characters. */
   replacedChars = 0
 
-  /** Whether this index or one of its descendants is that of a shared text. */
+  /** Whether this index or one of its descendants is that of a LongText. */
   get hasTexts(): boolean {
     if (this.text !== undefined) return true
     for (const child of this.children.values()) if (child.hasTexts) return true
@@ -49,7 +49,7 @@ export class MemberIndex {
   /**
    * Returns the index of the text that results from applying `delta` to the indexed text. The delta must come from
    * `patchText`, or be a composition of such deltas, because those never copy the key of a member to another object.
-   * The result has no shared texts; see `carryTexts`.
+   * The result has no LongTexts; see `carryTexts`.
    */
   moved(delta: Delta): MemberIndex {
     const pieces: { readonly from: number; readonly end: number; readonly shift: number }[] = []

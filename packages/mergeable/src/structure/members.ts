@@ -90,7 +90,7 @@ function keyAt(text: Chars, at: number): { readonly key: string; readonly valueA
   return { key: raw.includes('\\') ? (JSON.parse(`"${raw}"`) as string) : raw, valueAt: end + 1 }
 }
 
-/** The position after a member's value. A long map, record or shared text is indexed, so that it is scanned only once. */
+/** The position after a member's value. A long map, record, text or list is indexed, so that it is scanned only once. */
 function memberEnd({ text, container, index }: StoredObject, key: string, valueAt: number): number {
   let child = index.children.get(key)
   if (child === undefined) {

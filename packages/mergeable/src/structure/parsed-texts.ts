@@ -1,5 +1,6 @@
-// Keeps the long shared texts of a stored value parsed from one merge to the next, in the value's index. A merge then
-// reads and writes only the chunks of a text that change. Like the rest of the index, this is a cache.
+// Keeps the long texts of a stored value parsed from one merge to the next, in the value's index. A text here is the
+// stored JSON of a `sharedText` or a `listOf`. A merge then reads and writes only the parts of it that change. Like the
+// rest of the index, this is a cache.
 import type { Delta } from '../delta.js'
 import type { Json } from '../elements/element.js'
 import type { MergeType } from '../merge-type.js'
@@ -30,7 +31,8 @@ export function carryTexts(
     }
     if (isRemoval(patch) || text.json === undefined) return text.length
     to.text = { length: chunked.stored(value).length, json: chunked.reusable(value) }
-    return chunked.measure(type.fromJson(text.json), type.fromJson(to.text.json)).removed
+    const before = type.fromJson(text.json)
+    return chunked.measure(before, type.fromJson(to.text.json)).removed + (chunked.overhead?.(before) ?? 0)
   }
   const container = keyedContainerOf(type)
   let dropped = 0
@@ -49,7 +51,7 @@ function memberOf(patch: { readonly [key: string]: Json }, key: string): Json | 
   return Object.hasOwn(patch, key) ? patch[key] : undefined
 }
 
-/** Replaces the shared texts in a value that are known to be valid with empty ones, so that validating it is cheap. */
+/** Replaces the texts in a value that are known to be valid with empty ones, so that validating it is cheap. */
 export function withoutValidTexts(type: MergeType, value: unknown): unknown {
   const container = keyedContainerOf(type)
   if (container === undefined) return traitsOf(type).chunked?.isValid(value) === true ? type.empty : value

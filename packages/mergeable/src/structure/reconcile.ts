@@ -95,6 +95,7 @@ function reportLostMoves(
   merged: readonly Element[],
   report: ReportLoss,
 ): void {
+  if (base === mine) return
   const positionsIn = (list: readonly Element[]) => new Map(list.map((element, i) => [keyOf(element), i]))
   const inBase = positionsIn(base)
   const kept = mine.filter((element) => inBase.has(keyOf(element)))

@@ -27,7 +27,7 @@ export function touchedJson(type: MergeType, text: IndexedText, patch: Json): Js
     const { chunked } = traitsOf(at)
     if (chunked !== undefined && end - start >= LONG_CHARS) {
       index.text ??= { length: end - start }
-      return (index.text.json ??= chunked.reusable(at.fromJson(readJson(text.slice(start, end)))))
+      return (index.text.json ??= chunked.reusable(at.fromJson(readJson(text.slice(start, end))), true))
     }
     if (container === undefined || !isNested(part)) return readJson(text.slice(start, end))
     const found: [string, Json][] = []

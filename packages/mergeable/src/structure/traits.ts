@@ -46,8 +46,8 @@ export type SupersededReason = 'overwritten' | 'deleted' | 'reordered' | 'confli
 export type ReportLoss = (reason: SupersededReason, value: unknown) => void
 
 /**
- * The operations of a type whose values share their unchanged chunks. Each takes time in proportion to the change, and
- * has the same result as the general algorithm on the value's whole stored text.
+ * The operations of a type whose values share their unchanged chunks. Each serializes and parses only what has
+ * changed, and its result depends only on the stored texts of its arguments.
  */
 export interface Chunked<V = unknown> {
   /** The stored text, which is built only where it is read. */
@@ -58,8 +58,13 @@ export interface Chunked<V = unknown> {
   patched(value: V, delta: Json, limits: PatchLimits): V | undefined
   /** See `Traits.measure`. */
   measure(before: V, after: V): ChangeSize
-  /** The JSON of a valid value, in a form that `fromJson` reads at no cost, and with the same chunks. */
-  reusable(value: V): Json
+  /**
+   * The JSON of a valid value, in a form that `fromJson` reads at no cost, and with the same chunks. `isParsed` is true
+   * if the whole value has just been read from its stored text.
+   */
+  reusable(value: V, isParsed?: boolean): Json
+  /** The memory that each version takes although it shares all its chunks, as a number of parsed characters. */
+  overhead?(value: V): number
   /** True if `fromJson` is known to accept the value's JSON. */
   isValid(value: V): boolean
 }

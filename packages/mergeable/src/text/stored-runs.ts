@@ -1,7 +1,16 @@
 // Finds and applies deltas on the stored JSON of a shared text without building that JSON. Both skip the chunks that a
 // change leaves alone. Their results are exactly those of `deltaOf` and `applyDelta` on the whole JSON, because stores
 // keep these results in their replicated state.
-import { type Delta, deltaOfChars, firstAbove, matchLength, MIN_MATCH, type Search, searchIn } from '../delta.js'
+import {
+  type Delta,
+  deltaOfChars,
+  firstAbove,
+  isDeltaOf,
+  matchLength,
+  MIN_MATCH,
+  type Search,
+  searchIn,
+} from '../delta.js'
 import type { Json } from '../elements/element.js'
 import type { Chars } from '../structure/chars.js'
 import { beginsRun, type Chunk, ChunkWriter, type Piece, pieceOf, RunList, runsOf } from './run-list.js'
@@ -62,7 +71,7 @@ export class StoredRuns implements Chars {
    * valid cases. The caller must then apply the delta to the whole JSON, which also yields the proper error.
    */
   patched(delta: Json, maxChars: number, read: (json: string) => readonly TextRun[]): RunList | undefined {
-    if (!Array.isArray(delta) || !this.#fits(delta, maxChars)) return undefined
+    if (!isDeltaOf(delta, this.length, maxChars)) return undefined
     const writer = new ChunkWriter()
     // `gap` is the new JSON after the last copied chunk. It is completed with a placeholder character at each end where
     // it meets a chunk, so that it is an array of runs.
@@ -108,18 +117,6 @@ export class StoredRuns implements Chars {
     }
     writeGap(true)
     return RunList.of(writer.finish())
-  }
-
-  #fits(delta: readonly unknown[], maxChars: number): delta is Delta {
-    let length = 0
-    for (const part of delta) {
-      if (typeof part === 'string') length += part.length
-      else if (!Array.isArray(part) || part.length !== 2 || !part.every((n) => Number.isSafeInteger(n) && n >= 0))
-        return false
-      else if (part[0] + part[1] > this.length) return false
-      else length += part[1] as number
-    }
-    return length <= maxChars
   }
 
   #matchLength(from: number, next: StoredRuns, at: number): number {

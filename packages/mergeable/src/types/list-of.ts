@@ -1,16 +1,12 @@
 // A list of mergeable values. Each element has an id; the ids merge as a list, and the values with
 // the same id merge by their type.
 import { invalid, within } from '../errors.js'
-import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps, storedText } from '../merge-type.js'
-import type { ChangeSize } from '../structure/patch.js'
-import type { Container, Step } from '../structure/traits.js'
+import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps } from '../merge-type.js'
+import { isLegacy } from '../replay/legacy-rules.js'
+import { type Chunked, type Container, isBuiltIn, traitsOf } from '../structure/traits.js'
+import { finderIn, type Identified, Ids, idsOf, Item, type Items, withIds } from './list-items.js'
 import { mergeSequences, positionsOf } from './sequence.js'
-
-/** An element with the id that it keeps when it moves. */
-export interface Identified<V> {
-  readonly id: string
-  readonly value: V
-}
+import { chunkedItems, isReusable, measureItems, textOfItems } from './stored-items.js'
 
 /** Edits a list of mergeable values. */
 export interface ListOfDraft<Draft> {
@@ -33,94 +29,90 @@ export type ListOfView<View> = readonly View[] & {
   readonly ids?: readonly string[]
 }
 
-type Items<V> = readonly Identified<V>[]
-
 /** A list whose elements merge as `type`. */
 export function listOf<V, View, Draft>(
   type: MergeType<V, View, Draft>,
 ): MergeType<Items<V>, ListOfView<View>, ListOfDraft<Draft>> {
-  const textOfItem = itemTexts(type)
+  const fromJson = (json: unknown): Items<V> => (isReusable(json) ? (json as Items<V>) : itemsFrom(type, json))
   return mergeType<Items<V>, ListOfView<View>, ListOfDraft<Draft>>(
     {
       name: `listOf<${type.name}>`,
       empty: [],
-      merge(lca, current, incoming) {
-        const ids = mergeSequences(idsOf(lca), idsOf(current), idsOf(incoming)) as readonly string[]
-        const three = [lca, current, incoming].map(valuesOf)
-        return ids.map((id) => {
-          const [l, c, i] = three.map((values) => values.get(id) ?? type.empty)
-          return { id, value: within(id, () => type.merge(l!, c!, i!)) }
-        })
+      merge: (lca, current, incoming) => mergeItems(type, lca, current, incoming),
+      equals(a, b) {
+        if (a === b || a.length !== b.length) return a === b
+        for (let i = 0; i < a.length; i++)
+          if (a[i] !== b[i] && !(a[i]!.id === b[i]!.id && type.equals(a[i]!.value, b[i]!.value))) return false
+        return true
       },
-      equals: (a, b) =>
-        a === b ||
-        (a.length === b.length &&
-          a.every((item, i) => item === b[i] || (item.id === b[i]!.id && type.equals(item.value, b[i]!.value)))),
       view(items) {
         const views = items.map(({ value }) => type.view(value))
-        return Object.defineProperty(views, 'ids', { value: idsOf(items) })
+        return Object.defineProperty(views, 'ids', { value: items.map(({ id }) => id) })
       },
       toJson: (items, form) => items.map(({ id, value }) => ({ id, value: type.toJson(value, form) })),
-      fromJson(json) {
-        const items = arrayOf(json, 'a listOf').map((each, i) =>
-          within(i, () => {
-            const fields = fieldsOf(each, 'an element')
-            const id = fields.get('id')
-            if (fields.size !== 2 || typeof id !== 'string' || !fields.has('value'))
-              throw invalid('an element has an id and a value')
-            return { id, value: within('value', () => type.fromJson(fields.get('value'))) }
-          }),
-        )
-        positionsOf(idsOf(items))
-        return items
-      },
+      fromJson,
       edit: (items, stamps) => new ListOfEditor(type, items, stamps),
     },
     {
       container: containerOf(type),
-      order: idsOf,
-      text: (items) => `[${items.map(textOfItem).join(',')}]`,
-      measure: (before, after) => measureItems(before, after, textOfItem),
+      order: (items) => idsOf(items).list,
+      text: (items) => textOfItems(type, items),
+      // A store keeps the elements parsed between merges, which is safe only if no custom code can change them.
+      ...(isWhollyBuiltIn(type)
+        ? { chunked: chunkedItems(type, fromJson) as Chunked<Items<V>> }
+        : { measure: (before, after) => measureItems(type, before, after) }),
     },
   )
 }
 
-/** Returns the stored text of an element. Elements are immutable, so an edit needs the text of only those that it changes. */
-function itemTexts<V>(type: MergeType<V>): (item: Identified<V>) => string {
-  const texts = new WeakMap<Identified<V>, string>()
-  return (item) => {
-    let text = texts.get(item)
-    if (text === undefined)
-      texts.set(item, (text = `{"id":${JSON.stringify(item.id)},"value":${storedText(type, item.value)}}`))
-    return text
+function isWhollyBuiltIn(type: MergeType): boolean {
+  return isBuiltIn(type) && (traitsOf(type).container?.types.every(isWhollyBuiltIn) ?? true)
+}
+
+function itemsFrom<V>(type: MergeType<V>, json: unknown): Items<V> {
+  const items = arrayOf(json, 'a listOf').map((each, i) =>
+    within(i, () => {
+      const fields = fieldsOf(each, 'an element')
+      const id = fields.get('id')
+      if (fields.size !== 2 || typeof id !== 'string' || !fields.has('value'))
+        throw invalid('an element has an id and a value')
+      return new Item(
+        id,
+        within('value', () => type.fromJson(fields.get('value'))),
+      )
+    }),
+  )
+  positionsOf(idsOf(items).list)
+  return items
+}
+
+function mergeItems<V>(type: MergeType<V>, lca: Items<V>, current: Items<V>, incoming: Items<V>): Items<V> {
+  const ids = mergeIds(idsOf(lca), idsOf(current), idsOf(incoming))
+  const [inLca, inCurrent, inIncoming] = [itemFinder(lca), itemFinder(current), itemFinder(incoming)]
+  const valueOf = (item: Identified<V> | undefined): V => item?.value ?? type.empty
+  const merged = ids.list.map((id) => {
+    const [theirs, mine] = [inCurrent(id), inIncoming(id)]
+    const value = within(id, () => type.merge(valueOf(inLca(id)), valueOf(theirs), valueOf(mine)))
+    if (theirs !== undefined && value === theirs.value) return theirs
+    return mine !== undefined && value === mine.value ? mine : new Item(id, value)
+  })
+  return withIds(merged, ids)
+}
+
+function mergeIds(lca: Ids, current: Ids, incoming: Ids): Ids {
+  // Under the legacy rules, even the moves of one side count against the limits of a merge.
+  if (!isLegacy() && lca.equals(current)) return incoming
+  if (!isLegacy() && lca.equals(incoming)) return current
+  return new Ids(mergeSequences(lca.list, current.list, incoming.list) as readonly string[])
+}
+
+/** Like `finderIn`, but finds the element itself. */
+function itemFinder<V>(items: Items<V>): (id: string) => Identified<V> | undefined {
+  const find = finderIn(items)
+  return (id) => {
+    const at = find(id)
+    return at < 0 ? undefined : items[at]
   }
-}
-
-/** Measures the elements between the start and the end that two lists share. */
-function measureItems<V>(before: Items<V>, after: Items<V>, textOfItem: (item: Identified<V>) => string): ChangeSize {
-  const shorter = Math.min(before.length, after.length)
-  let [start, end] = [0, 0]
-  while (start < shorter && before[start] === after[start]) start++
-  while (start + end < shorter && before.at(-1 - end) === after.at(-1 - end)) end++
-  // Each element is followed by a comma or a bracket. An empty list has that bracket too.
-  const charsOf = (items: Items<V>): number =>
-    items
-      .slice(start, items.length - end)
-      .reduce((sum, item) => sum + textOfItem(item).length + 1, items.length === 0 ? 1 : 0)
-  return { removed: charsOf(before), added: charsOf(after) }
-}
-
-function idsOf(items: Items<unknown>): readonly string[] {
-  return items.map(({ id }) => id)
-}
-
-const indexes = new WeakMap<Items<unknown>, ReadonlyMap<Step, unknown>>()
-
-/** The values by id. The index is cached, because lists are immutable. */
-function valuesOf<V>(items: Items<V>): ReadonlyMap<Step, V> {
-  let index = indexes.get(items)
-  if (index === undefined) indexes.set(items, (index = new Map(items.map(({ id, value }) => [id, value]))))
-  return index as ReadonlyMap<Step, V>
 }
 
 function containerOf<V>(type: MergeType<V>): Container<Items<V>> {
@@ -128,18 +120,24 @@ function containerOf<V>(type: MergeType<V>): Container<Items<V>> {
     kind: 'listOf',
     types: [type],
     typeAt: () => type,
-    get: (items, id) => valuesOf(items).get(id),
-    steps: idsOf,
+    get: (items, id) => itemFinder(items)(id as string)?.value,
+    steps: (items) => idsOf(items).list,
     compare(a, b, visit) {
       if (a === b) return
-      const [inA, inB] = [valuesOf(a), valuesOf(b)]
-      for (const { id, value } of a) if (value !== inB.get(id)) visit(id, value, inB.get(id))
-      for (const { id, value } of b) if (!inA.has(id)) visit(id, undefined, value)
+      const [inA, inB] = [itemFinder(a), itemFinder(b)]
+      for (const { id, value } of a) {
+        const other = inB(id)?.value
+        if (value !== other) visit(id, value, other)
+      }
+      for (const { id, value } of b) if (inA(id) === undefined) visit(id, undefined, value)
     },
-    with: (items, changes) =>
-      [...new Map([...valuesOf(items), ...changes])]
-        .filter(([, value]) => value !== undefined)
-        .map(([id, value]) => ({ id: id as string, value: value as V })),
+    with(items, changes) {
+      const byId = new Map(items.map((item) => [item.id, item]))
+      for (const [id, value] of changes as ReadonlyMap<string, V | undefined>)
+        if (value === undefined) byId.delete(id)
+        else byId.set(id, new Item(id, value))
+      return [...byId.values()]
+    },
   }
 }
 
@@ -150,15 +148,18 @@ class ListOfEditor<V, Draft> implements Editing<Items<V>, ListOfDraft<Draft>> {
   readonly #editings = new Map<string, Editing<V, Draft>>()
   /** The elements in their present order, with the values that they had before this edit. */
   #items: Items<V>
-  /** The same array as `#items`, while nobody else has it, so that many insertions need not copy it each time. */
-  #own: Identified<V>[] | undefined
-  #ids: readonly string[] | undefined
+  #ids: Ids
+  /** True while nobody else has `#items` and `#ids.list`, so that many changes need not copy them each time. */
+  #isOwn = false
+  /** The application's copy of the ids. */
+  #shownIds: readonly string[] | undefined
 
   constructor(type: MergeType<V, unknown, Draft>, items: Items<V>, stamps: Stamps) {
     this.#type = type
     this.#stamps = stamps
     this.#items = items
-    const ids = (): readonly string[] => (this.#ids ??= idsOf(this.#items))
+    this.#ids = idsOf(items)
+    const ids = (): readonly string[] => (this.#shownIds ??= this.#ids.list.slice())
     this.draft = {
       get ids() {
         return ids()
@@ -166,60 +167,65 @@ class ListOfEditor<V, Draft> implements Editing<Items<V>, ListOfDraft<Draft>> {
       insert: (change, at = this.#items.length) => this.#insert(change, at),
       at: (id) => this.#editingOf(id).draft,
       delete: (id) => {
+        const at = this.#ids.positionOf(id)
         this.#editings.delete(id)
-        this.#set(this.#items.filter((item) => item.id !== id))
+        if (at >= 0) this.#splice(at, 1)
       },
-      move: (id, at) => {
-        const moved = this.#find(id)
-        this.#place(
-          this.#items.filter((item) => item !== moved),
-          moved,
-          at,
-        )
+      move: (id, to) => {
+        const from = this.#positionOf(id)
+        checkPosition(to, this.#items.length - 1)
+        const moved = this.#items[from]!
+        this.#splice(from, 1)
+        this.#splice(to, 0, moved)
       },
     }
   }
 
   result(): Items<V> {
-    this.#own = undefined
-    if (this.#editings.size === 0) return this.#items
-    return this.#items.map((item) => {
-      const editing = this.#editings.get(item.id)
-      return editing === undefined ? item : { id: item.id, value: editing.result() }
-    })
+    this.#isOwn = false
+    let items: Identified<V>[] | undefined
+    for (const [id, editing] of this.#editings) {
+      const [at, value] = [this.#ids.positionOf(id), editing.result()]
+      if (value !== this.#items[at]!.value) (items ??= this.#items.slice())[at] = new Item(id, value)
+    }
+    return withIds(items ?? this.#items, this.#ids)
   }
 
   #insert(change: (draft: Draft) => void, at: number): string {
     const id = this.#stamps.migration?.elementId() ?? this.#stamps.fresh()
     const editing = this.#type.edit(this.#type.empty, this.#stamps)
     change(editing.draft)
-    this.#place(this.#items, { id, value: this.#type.empty }, at)
+    checkPosition(at, this.#items.length)
+    this.#splice(at, 0, new Item(id, this.#type.empty))
     this.#editings.set(id, editing)
     return id
   }
 
   #editingOf(id: string): Editing<V, Draft> {
     let editing = this.#editings.get(id)
-    if (editing === undefined) this.#editings.set(id, (editing = this.#type.edit(this.#find(id).value, this.#stamps)))
+    if (editing === undefined)
+      this.#editings.set(id, (editing = this.#type.edit(this.#items[this.#positionOf(id)]!.value, this.#stamps)))
     return editing
   }
 
-  #find(id: string): Identified<V> {
-    const found = this.#items.find((item) => item.id === id)
-    if (found === undefined) throw invalid(`the list has no element with the id ${id}`)
-    return found
+  #positionOf(id: string): number {
+    const at = this.#ids.positionOf(id)
+    if (at < 0) throw invalid(`the list has no element with the id ${id}`)
+    return at
   }
 
-  #place(items: Items<V>, item: Identified<V>, at: number): void {
-    if (!Number.isInteger(at) || at < 0 || at > items.length)
-      throw invalid(`position ${at} is not between 0 and ${items.length}`)
-    const own = items === this.#own ? this.#own : [...items]
-    own.splice(at, 0, item)
-    this.#set((this.#own = own))
-  }
-
-  #set(items: Items<V>): void {
+  #splice(at: number, count: number, ...added: Items<V>): void {
+    const items = this.#isOwn ? (this.#items as Identified<V>[]) : this.#items.slice()
+    const ids = this.#isOwn ? (this.#ids.list as string[]) : this.#ids.list.slice()
+    items.splice(at, count, ...added)
+    ids.splice(at, count, ...added.map(({ id }) => id))
     this.#items = items
-    this.#ids = undefined
+    this.#ids = new Ids(ids)
+    this.#isOwn = true
+    this.#shownIds = undefined
   }
+}
+
+function checkPosition(at: number, last: number): void {
+  if (!Number.isInteger(at) || at < 0 || at > last) throw invalid(`position ${at} is not between 0 and ${last}`)
 }

@@ -1,6 +1,6 @@
 // Finds the shared texts in a working copy by their paths, replaces them, and keeps the handles that are open on them.
 import type { MergeType } from '../../merge-type.js'
-import { type Step, traitsOf } from '../../structure/traits.js'
+import { type Step, isBuiltIn, traitsOf } from '../../structure/traits.js'
 import { arrayOfRuns, listOfRuns } from '../../text/run-array.js'
 import type { RunList } from '../../text/run-list.js'
 import type { TextRun } from '../../text/runs.js'
@@ -87,7 +87,7 @@ function checkPath({ type, kind }: CopyEntry, path: readonly Step[]): void {
     if (container?.kind === 'map') checkedKey(step as string)
     return container?.kind === 'option' && step !== 'some' ? undefined : container?.typeAt(step)
   }, type)
-  if (found !== undefined && traitsOf(found).chunked !== undefined) return
+  if (found !== undefined && isBuiltIn(found) && found.name === 'sharedText') return
   throw new CopiesError(
     'INVALID_ARGUMENT',
     `text: the path ${JSON.stringify(path)} does not lead to a sharedText in ${kind.key}, whose type is ${type.name}`,

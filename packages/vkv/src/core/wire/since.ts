@@ -55,6 +55,8 @@ export const SINCE_ORDER_MARKS = 13
 export const SINCE_INCREMENT_STEPS = 13
 /** Queues of jobs, and the tables that they use. */
 export const SINCE_QUEUES = 13
+/** The delta between two versions of a `listOf` pairs its elements by their ids. */
+export const SINCE_ITEM_DELTAS = 13
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 13

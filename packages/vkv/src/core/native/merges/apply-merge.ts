@@ -1,6 +1,6 @@
 // Applies one merge operation (PROTOCOL 9). Every edit is evaluated against the state before the entry,
 // and either all of them are written or none is.
-import { spend, withEffort, withLegacyRules, type MergeAnswer } from '@coppice/mergeable/core'
+import { spend, withEffort, withLegacyRules, withTextDeltas, type MergeAnswer } from '@coppice/mergeable/core'
 import { encodeUtf8, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../../store/key-store.js'
@@ -93,9 +93,11 @@ export class Merges {
     const cases = edits.map((edit) => this.#caseOf(edit, index, b))
     const judgeAll = (judge: typeof judgeEdit, steps: number): Verdict[] =>
       withEffort(steps, () => cases.map((at) => answering(() => judge(this.#context, at))))
-    const verdicts = this.#context.registry.isLegacy
-      ? withLegacyRules(() => judgeAll(judgeLegacy, MAX_STEPS))
-      : judgeAll(judgeEdit, MAX_STEPS + READING_STEPS)
+    const { isLegacy, hasItemDeltas } = this.#context.registry
+    const judgePatches = (): Verdict[] => judgeAll(judgeEdit, MAX_STEPS + READING_STEPS)
+    let verdicts: Verdict[]
+    if (isLegacy) verdicts = withLegacyRules(() => judgeAll(judgeLegacy, MAX_STEPS))
+    else verdicts = hasItemDeltas ? judgePatches() : withTextDeltas(judgePatches)
     if (this.#unreadable !== undefined) throw this.#unreadable
     for (const { valueIfRead } of cases) if (valueIfRead !== undefined) this.#texts.used(valueIfRead)
     return { cases, verdicts }

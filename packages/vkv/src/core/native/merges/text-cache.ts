@@ -4,11 +4,11 @@ import type { BytesPort, Index } from '@coppice/protocol'
 import { Utf8Text } from './utf8-text.js'
 
 /**
- * The total length of the values whose shared texts stay parsed, in characters. Parsed texts take several times as much
+ * The total length of the values whose texts and lists stay parsed, in characters. Parsed texts take several times as much
  * memory. The value that was merged last is kept whatever its length.
  */
 const MAX_PARSED_CHARS = 8 * 1_024 * 1_024
-/** The number of a value's earlier versions whose shared texts stay parsed, as the ancestors of concurrent edits. */
+/** The number of a value's earlier versions whose texts and lists stay parsed, as the ancestors of concurrent edits. */
 const MAX_EARLIER = 32
 
 export class TextCache {
