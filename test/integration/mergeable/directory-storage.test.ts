@@ -191,6 +191,21 @@ test('a save of several records flushes once, and the log does not grow without 
   await storage.close()
 })
 
+test('an edit and its sync flush once before the request is sent, and once after its answer', async () => {
+  await using workspace = await openWorkspace(new FakeStore(), { dir })
+  const copy = await workspace.open('n', counter())
+  copy.edit((n) => n.add(1))
+  await copy.saved()
+  const handle = await open(fileOf('journal'))
+  const flushes = (['sync', 'datasync'] as const).map((name) => vi.spyOn(Object.getPrototypeOf(handle), name))
+  onTestFinished(() => void vi.restoreAllMocks())
+  await handle.close()
+  copy.edit((n) => n.add(1))
+  expect(await copy.sync()).toEqual({ merged: 2 })
+  await copy.saved()
+  expect(flushes.flatMap(({ mock }) => mock.calls)).toHaveLength(2)
+})
+
 test('a workspace without a directory is refused', async () => {
   await expect(openWorkspace(new FakeStore(), {} as { dir: string })).rejects.toMatchObject({
     code: 'INVALID_ARGUMENT',

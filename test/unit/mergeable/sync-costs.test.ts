@@ -1,7 +1,8 @@
 // The work of an edit, a sync and a pull follows the change, and not the size of the document.
 import { latest, listOf, map, type MergeType, record, sharedText } from '@coppice/mergeable'
 import { expect, test, vi } from 'vitest'
-import { twoCopies } from './direct-store.js'
+import { Device } from './device.js'
+import { DirectStore, twoCopies } from './direct-store.js'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 type Change = (draft: Any, n: number, isSecond?: boolean) => unknown
@@ -64,4 +65,19 @@ test.each(CASES)('%s takes as much work in a document of five times the size', a
   const small = await workOf(type as MergeType, 800, fill, change)
   const large = await workOf(type as MergeType, 4_000, fill, change)
   expect(large).toBeLessThan(1.3 * small)
+})
+
+test('a save serializes its own change rather than all unsent edits, and a new process reads the result', async () => {
+  const plain = latest()
+  const toJson = vi.fn(plain.toJson)
+  const type = map({ ...plain, toJson })
+  const device = new Device(new DirectStore())
+  const copy = await (await device.open()).open('key', type)
+  for (let n = 0; n < 100; n++) {
+    copy.edit((draft) => draft.at(`key ${n}`).set(n))
+    if (n % 10 === 9) copy.undo()
+    await copy.saved()
+  }
+  expect(toJson.mock.calls.length).toBeLessThan(5 * 100)
+  expect((await (await device.open()).open('key', type)).view).toEqual(copy.view)
 })

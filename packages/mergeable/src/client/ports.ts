@@ -29,6 +29,8 @@ export interface CopyPorts {
   randomId(): string
   /** Calls `run` after a delay. Returns a function that cancels the call. */
   after(delayMs: number, run: () => void): () => void
+  /** @internal Resolves after the pending promise callbacks, where the platform can do that without a delay. */
+  endOfTurn?(): Promise<void>
   /** @internal Returns a function that calls `listener` in the present async context, where the platform has one. */
   bind?<Event>(listener: (event: Event) => void): (event: Event) => void
 }

@@ -110,7 +110,7 @@ export class Workspace {
     let tokens = 0
     const fresh = (): string => `${name}:${(++tokens).toString(36)}`
     const stamps: Stamps = { by: name.slice(0, WRITER_CHARS), fresh, freshWriter: () => writerIdOf(fresh()) }
-    return new Workspace(store, ports, await WorkspaceState.open(ports.storage, options.types ?? [], stamps), options)
+    return new Workspace(store, ports, await WorkspaceState.open(ports, options.types ?? [], stamps), options)
   }
 
   /**

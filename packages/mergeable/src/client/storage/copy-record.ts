@@ -29,6 +29,8 @@ const MAX_INLINE_CHARS = 16 * 1_024
  * more than twice its size, is rewritten as a single part.
  */
 const MAX_PARTS = 256
+/** Each save adds an inline patch for its own change. This many are combined into one. */
+const MAX_INLINE_PATCHES = 32
 
 /**
  * Patches in the order in which they are applied. A string is the patch itself, and a number is the id of a patch that
@@ -70,14 +72,12 @@ interface Part {
   readonly chars: number
 }
 
-/**
- * The patches that lead from one value to another: first the separately stored `parts`, and then one short inline
- * patch, `rest`.
- */
+/** The patches that lead from one value to another: first the separately stored `parts`, and then the `inline` ones. */
 interface Route {
   readonly from: unknown
+  readonly to: Sized
   readonly parts: readonly Part[]
-  readonly rest: string
+  readonly inline: readonly string[]
 }
 
 /**
@@ -93,7 +93,7 @@ const START = Symbol('empty value')
 export class CopyFile {
   readonly #key: string
   #parts: readonly Part[] = []
-  /** For each value in the last write, the patches that lead to that value. */
+  /** The routes in the last write, by the values from which they lead. */
   #routes = new Map<unknown, Route>()
   /** The name of the type with which the patches in `#parts` were written. */
   #typeName = ''
@@ -140,11 +140,11 @@ export class CopyFile {
     const routes = new Map<unknown, Route>()
     const used = new Set<Part>()
     const patchesTo = (from: unknown, to: Sized): Patches => {
-      const known = isSameType ? this.#routes.get(to.value) : undefined
-      const route = known !== undefined && known.from === from ? known : this.#route(type, from, to, stored, records)
-      routes.set(to.value, route)
+      const known = isSameType ? this.#routes.get(from) : undefined
+      const route = (known && extended(type, known, to)) ?? this.#route(type, from, to, stored, records)
+      if (!routes.has(from)) routes.set(from, route)
       for (const part of route.parts) used.add(part)
-      return [...route.parts.map(({ id }) => id), ...(route.rest === NO_CHANGE ? [] : [route.rest])]
+      return [...route.parts.map(({ id }) => id), ...route.inline]
     }
     const { value, ...origin } = state.base
     const record: Format2 = {
@@ -196,10 +196,10 @@ export class CopyFile {
       at = from
       rest = diffFrom(from)
     }
-    if (rest.length <= MAX_INLINE_CHARS) return { from, parts, rest }
+    if (rest.length <= MAX_INLINE_CHARS) return { from, to, parts, inline: rest === NO_CHANGE ? [] : [rest] }
     const id = this.#nextId++
     records.set(this.#partName(id), rest)
-    return { from, parts: [...parts, { id, from: at, to: to.value, chars: rest.length }], rest: NO_CHANGE }
+    return { from, to, parts: [...parts, { id, from: at, to: to.value, chars: rest.length }], inline: [] }
   }
 
   async #readPart(id: number, storage: CopyStorage): Promise<string> {
@@ -214,6 +214,17 @@ export class CopyFile {
   #partName(id: number): string {
     return `part/${id}/${this.#key}`
   }
+}
+
+/**
+ * Continues a route to another value, so that a save compares only the last two values. Returns undefined if the inline
+ * patches would become too many or too long.
+ */
+function extended(type: MergeType, route: Route, to: Sized): Route | undefined {
+  if (route.to.value === to.value) return route
+  if (route.inline.length >= MAX_INLINE_PATCHES || to.size - route.to.size > MAX_INLINE_CHARS) return undefined
+  const inline = [...route.inline, diff(type, route.to.value, to.value)]
+  return inline.reduce((sum, { length }) => sum + length, 0) > MAX_INLINE_CHARS ? undefined : { ...route, to, inline }
 }
 
 function decodeFormat1(type: MergeType, { base: { text, version }, links: stored, sent }: Format1): CopyState {

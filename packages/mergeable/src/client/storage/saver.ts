@@ -1,13 +1,13 @@
 // Writes changes to the storage. All changes of one turn of the event loop go into one atomic write,
 // and only one write is in flight at a time.
 import { CopiesError } from '../copies-error.js'
-import type { CopyStorage } from '../ports.js'
+import type { CopyPorts } from '../ports.js'
 
 /** Adds the records of one changed object to a write. */
 type Encode = (records: Map<string, string | undefined>) => void
 
 export class Saver {
-  readonly #storage: CopyStorage
+  readonly #ports: CopyPorts
   /** The objects that have changed since the last write began. */
   readonly #dirty = new Map<string, Encode>()
   /**
@@ -16,8 +16,8 @@ export class Saver {
   #records = new Map<string, string | undefined>()
   #writing: Promise<void> | undefined = undefined
 
-  constructor(storage: CopyStorage) {
-    this.#storage = storage
+  constructor(ports: CopyPorts) {
+    this.#ports = ports
   }
 
   /**
@@ -48,8 +48,8 @@ export class Saver {
   }
 
   async #writeAll(): Promise<void> {
-    // Wait for the remaining changes of this turn.
-    await Promise.resolve()
+    // Wait for the remaining changes of this turn, such as the request of a sync that follows an edit.
+    await this.#ports.endOfTurn?.()
     try {
       while (this.#isPending) await this.#writeOnce()
     } finally {
@@ -64,7 +64,7 @@ export class Saver {
         encode(this.#records)
         this.#dirty.delete(name)
       }
-      await this.#storage.write(new Map(this.#records))
+      await this.#ports.storage.write(new Map(this.#records))
       this.#records = new Map()
     } catch (error) {
       if (error instanceof CopiesError) throw error

@@ -10,7 +10,7 @@ import { type CopyEntry, type CopyKind, schemaOf, storedTypeOf } from '../copy/c
 import { COPY_PREFIX, CopyFile, type CopyRecord } from './copy-record.js'
 import { type CopyState, missing } from '../copy/copy-state.js'
 import type { Deadline } from '../store/deadline.js'
-import type { CopyStorage } from '../ports.js'
+import type { CopyPorts, CopyStorage } from '../ports.js'
 import { carriedState } from '../copy/retype.js'
 import { Saver } from './saver.js'
 
@@ -69,15 +69,16 @@ export class WorkspaceState {
   #record: WorkspaceRecord = { txns: [] }
   #isClosed = false
 
-  private constructor(storage: CopyStorage, own: readonly MergeType[], stamps: Stamps) {
+  private constructor(ports: CopyPorts, own: readonly MergeType[], stamps: Stamps) {
     this.own = own
     this.stamps = stamps
-    this.#storage = storage
-    this.#saver = new Saver(storage)
+    this.#storage = ports.storage
+    this.#saver = new Saver(ports)
   }
 
-  static async open(storage: CopyStorage, own: readonly MergeType[], stamps: Stamps): Promise<WorkspaceState> {
-    const state = new WorkspaceState(storage, own, stamps)
+  static async open(ports: CopyPorts, own: readonly MergeType[], stamps: Stamps): Promise<WorkspaceState> {
+    const { storage } = ports
+    const state = new WorkspaceState(ports, own, stamps)
     const text = await storage.read(WORKSPACE)
     if (text !== undefined) state.#record = JSON.parse(text) as WorkspaceRecord
     state.#unsent = await readUnsent(storage)
