@@ -169,7 +169,7 @@ export function composeDeltas(deltas: readonly Delta[]): Delta {
  * The position of the first number in an ascending array that is greater than `value`.
  * @internal
  */
-export function firstAbove(sorted: ArrayLike<number>, value: number): number {
+export function firstAbove(sorted: readonly number[], value: number): number {
   let low = 0
   let high = sorted.length
   while (low < high) {

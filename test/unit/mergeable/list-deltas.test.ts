@@ -2,7 +2,7 @@
 import { counter, edit, latest, listOf, type MergeType, record, sharedText, storedText } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
 import { applyDelta, deltaOf } from '../../../packages/mergeable/src/delta.js'
-import { applyPatch, diff } from '../../../packages/mergeable/src/structure/patch.js'
+import { applyPatch, diff, measure } from '../../../packages/mergeable/src/structure/patch.js'
 import { mergeSequences } from '../../../packages/mergeable/src/types/sequence.js'
 import { seeded } from '../../kit/random.mjs'
 import fc from '../seeded-fast-check.js'
@@ -73,6 +73,42 @@ test('a merge orders the ids as a sequence, and merges the values that have one 
     expect(type.merge(lca, current, incoming)).toEqual(expected)
   })
   fc.assert(property, { numRuns: 500 })
+})
+
+test('edits and patches of a list of many chunks match those of a plain array', () => {
+  const typed = listOf(latest())
+  const steps = fc.array(fc.tuple(fc.nat(3), fc.nat(), fc.nat(), fc.constantFrom(1, 1, 1, 150)), { maxLength: 4 })
+  const property = fc.property(fc.array(steps, { maxLength: 4 }), (edits) => {
+    const plain = Array.from({ length: 300 }, (_, i): [string, unknown] => [`${i}`, i])
+    let value: unknown = type.fromJson(plain.map(([id, n]) => ({ id, value: [n, 1, 'a'] })))
+    for (const [round, each] of edits.entries()) {
+      const after = edit(typed, value as never, stamps(), (list) => {
+        for (const [kind, a, b, times] of each)
+          for (let n = 0; n < times; n++) {
+            const [from, to] = [a % (plain.length || 1), b % (plain.length || 1)]
+            if (kind === 0 || plain.length === 0) plain.splice(to, 0, [list.insert((item) => item.set(n), to), n])
+            else if (kind === 1) list.delete(plain.splice(from, 1)[0]![0])
+            else if (kind === 2) list.at(plain[from]![0]).set((plain[from]![1] = b))
+            else {
+              list.move(plain[from]![0], to)
+              plain.splice(to, 0, ...plain.splice(from, 1))
+            }
+          }
+      })
+      const [was, is] = [storedText(type, value), storedText(type, after)]
+      const patch = diff(type, value, after)
+      const { added, removed } = measure(type, value, after)
+      expect(patch).toBe(diff(type, parsed(was), parsed(is)))
+      expect([added - removed, removed >= 0, type.equals(value, after)]).toEqual([
+        is.length - was.length,
+        true,
+        was === is,
+      ])
+      value = round % 2 === 0 ? applyPatch(type, value, patch) : after
+      expect((value as Items).map(({ id, value: write }) => [id, latest().view(write as never)])).toEqual(plain)
+    }
+  })
+  fc.assert(property, { numRuns: 60 })
 })
 
 test.each(['vkv/12', 'vkv/13'])(

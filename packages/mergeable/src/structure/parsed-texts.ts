@@ -31,8 +31,7 @@ export function carryTexts(
     }
     if (isRemoval(patch) || text.json === undefined) return text.length
     to.text = { length: chunked.stored(value).length, json: chunked.reusable(value) }
-    const before = type.fromJson(text.json)
-    return chunked.measure(before, type.fromJson(to.text.json)).removed + (chunked.overhead?.(before) ?? 0)
+    return chunked.measure(type.fromJson(text.json), type.fromJson(to.text.json)).removed
   }
   const container = keyedContainerOf(type)
   let dropped = 0

@@ -95,7 +95,7 @@ function reportLostMoves(
   merged: readonly Element[],
   report: ReportLoss,
 ): void {
-  if (base === mine) return
+  if (base.length === mine.length && base.every((element, i) => element === mine[i])) return
   const positionsIn = (list: readonly Element[]) => new Map(list.map((element, i) => [keyOf(element), i]))
   const inBase = positionsIn(base)
   const kept = mine.filter((element) => inBase.has(keyOf(element)))

@@ -63,8 +63,6 @@ export interface Chunked<V = unknown> {
    * if the whole value has just been read from its stored text.
    */
   reusable(value: V, isParsed?: boolean): Json
-  /** The memory that each version takes although it shares all its chunks, as a number of parsed characters. */
-  overhead?(value: V): number
   /** True if `fromJson` is known to accept the value's JSON. */
   isValid(value: V): boolean
 }

@@ -110,7 +110,8 @@ export class StoredRuns implements Chars {
         }
         const last: Piece = chunk.pieces.length > 1 ? chunk.pieces.at(-1)! : first
         isAligned = last === chunk.pieces.at(-1)
-        gap = `[[${JSON.stringify(last.writer)},${last.offset + last.text.length - 1}," `
+        const isNextCopied = isAligned && i + 1 < this.#chunks.length && this.#starts[2 * i + 4]! <= end
+        if (!isNextCopied) gap = `[[${JSON.stringify(last.writer)},${last.offset + last.text.length - 1}," `
         at = this.#starts[2 * i + 2]!
       }
       gap += this.slice(at, end)

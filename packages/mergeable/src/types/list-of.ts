@@ -4,7 +4,7 @@ import { invalid, within } from '../errors.js'
 import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps } from '../merge-type.js'
 import { isLegacy } from '../replay/legacy-rules.js'
 import { type Chunked, type Container, isBuiltIn, traitsOf } from '../structure/traits.js'
-import { finderIn, type Identified, Ids, idsOf, Item, type Items, withIds } from './list-items.js'
+import { arrayOfItems, type Identified, Item, type ItemList, type Items, listOfItems } from './list-items.js'
 import { mergeSequences, positionsOf } from './sequence.js'
 import { chunkedItems, isReusable, measureItems, textOfItems } from './stored-items.js'
 
@@ -38,24 +38,27 @@ export function listOf<V, View, Draft>(
     {
       name: `listOf<${type.name}>`,
       empty: [],
-      merge: (lca, current, incoming) => mergeItems(type, lca, current, incoming),
-      equals(a, b) {
-        if (a === b || a.length !== b.length) return a === b
-        for (let i = 0; i < a.length; i++)
-          if (a[i] !== b[i] && !(a[i]!.id === b[i]!.id && type.equals(a[i]!.value, b[i]!.value))) return false
-        return true
-      },
+      merge: (lca, current, incoming) =>
+        mergeItems(type, listOfItems(lca), listOfItems(current), listOfItems(incoming)),
+      equals: (a, b) => a === b || listOfItems(a).equals(listOfItems(b), (x, y) => type.equals(x, y)),
       view(items) {
-        const views = items.map(({ value }) => type.view(value))
-        return Object.defineProperty(views, 'ids', { value: items.map(({ id }) => id) })
+        const list = listOfItems(items)
+        return Object.defineProperty(
+          list.items().map(({ value }) => type.view(value)),
+          'ids',
+          { value: list.ids() },
+        )
       },
-      toJson: (items, form) => items.map(({ id, value }) => ({ id, value: type.toJson(value, form) })),
+      toJson: (items, form) =>
+        listOfItems(items)
+          .items()
+          .map(({ id, value }) => ({ id, value: type.toJson(value, form) })),
       fromJson,
       edit: (items, stamps) => new ListOfEditor(type, items, stamps),
     },
     {
       container: containerOf(type),
-      order: (items) => idsOf(items).list,
+      order: (items) => listOfItems(items).ids(),
       text: (items) => textOfItems(type, items),
       // A store keeps the elements parsed between merges, which is safe only if no custom code can change them.
       ...(isWhollyBuiltIn(type)
@@ -82,37 +85,26 @@ function itemsFrom<V>(type: MergeType<V>, json: unknown): Items<V> {
       )
     }),
   )
-  positionsOf(idsOf(items).list)
+  positionsOf(items.map(({ id }) => id))
   return items
 }
 
-function mergeItems<V>(type: MergeType<V>, lca: Items<V>, current: Items<V>, incoming: Items<V>): Items<V> {
-  const ids = mergeIds(idsOf(lca), idsOf(current), idsOf(incoming))
-  const [inLca, inCurrent, inIncoming] = [itemFinder(lca), itemFinder(current), itemFinder(incoming)]
+function mergeItems<V>(type: MergeType<V>, lca: ItemList<V>, current: ItemList<V>, incoming: ItemList<V>): Items<V> {
+  const [inLca, inCurrent, inIncoming] = [lca.finder(), current.finder(), incoming.finder()]
   const valueOf = (item: Identified<V> | undefined): V => item?.value ?? type.empty
-  const merged = ids.list.map((id) => {
+  return mergeIds(lca, current, incoming).map((id) => {
     const [theirs, mine] = [inCurrent(id), inIncoming(id)]
     const value = within(id, () => type.merge(valueOf(inLca(id)), valueOf(theirs), valueOf(mine)))
     if (theirs !== undefined && value === theirs.value) return theirs
     return mine !== undefined && value === mine.value ? mine : new Item(id, value)
   })
-  return withIds(merged, ids)
 }
 
-function mergeIds(lca: Ids, current: Ids, incoming: Ids): Ids {
+function mergeIds(lca: ItemList, current: ItemList, incoming: ItemList): readonly string[] {
   // Under the legacy rules, even the moves of one side count against the limits of a merge.
-  if (!isLegacy() && lca.equals(current)) return incoming
-  if (!isLegacy() && lca.equals(incoming)) return current
-  return new Ids(mergeSequences(lca.list, current.list, incoming.list) as readonly string[])
-}
-
-/** Like `finderIn`, but finds the element itself. */
-function itemFinder<V>(items: Items<V>): (id: string) => Identified<V> | undefined {
-  const find = finderIn(items)
-  return (id) => {
-    const at = find(id)
-    return at < 0 ? undefined : items[at]
-  }
+  if (!isLegacy() && lca.equals(current, () => true)) return incoming.ids()
+  if (!isLegacy() && lca.equals(incoming, () => true)) return current.ids()
+  return mergeSequences(lca.ids(), current.ids(), incoming.ids()) as readonly string[]
 }
 
 function containerOf<V>(type: MergeType<V>): Container<Items<V>> {
@@ -120,19 +112,23 @@ function containerOf<V>(type: MergeType<V>): Container<Items<V>> {
     kind: 'listOf',
     types: [type],
     typeAt: () => type,
-    get: (items, id) => itemFinder(items)(id as string)?.value,
-    steps: (items) => idsOf(items).list,
+    get: (items, id) => listOfItems(items).finder()(id as string)?.value,
+    steps: (items) => listOfItems(items).ids(),
     compare(a, b, visit) {
       if (a === b) return
-      const [inA, inB] = [itemFinder(a), itemFinder(b)]
-      for (const { id, value } of a) {
-        const other = inB(id)?.value
+      const [inA, inB] = [listOfItems(a), listOfItems(b)]
+      inA.pairWith(inB, ({ id, value }, at) => {
+        const other = at < 0 ? undefined : inB.at(at).value
         if (value !== other) visit(id, value, other)
-      }
-      for (const { id, value } of b) if (inA(id) === undefined) visit(id, undefined, value)
+      })
+      inB.pairWith(inA, ({ id, value }, at) => at < 0 && visit(id, undefined, value))
     },
     with(items, changes) {
-      const byId = new Map(items.map((item) => [item.id, item]))
+      const byId = new Map(
+        listOfItems(items)
+          .items()
+          .map((item) => [item.id, item]),
+      )
       for (const [id, value] of changes as ReadonlyMap<string, V | undefined>)
         if (value === undefined) byId.delete(id)
         else byId.set(id, new Item(id, value))
@@ -146,57 +142,51 @@ class ListOfEditor<V, Draft> implements Editing<Items<V>, ListOfDraft<Draft>> {
   readonly #type: MergeType<V, unknown, Draft>
   readonly #stamps: Stamps
   readonly #editings = new Map<string, Editing<V, Draft>>()
+  readonly #before: Items<V>
   /** The elements in their present order, with the values that they had before this edit. */
-  #items: Items<V>
-  #ids: Ids
-  /** True while nobody else has `#items` and `#ids.list`, so that many changes need not copy them each time. */
-  #isOwn = false
-  /** The application's copy of the ids. */
-  #shownIds: readonly string[] | undefined
+  #list: ItemList<V>
+  #ids: readonly string[] | undefined
 
   constructor(type: MergeType<V, unknown, Draft>, items: Items<V>, stamps: Stamps) {
     this.#type = type
     this.#stamps = stamps
-    this.#items = items
-    this.#ids = idsOf(items)
-    const ids = (): readonly string[] => (this.#shownIds ??= this.#ids.list.slice())
+    this.#before = items
+    this.#list = listOfItems(items)
+    const ids = (): readonly string[] => (this.#ids ??= this.#list.ids())
     this.draft = {
       get ids() {
         return ids()
       },
-      insert: (change, at = this.#items.length) => this.#insert(change, at),
+      insert: (change, at = this.#list.length) => this.#insert(change, at),
       at: (id) => this.#editingOf(id).draft,
       delete: (id) => {
-        const at = this.#ids.positionOf(id)
+        const at = this.#list.positionOf(id)
         this.#editings.delete(id)
-        if (at >= 0) this.#splice(at, 1)
+        if (at >= 0) this.#set(this.#list.spliced(at, 1))
       },
       move: (id, to) => {
         const from = this.#positionOf(id)
-        checkPosition(to, this.#items.length - 1)
-        const moved = this.#items[from]!
-        this.#splice(from, 1)
-        this.#splice(to, 0, moved)
+        this.#place(this.#list.spliced(from, 1), this.#list.at(from), to)
       },
     }
   }
 
   result(): Items<V> {
-    this.#isOwn = false
-    let items: Identified<V>[] | undefined
+    let list = this.#list
+    let next = 0
     for (const [id, editing] of this.#editings) {
-      const [at, value] = [this.#ids.positionOf(id), editing.result()]
-      if (value !== this.#items[at]!.value) (items ??= this.#items.slice())[at] = new Item(id, value)
+      const [at, value] = [list.positionOf(id, next), editing.result()]
+      if (value !== list.at(at).value) list = list.spliced(at, 1, new Item(id, value))
+      next = at + 1
     }
-    return withIds(items ?? this.#items, this.#ids)
+    return list === listOfItems(this.#before) ? this.#before : arrayOfItems(list)
   }
 
   #insert(change: (draft: Draft) => void, at: number): string {
     const id = this.#stamps.migration?.elementId() ?? this.#stamps.fresh()
     const editing = this.#type.edit(this.#type.empty, this.#stamps)
     change(editing.draft)
-    checkPosition(at, this.#items.length)
-    this.#splice(at, 0, new Item(id, this.#type.empty))
+    this.#place(this.#list, new Item(id, this.#type.empty), at)
     this.#editings.set(id, editing)
     return id
   }
@@ -204,28 +194,24 @@ class ListOfEditor<V, Draft> implements Editing<Items<V>, ListOfDraft<Draft>> {
   #editingOf(id: string): Editing<V, Draft> {
     let editing = this.#editings.get(id)
     if (editing === undefined)
-      this.#editings.set(id, (editing = this.#type.edit(this.#items[this.#positionOf(id)]!.value, this.#stamps)))
+      this.#editings.set(id, (editing = this.#type.edit(this.#list.at(this.#positionOf(id)).value, this.#stamps)))
     return editing
   }
 
   #positionOf(id: string): number {
-    const at = this.#ids.positionOf(id)
+    const at = this.#list.positionOf(id)
     if (at < 0) throw invalid(`the list has no element with the id ${id}`)
     return at
   }
 
-  #splice(at: number, count: number, ...added: Items<V>): void {
-    const items = this.#isOwn ? (this.#items as Identified<V>[]) : this.#items.slice()
-    const ids = this.#isOwn ? (this.#ids.list as string[]) : this.#ids.list.slice()
-    items.splice(at, count, ...added)
-    ids.splice(at, count, ...added.map(({ id }) => id))
-    this.#items = items
-    this.#ids = new Ids(ids)
-    this.#isOwn = true
-    this.#shownIds = undefined
+  #place(list: ItemList<V>, item: Identified<V>, at: number): void {
+    if (!Number.isInteger(at) || at < 0 || at > list.length)
+      throw invalid(`position ${at} is not between 0 and ${list.length}`)
+    this.#set(list.spliced(at, 0, item))
   }
-}
 
-function checkPosition(at: number, last: number): void {
-  if (!Number.isInteger(at) || at < 0 || at > last) throw invalid(`position ${at} is not between 0 and ${last}`)
+  #set(list: ItemList<V>): void {
+    this.#list = list
+    this.#ids = undefined
+  }
 }

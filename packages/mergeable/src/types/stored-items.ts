@@ -9,12 +9,19 @@ import type { Chars } from '../structure/chars.js'
 import { type ChangeSize, MAX_LITERAL_CHARS, type PatchLimits } from '../structure/patch.js'
 import { readJson } from '../structure/read-json.js'
 import type { Chunked } from '../structure/traits.js'
-import { finderIn, type Identified, Item, type Items } from './list-items.js'
+import {
+  arrayOfItems,
+  Chunk,
+  type Identified,
+  Item,
+  ItemList,
+  type Items,
+  listOfItems,
+  ListWriter,
+} from './list-items.js'
 
 /** The approximate length of the JSON of one part of a delta, without its literal text. */
 const PART_CHARS = 16
-/** Each version of a list has its own arrays of elements, ids and positions. This is their size for one element. */
-const OVERHEAD_CHARS = 4
 
 /** The lists that `reusable` has returned in place of their JSON. */
 const reusableLists = new WeakSet<object>()
@@ -27,8 +34,9 @@ export const isReusable = (json: unknown): json is Items => Array.isArray(json) 
  * elements are the same objects.
  */
 export function chunkedItems(type: MergeType, fromJson: (json: unknown) => Items): Chunked<Items> {
-  const stored = (items: Items): StoredItems => StoredItems.of(type, items)
-  const reread = (item: Identified<unknown>): Identified<unknown> => fromJson([readJson(Item.textOf(type, item))])[0]!
+  const stored = (items: Items): StoredItems => new StoredItems(type, listOfItems(items))
+  const fromStore = (item: Identified<unknown>): Identified<unknown> =>
+    Item.isFromStore(item) ? item : fromJson([readJson(Item.textOf(type, item))])[0]!
   return {
     stored,
     delta: (before, after) =>
@@ -40,13 +48,22 @@ export function chunkedItems(type: MergeType, fromJson: (json: unknown) => Items
     measure: (before, after) => measureItems(type, before, after),
     // A replica that has just started parses the stored text, so every other replica must keep exactly that result.
     reusable(items, isParsed) {
-      const parsed = items.map((item) => (isParsed === true || Item.isFromStore(item) ? item : reread(item)))
-      for (const item of parsed) Item.markFromStore(item)
-      reusableLists.add(parsed)
-      return parsed as unknown as Json
+      const list = listOfItems(items)
+      const chunks = list.chunks.map((chunk) => {
+        if (chunk.isFromStore) return chunk
+        const parsed = new Chunk(isParsed === true ? chunk.items : chunk.items.map(fromStore))
+        parsed.items.forEach(Item.markFromStore)
+        parsed.isFromStore = true
+        return parsed
+      })
+      const array = arrayOfItems(new ItemList(chunks, list.length))
+      reusableLists.add(array)
+      return array as unknown as Json
     },
-    overhead: (items) => OVERHEAD_CHARS * items.length,
-    isValid: (items) => unlessInvalid(() => items.every((item) => Item.isFromStore(item) || reread(item))) === true,
+    isValid: (items) =>
+      unlessInvalid(() =>
+        listOfItems(items).chunks.every((chunk) => chunk.isFromStore || chunk.items.every(fromStore)),
+      ) === true,
   }
 }
 
@@ -61,55 +78,42 @@ function unlessInvalid<T>(read: () => T): T | undefined {
 }
 
 export function textOfItems(type: MergeType, items: Items): string {
-  return `[${items.map((item) => Item.textOf(type, item)).join(',')}]`
+  return `[${listOfItems(items)
+    .items()
+    .map((item) => Item.textOf(type, item))
+    .join(',')}]`
 }
 
 /** Measures the elements that only one of two lists has, and the first element of each run that has moved. */
 export function measureItems(type: MergeType, before: Items, after: Items): ChangeSize {
-  const shorter = Math.min(before.length, after.length)
-  let [head, tail] = [0, 0]
-  while (head < shorter && before[head] === after[head]) head++
-  while (head + tail < shorter && before[before.length - 1 - tail] === after[after.length - 1 - tail]) tail++
-  // Each element is followed by a comma or a bracket. An empty list has that bracket too.
-  const charsOf = (items: Items): number => {
-    let chars = items.length === 0 ? 1 : 0
-    for (let i = head; i < items.length - tail; i++) chars += Item.textOf(type, items[i]!).length + 1
-    return chars
+  const [old, list] = [listOfItems(before), listOfItems(after)]
+  let [added, next] = [0, 0]
+  const visit = (item: Identified<unknown>, at: number, count = 1): void => {
+    if (at !== next || old.at(at) !== item) added += Item.textOf(type, item).length + 1
+    if (at >= 0) next = at + count
   }
-  const find = finderIn(before, head)
-  let shared = 0
-  for (let i = head, previous = -Infinity; i < after.length - tail && head < before.length - tail; i++) {
-    const at = find(after[i]!.id)
-    if (at === previous + 1 && before[at] === after[i]) shared += Item.textOf(type, after[i]!).length + 1
-    if (at >= 0) previous = at
-  }
-  return { removed: charsOf(before) - shared, added: charsOf(after) - shared }
+  list.pairWith(old, visit, ({ items }, at) => visit(items[0]!, at, items.length))
+  return { added, removed: added - (new StoredItems(type, list).length - new StoredItems(type, old).length) }
 }
-
-const storedLists = new WeakMap<Items, StoredItems>()
 
 /** The stored JSON of a list. */
 class StoredItems implements Chars {
   readonly length: number
   readonly #type: MergeType
-  readonly #items: Items
-  /** The position of the bracket or comma before each element, and then that of the closing bracket. */
-  readonly #starts: Uint32Array
+  readonly #list: ItemList
+  /** For each chunk, and for the end: the position of its first element in the list, and its position in the text. */
+  readonly #firsts = [0]
+  readonly #starts = [0]
 
-  private constructor(type: MergeType, items: Items) {
-    const starts = new Uint32Array(items.length + 1)
-    for (let i = 0; i < items.length; i++) starts[i + 1] = starts[i]! + 1 + Item.textOf(type, items[i]!).length
-    if (items.length === 0) starts[0] = 1
-    this.length = starts[items.length]! + 1
+  constructor(type: MergeType, list: ItemList) {
+    let [first, start] = [0, 0]
+    for (const chunk of list.chunks) {
+      this.#firsts.push((first += chunk.items.length))
+      this.#starts.push((start += chunk.offsets(type)[chunk.items.length]!))
+    }
+    this.length = Math.max(start, 1) + 1
     this.#type = type
-    this.#items = items
-    this.#starts = starts
-  }
-
-  static of(type: MergeType, items: Items): StoredItems {
-    let stored = storedLists.get(items)
-    if (stored === undefined) storedLists.set(items, (stored = new StoredItems(type, items)))
-    return stored
+    this.#list = list
   }
 
   charCodeAt(at: number): number {
@@ -117,30 +121,33 @@ class StoredItems implements Chars {
   }
 
   slice(from: number, to: number): string {
-    if (this.#items.length === 0) return '[]'.slice(from, to)
+    if (this.#list.length === 0) return '[]'.slice(from, to)
     const end = Math.min(to, this.length)
     let text = ''
-    for (let i = firstAbove(this.#starts, from) - 1; from + text.length < end; i++) {
-      const part = i === this.#items.length ? ']' : (i === 0 ? '[' : ',') + this.#textAt(i)
-      text += part.slice(from + text.length - this.#starts[i]!, end - this.#starts[i]!)
+    for (let i = this.#elementAt(from); from + text.length < end; i++) {
+      const part = i === this.#list.length ? ']' : (i === 0 ? '[' : ',') + Item.textOf(this.#type, this.#list.at(i))
+      const start = this.#startOf(i)
+      text += part.slice(from + text.length - start, end - start)
     }
     return text
   }
 
   /** Copies each element of `next` from the one that has its id. Returns undefined if the whole text is shorter. */
   deltaTo(next: StoredItems): Delta | undefined {
-    const [before, after, starts] = [this.#items, next.#items, this.#starts]
-    if (before.length === 0 || after.length === 0) return undefined
+    const [type, before] = [this.#type, this.#list]
+    if (before.length === 0 || next.#list.length === 0) return undefined
     const writer = new DeltaWriter()
-    const find = finderIn(before)
-    for (let i = 0; i < after.length; i++) {
-      const at = find(after[i]!.id)
-      if (at >= 0 && (at === 0) === (i === 0)) writer.copy(starts[at]!, 1)
-      else writer.literal(i === 0 ? '[' : ',')
-      if (at < 0) writer.literal(next.#textAt(i))
-      else if (before[at] === after[i]) writer.copy(starts[at]! + 1, starts[at + 1]! - starts[at]! - 1)
-      else writer.change(starts[at]! + 1, this.#textAt(at), next.#textAt(i))
+    let isFirst = true
+    const visit = (item: Identified<unknown>, at: number, count = 1): void => {
+      const start = at < 0 ? -1 : this.#startOf(at)
+      if (at >= 0 && (at === 0) === isFirst) writer.copy(start, 1)
+      else writer.literal(isFirst ? '[' : ',')
+      isFirst = false
+      if (at < 0) writer.literal(Item.textOf(type, item))
+      else if (before.at(at) === item) writer.copy(start + 1, this.#startOf(at + count) - start - 1)
+      else writer.change(start + 1, Item.textOf(type, before.at(at)), Item.textOf(type, item))
     }
+    next.#list.pairWith(before, visit, ({ items }, at) => visit(items[0]!, at, items.length))
     writer.copy(this.length - 1, 1)
     const delta = writer.finish()
     const chars = delta.reduce((sum, part) => sum + PART_CHARS + (typeof part === 'string' ? part.length : 0), 0)
@@ -152,18 +159,22 @@ class StoredItems implements Chars {
    * the result is not valid, or if it keeps no element.
    */
   patched(delta: Json, { parse, maxChars }: PatchLimits, fromJson: (json: unknown) => Items): Items | undefined {
-    if (!isDeltaOf(delta, this.length, maxChars)) return undefined
-    const [before, starts] = [this.#items, this.#starts]
-    const pieces: Items[] = []
-    const added: Identified<unknown>[] = []
+    const before = this.#list
+    if (!isDeltaOf(delta, this.length, maxChars) || before.length === 0) return undefined
+    const writer = new ListWriter()
     const isKept = new Uint8Array(before.length)
+    /** The position after the last kept element, or 0 if there is none. */
+    let next = 0
+    /** The ids of the parsed elements, with their positions in `before`. */
+    const parsed: [id: string, at: number][] = []
     // The new JSON after the last kept element. Where it meets a kept element, it gets `[]` as a placeholder.
     let gap = ''
     const readGap = (isLast: boolean): void => {
       const json = parse(isLast ? gap : `${gap}[]]`) as readonly Json[]
-      const items = fromJson(json.slice(pieces.length === 0 ? 0 : 1, isLast ? undefined : -1))
-      for (const item of items) added.push(item)
-      pieces.push(items)
+      for (const item of fromJson(json.slice(next === 0 ? 0 : 1, isLast ? undefined : -1))) {
+        parsed.push([item.id, before.positionOf(item.id, next)])
+        writer.add(item)
+      }
     }
     for (const part of delta) {
       if (typeof part === 'string') {
@@ -171,36 +182,37 @@ class StoredItems implements Chars {
         continue
       }
       const [from, to] = [part[0], part[0] + part[1]]
-      const [first, end] = [firstAbove(starts, from - 2), firstAbove(starts, to) - 1]
+      const [first, end] = [from < 2 ? 0 : this.#elementAt(from - 2) + 1, this.#elementAt(to)]
       if (first >= end) {
         gap += this.slice(from, to)
         continue
       }
       if (isKept.subarray(first, end).includes(1)) return undefined
       isKept.fill(1, first, end)
-      gap += this.slice(from, starts[first]! + 1)
+      gap += this.slice(from, this.#startOf(first) + 1)
       readGap(false)
-      pieces.push(before.slice(first, end))
-      gap = `[[]${this.slice(starts[end]!, to)}`
+      writer.addRange(before, first, end)
+      next = end
+      gap = `[[]${this.slice(this.#startOf(end), to)}`
     }
-    if (pieces.length === 0) return undefined
+    if (next === 0) return undefined
     readGap(true)
-    const find = finderIn(before)
-    const isUnique =
-      new Set(added.map(({ id }) => id)).size === added.length && added.every(({ id }) => !isKept[find(id)])
-    return isUnique ? joined(pieces) : undefined
+    const isUnique = new Map(parsed).size === parsed.length && parsed.every(([, at]) => at < 0 || isKept[at] === 0)
+    return isUnique ? arrayOfItems(writer.finish()) : undefined
   }
 
-  #textAt(i: number): string {
-    return Item.textOf(this.#type, this.#items[i]!)
+  /** The position of the bracket or comma before an element. For the list's length, that of the closing bracket. */
+  #startOf(element: number): number {
+    const n = firstAbove(this.#firsts, element) - 1
+    return this.#starts[n]! + (this.#list.chunks[n]?.offsets(this.#type)[element - this.#firsts[n]!] ?? 0)
   }
-}
 
-/** Like `pieces.flat()`, which is many times slower. */
-function joined(pieces: readonly Items[]): Items {
-  const all: Identified<unknown>[] = []
-  for (const piece of pieces) for (const item of piece) all.push(item)
-  return all
+  /** The last element whose `#startOf` is at most `at`. */
+  #elementAt(at: number): number {
+    const n = firstAbove(this.#starts, at) - 1
+    const offsets = this.#list.chunks[n]?.offsets(this.#type) ?? [0]
+    return this.#firsts[n]! + firstAbove(offsets, at - this.#starts[n]!) - 1
+  }
 }
 
 /** Builds a delta, and joins adjacent parts of one kind. */
