@@ -1,7 +1,8 @@
 // Who may do what (PROTOCOL 10), at replicas that run, lag, lack leases, are left out or learn.
 import { MAX_RECORD_BYTES, NEWEST_PROTOCOL } from '@coppice/protocol'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { packed } from './harness/clerk.js'
+import { CounterMachine } from './harness/counter-machine.js'
 import { change, startCluster } from './harness/setup.js'
 import { hashOf, operator, program } from './harness/token-user.js'
 
@@ -63,6 +64,17 @@ describe('a token', () => {
     expect(reader.add(clerkId, 1)).toMatchObject({ reason: 'denied', count: 1, expected: 1, firstId: 1 })
     expect(reader.read('b')).toMatchObject({ kind: 'readReplies' })
     expect(reader.tokens(null)).toMatchObject({ kind: 'denied', why: 'scope' })
+  })
+
+  test('the query of a token without the read scope does not reach the state machine', () => {
+    const s = startCluster()
+    operator(s).create('writer', { scopes: ['write'] })
+    const validate = vi.spyOn(CounterMachine.prototype, 'validateQuery')
+    onTestFinished(() => validate.mockRestore())
+    expect(program(s, 'writer').read('b')).toMatchObject({ reason: 'denied' })
+    expect(validate).not.toHaveBeenCalled()
+    expect(operator(s).read('b')).toMatchObject({ kind: 'readReplies' })
+    expect(validate).toHaveBeenCalledTimes(1)
   })
 
   test('an unknown token is refused everywhere, with the reason', () => {

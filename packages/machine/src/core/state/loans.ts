@@ -1,6 +1,7 @@
 // A byte array cannot be frozen, so user code that reads the committed state directly gets a copy of it, called a loan.
 // Only the containers that hold byte arrays make loans (see stored.ts), so the rest of the state is read at full speed.
-import { copyBytes, equalBytes } from '../data/bytes.js'
+import { sameBytes } from '@coppice/protocol'
+import { copyBytes } from '../data/bytes.js'
 
 /** The loans of the running query, by the stored byte arrays. Outside a query, every read makes a new copy. */
 let loans: Map<Uint8Array, Uint8Array> | undefined
@@ -24,7 +25,7 @@ export function withLoans<T>(query: () => T): T | undefined {
   const own = (loans = new Map<Uint8Array, Uint8Array>())
   try {
     const result = query()
-    for (const [stored, copy] of own) if (!equalBytes(stored, copy)) return undefined
+    for (const [stored, copy] of own) if (!sameBytes(stored, copy)) return undefined
     return result
   } finally {
     loans = undefined
