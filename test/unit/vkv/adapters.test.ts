@@ -3,6 +3,7 @@
 import { expect, expectTypeOf, test } from 'vitest'
 import { MAX_KEY_BYTES } from '@coppice/protocol'
 import { textKv, type Conditional, type TxnStep, type WrittenEntry } from '@coppice/vkv/core'
+import { AdapterStore } from '@coppice/vkv/adapter'
 import { World } from './memory-clerk.js'
 import { bytes } from './machine-help.js'
 
@@ -158,4 +159,17 @@ test('a watch from the `next` of a put delivers the later changes', async () => 
   await world.run(watch.ready)
   expect((await world.run(watch.next())).value).toMatchObject({ type: 'put', value: '2' })
   await watch.return()
+})
+
+test('an adapter reads a text back under any key, also one that is stored as a hash', async () => {
+  const world = new World(1, [])
+  const store = new AdapterStore(textKv(world.client(), world.ports), 'p/')
+  const keys = ['a', '', '\ud800', '€'.repeat(MAX_KEY_BYTES / 2), 'line\n'.repeat(MAX_KEY_BYTES)]
+  for (const key of [...keys, store.key('')]) {
+    expect(await world.run(store.getText(key))).toBeUndefined()
+    for (const value of ['', '\ufeffé\n😀']) {
+      await world.run(store.set(key, value))
+      expect(await world.run(store.getText(key))).toBe(value)
+    }
+  }
 })

@@ -1,6 +1,6 @@
 // Changes a key's TTL (PROTOCOL 9). The key is written again with its value and its session, so that its history, its
 // watches, its caches and the conditions on its version all see the change.
-import { Writer, type Index } from '@coppice/protocol'
+import { messageWriter, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { refusesFenced } from '../store/locks/lock-record.js'
@@ -23,7 +23,7 @@ export function applyExpire(
   const handle = keys.find(b, keyStart, keyEnd)
   if (handle !== 0) {
     // Reading the value can make the entry wait and begin again, so it precedes every change.
-    const w = new Writer(keyEnd - keyStart + keys.valueLengthOf(handle))
+    const w = messageWriter(keyEnd - keyStart + keys.valueLengthOf(handle))
     w.rawRange(b, keyStart, keyEnd)
     const nameEnd = w.length
     w.raw(keys.valueOf(handle))
