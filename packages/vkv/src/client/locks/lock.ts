@@ -205,6 +205,8 @@ class Attempt {
   /** Requests the lock, and joins its queue if there is a session. Returns undefined if the lock was not acquired. */
   async #ask(session: Index): Promise<HeldLock | undefined> {
     const { lock, owner, ttlMs, what, value, kind, turn } = this.#holding
+    // This is the signal of `session`. By the time of a reply, another waiter may have opened the next session.
+    const { lapsed } = this.#waiting
     if (turn?.isFirst === false) await turn.wait(what)
     // The session under which this client waits has changed. The client gives up a session before the store ends it, so
     // this attempt may still be queued under the old session. Remove that queue entry first, or the lock would later be
@@ -229,9 +231,9 @@ class Attempt {
       const until = Math.min(this.#waitUntil, this.#budget.deadline.at)
       const { signal, attempts, failFast } = this.#budget
       const place = (this.#place ??= new LinePlace(this.#clerk, this.#holding.demand, reply.place))
-      const patience = { place, until, signal, lapsed: this.#waiting.lapsed, attempts, failFast }
+      const patience = { place, until, signal, lapsed, attempts, failFast }
       const grant = await grantOf(this.#clerk, this.#ports, this.#holding, reply.index + 1, patience)
-      this.#hasLostPlace = grant === undefined && patience.lapsed.aborted
+      this.#hasLostPlace = grant === undefined && lapsed.aborted
       if (grant !== 'released') return grant && this.#confirm(grant)
       sentAt = latestOf(this.#clerk.clock)
       reply = (await this.#askAgain(operation)) ?? reply
