@@ -1,7 +1,7 @@
 // Node's conversions between bytes and strings agree with Buffer, so stored text reads the same in every release.
 import { nodeBytes } from '@coppice/runtime'
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import fc from '../seeded-fast-check.js'
 
 test('any bytes decode as with Buffer, also malformed ones and a byte order mark', () => {
   const bytes = fc.array(fc.constantFrom(0x00, 0x61, 0x80, 0xa0, 0xbb, 0xbf, 0xc3, 0xe0, 0xed, 0xef, 0xf0, 0xff))
@@ -10,7 +10,7 @@ test('any bytes decode as with Buffer, also malformed ones and a byte order mark
     for (const encoding of ['utf8', 'latin1'] as const)
       expect(nodeBytes[encoding](view, 1, 1 + inner.length)).toBe(Buffer.from(inner).toString(encoding))
   })
-  fc.assert(decodesAlike, { seed: 1, examples: [[[0xef, 0xbb, 0xbf, 0x61]]] })
+  fc.assert(decodesAlike, { examples: [[[0xef, 0xbb, 0xbf, 0x61]]] })
 })
 
 test('text is written as with Buffer, also half of a surrogate pair', () => {
