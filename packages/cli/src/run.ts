@@ -50,11 +50,12 @@ export async function run(argv: readonly string[]): Promise<number> {
 }
 
 /**
- * Builds the program. If the arguments name a subcommand, only that subcommand is loaded. Otherwise all subcommands are
- * loaded.
+ * Builds the program. If the arguments name a subcommand, only that subcommand is loaded, and `--version` needs none.
+ * Otherwise all subcommands are loaded.
  */
 async function programFor(args: readonly string[]): Promise<Command> {
   const program = rootCommand()
+  if (args.length === 1 && args[0] === '--version') return program
   const load = COMMAND_LOADERS.get(commandNameIn(args, program) ?? '')
   if (load === undefined) return (await import('./program.js')).buildProgram()
   const add = await load()

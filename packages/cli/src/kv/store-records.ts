@@ -2,7 +2,7 @@
 import { nodeText } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
 import type { KeyRecord } from '@coppice/vkv/internal'
-import { refusalMessage } from './merged.js'
+import { refusalMessage } from './merge-answers.js'
 import { Pool } from './pool.js'
 
 const BATCH_KEYS = 250

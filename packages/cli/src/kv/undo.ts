@@ -3,7 +3,7 @@
 import { CoppiceError } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
-import { refusalMessage } from './merged.js'
+import { refusalMessage } from './merge-answers.js'
 import { Pool } from './pool.js'
 import type { LeftAlone, UndoStep } from './undo-plan.js'
 

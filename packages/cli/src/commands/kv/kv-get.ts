@@ -7,7 +7,7 @@ import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import { endWithReader, note, print, printJson, printValue } from '../../base/output.js'
-import { mergeableOf, shownView } from '../../kv/merged.js'
+import { mergeableOf } from '../../kv/merge-answers.js'
 import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
 import { jsonField, shownName, textOf } from '../../kv/show.js'
 
@@ -72,6 +72,7 @@ async function printKey({ db, json, options, at, showsViews }: Reading, key: str
   if (entry === undefined) throw new ExitError(EXIT.notFound, `no key ${key}`)
   const merged = showsViews ? await mergeableOf(db, key, options) : undefined
   if (merged !== undefined) {
+    const { shownView } = await import('../../kv/merged.js')
     const { view, text } = shownView(merged)
     return json ? printJson({ key, value: view, type: merged.type, version: merged.version }) : printValue(text)
   }
@@ -90,10 +91,11 @@ async function printPrefix(reading: Reading, prefix: string, limit: number | und
     more = page.more
     count += page.entries.length
     const types = showsViews ? await typesIn(reading, page) : new Map<string, Mergeable>()
+    const views = types.size === 0 ? undefined : await import('../../kv/merged.js')
     const lines: string[] = []
     for (const { key, value, version } of page.entries) {
       const merged = types.size === 0 ? undefined : types.get(nameOf(key))
-      const shown = merged && shownView({ ...merged, version, value: textOf(value)! })
+      const shown = merged && views?.shownView({ ...merged, version, value: textOf(value)! })
       if (!json) lines.push(`${shownName(key)}\t${shownName(shown === undefined ? value : Buffer.from(shown.text))}`)
       else if (merged === undefined) keys.push({ ...jsonField('key', key), ...jsonField('value', value), version })
       else keys.push({ ...jsonField('key', key), value: shown!.view, type: merged.type, version })

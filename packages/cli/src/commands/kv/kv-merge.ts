@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
-import { mergeableOf, refusalMessage, shownView, typeNamed, valueIn } from '../../kv/merged.js'
+import { mergeableOf, refusalMessage } from '../../kv/merge-answers.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 
@@ -44,6 +44,7 @@ Example:
       const { base, baseVersion, mine, accept, typeVersion, idempotencyKey } = flags
       if (base !== undefined && baseVersion !== undefined)
         throw new ExitError(EXIT.usage, 'give --base or --base-version, not both')
+      const { shownView, typeNamed, valueIn } = await import('../../kv/merged.js')
       const type = typeNamed(flags.type)
       const { answer, incoming } = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
         const stored = type.name === 'text' ? await mergeableOf(db, key, {}) : undefined
