@@ -19,8 +19,8 @@ const WARM_UP_PUTS = 500
 const PARTS = {
   'state machine': /\/vkv\/dist\//,
   'replica core': /\/replica\/dist\/core\//,
+  driver: /\/dist\/(process\/time|driver)\//,
   codecs: /\/protocol\/dist\//,
-  driver: /\/runtime\/dist\/(time\/|server\/node-driver)/,
   'links and disk': /^file:/,
   Node: /^/,
 }

@@ -6,3 +6,4 @@ export { ZERO_BALLOT, compareBallots, sameBallot } from './core/register/ballot.
 export { foundingRegister, type FoundedGroup, type Founding } from './core/register/founding.js'
 export { hasEnded } from './core/group/ended.js'
 export { clusterFactsOf, listsToConfirm, registeredAddress } from './core/register/relocation.js'
+export { delayReport } from './core/liveness/own-health.js'

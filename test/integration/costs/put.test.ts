@@ -133,8 +133,11 @@ test('a single put takes a bounded number of calls in the cores, drivers, codecs
       .filter(({ url }) => url.includes(place))
       .flatMap(({ functions }) => functions)
       .reduce((sum, { ranges }) => sum + ranges[0]!.count / PUTS, 0)
-  counts.set('cores', callsIn('/replica/src/core/')).set('drivers', callsIn('/node-driver.ts'))
-  counts.set('codecs', callsIn('/protocol/src/')).set('links', callsIn('/runtime/src/') + callsIn('/node_modules/ws/'))
+  const drivers = callsIn('/node-driver.ts')
+  counts.set('cores', callsIn('/replica/src/core/')).set('drivers', drivers)
+  // The drivers lie in the package of the codecs, and count as a part of the links.
+  counts.set('codecs', callsIn('/protocol/src/') - drivers)
+  counts.set('links', callsIn('/runtime/src/') + callsIn('/node_modules/ws/') + drivers)
   // The totals of three replicas and the client. `npm run bench -- calls --functions 50` shows where they come from.
   expect(strange({ cores: 975, drivers: 111, codecs: 1_020, links: 835 }, 1.1)).toEqual({})
 })

@@ -79,7 +79,8 @@ test('the code cites exactly the rules of the protocol', () => {
   const rules = [...protocol.matchAll(/^(?:- )?\*\*([A-Z]\d+)\*\*/gm)].map(([, rule]) => rule!)
   const sections = [...protocol.matchAll(/^#+ (\d(?:\.\d)?) /gm)].map(([, section]) => section!)
   expect(rules.length).toBeGreaterThan(35)
-  const code = sources.map(read).join('\n')
+  // The tests' kit checks the invariants of progress.
+  const code = [...sources, 'test/simulation/kit/progress.ts'].map(read).join('\n')
   const cited = new Set([
     ...[...code.matchAll(/\b([APMLCRDIOSHGF]\d{1,2}|[VQ][1-7]|(?<=rule )K\d)\b/g)].map(([, rule]) => rule!),
     ...[...code.matchAll(/PROTOCOL (\d(?:\.\d)?)/g)].map(([, section]) => section!),

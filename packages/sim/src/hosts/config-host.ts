@@ -1,26 +1,25 @@
 // Runs the production ConfigNode on a simulated host.
-import { ConfigNode, clusterFactsOf, listsToConfirm, registeredAddress } from '@coppice/configsvc'
-import type { ConfigOptions, ConfigView, RecoveredRegister, RegisterWrite } from '@coppice/configsvc'
+import { ConfigNode, clusterFactsOf, delayReport, listsToConfirm, registeredAddress } from '@coppice/configsvc'
+import type { ConfigEffect, ConfigInput, ConfigOptions, ConfigView, RecoveredRegister, RegisterWrite } from '@coppice/configsvc'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { Liveness, ClusterFacts, ConfigState, Message, NodeId, ServerStore } from '@coppice/protocol'
+import { NodeDriver } from '@coppice/protocol/internal/helpers'
 import type { NodeClock } from '../kernel/clock.js'
 import { WriteQueue } from '../kernel/disk.js'
 import type { HostObserver } from './observer.js'
 import { Host } from './host.js'
 import type { Placement, Surroundings } from './host.js'
 
-/** A shorter delay of a health check is not worth a step of the core, in ms. */
-const NOTICED_MS = 10
-
 export class ConfigHost extends Host {
   readonly role = 'config'
   storeId: string
+  core: ConfigNode | undefined
   readonly disk: WriteQueue<RegisterWrite>
   #register: RecoveredRegister
   #options: ConfigOptions
   readonly #oracle: HostObserver
   readonly #diskMs: number
-  #node: ConfigNode | undefined
+  #driver: NodeDriver<ConfigInput, ConfigEffect> | undefined
   #stores = 1
   /** The values at the last `#confirmList`. */
   #compared: { register: RecoveredRegister; learned: ConfigState | undefined } | undefined
@@ -50,12 +49,12 @@ export class ConfigHost extends Host {
   }
 
   get view(): ConfigView | undefined {
-    return this.alive ? this.#node?.view : undefined
+    return this.core?.view
   }
 
   /** This server's view of the cluster, while it is the leader. */
   get liveness(): Liveness | undefined {
-    return this.alive ? this.#node?.stats.liveness : undefined
+    return this.core?.stats.liveness
   }
 
   /**
@@ -149,18 +148,26 @@ export class ConfigHost extends Host {
     const seed = this.around.random.int(0x7fff_ffff)
     this.#confirmList()
     const options = { ...this.#given, seed, newClusterId: `cluster-${this.id}-${seed}` }
-    this.guarded(() => {
-      this.#node = new ConfigNode(options, this.#register, this.clock.now())
+    this.core = this.guarded(() => new ConfigNode(options, this.#register, this.clock.now()))
+    this.#driver = new NodeDriver<ConfigInput, ConfigEffect>({
+      ...this.ports<ConfigInput, ConfigEffect>(),
+      core: this.core,
+      write: (_token, writes, durable) => this.disk.write(writes, this.inProcess(durable)),
+      other: () => this.#onLeft?.(),
+      health: (sleptMs, lateMs) => delayReport(sleptMs, Math.max(lateMs, this.cpu.waitMs)),
     })
-    this.core = this.#node as never
-    this.installed()
+  }
+
+  protected override input(input: ConfigInput): void {
+    this.#driver?.input(input)
   }
 
   protected override lose(): void {
+    this.#driver?.stop()
     this.disk.crash()
     this.disk.hanging = false
     this.#onLeft = undefined
-    this.#node = undefined
+    this.core = undefined
   }
 
   #makeDurable(write: RegisterWrite): void {
@@ -174,13 +181,6 @@ export class ConfigHost extends Host {
     this.#oracle.accepted(this.storeId, write.accepted)
   }
 
-  protected override reportSleep(_now: number, sleptMs: number): void {
-    this.input({ kind: 'slept', sleptMs })
-  }
-  protected override reportHealth(lateMs: number): void {
-    if (lateMs >= NOTICED_MS) this.input({ kind: 'slept', sleptMs: 0, lateMs })
-  }
-
   protected override sending(to: NodeId, message: Message): void {
     this.#oracle.acceptors.sent(this.#register, message)
     this.#oracle.sentByConfig(to, message)
@@ -192,15 +192,5 @@ export class ConfigHost extends Host {
     if (learned === undefined || learned === this.#learned) return
     this.#learned = learned
     this.#oracle.registers.learned(this.id, learned)
-  }
-
-  protected override other(effect: { readonly kind: string }): void {
-    if (effect.kind === 'left') return this.#onLeft?.()
-    if (effect.kind !== 'write') throw new Error(`unknown effect ${effect.kind}`)
-    const { token, writes } = effect as unknown as { token: number; writes: readonly RegisterWrite[] }
-    const { incarnation } = this
-    this.disk.write(writes, () => {
-      if (this.incarnation === incarnation) this.post(() => this.input({ kind: 'written', token }))
-    })
   }
 }

@@ -13,7 +13,7 @@ import type {
   ReadRepliesMessage,
   StoreId,
 } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta } from '@coppice/replica'
+import type { DiskWrite, ReplicaMeta, ReplicaView } from '@coppice/replica'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import type { ReplicaStore } from '../hosts/replica-store.js'
 import { check } from '../kernel/violation.js'
@@ -273,17 +273,10 @@ export class Oracle {
 
   // ---- cores
   /** Called when a replica's core was rebuilt from its disk. Checks that the core recovered the whole log. */
-  loaded(host: ReplicaHost): void {
+  loaded(host: ReplicaHost, view: ReplicaView): void {
     this.#seenCommit.set(host.id, 0)
     this.standbys.loaded(host)
-    const { view } = host
-    if (view !== undefined) {
-      check(
-        view.nextIndex === host.store.end,
-        'disk',
-        () => `${host.id} recovered ${view.nextIndex}; its disk has ${host.store.end}`,
-      )
-    }
+    check(view.nextIndex === host.store.end, 'disk', () => `${host.id} recovered ${view.nextIndex}; its disk has ${host.store.end}`)
   }
 
   /** Checks a replica's commit index, log time and lease after every step of its core. */

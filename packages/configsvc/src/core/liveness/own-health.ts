@@ -44,3 +44,8 @@ export class OwnHealth {
     return isSick && now - this.handedOverAt >= HANDOVER_PAUSE_MS
   }
 }
+
+/** @internal The input for a health check that was `lateMs` late. A prompt check is not worth a step of the core. */
+export function delayReport(sleptMs: Millis, lateMs: Millis): { kind: 'slept'; sleptMs: Millis; lateMs: Millis } | undefined {
+  return lateMs > PROMPT_MS ? { kind: 'slept', sleptMs, lateMs } : undefined
+}

@@ -2,9 +2,9 @@
 // store and the connections stay with the host, whose driver sees a stand-in that forwards inputs and returns effects.
 import type { MessagePort } from 'node:worker_threads'
 import type { Millis } from '@coppice/protocol'
-import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
+import { tokenFingerprint, type DrivenCore } from '@coppice/protocol/internal/helpers'
 import { monotonicMs, systemClock } from '@coppice/runtime'
-import { StartupError, type DrivenCore, type Logger } from '@coppice/runtime/server'
+import { StartupError, type Logger } from '@coppice/runtime/server'
 import type { ReplicaEffect, ReplicaInput } from '../../core/io.js'
 import type { ReplicaOptions } from '../../core/options.js'
 import type { ReplicaMeta } from '../../core/stored.js'

@@ -1,8 +1,9 @@
 // The program of a core's thread (see core-thread.ts). It loads and drives cores, and sends their effects to the hosts.
 import { parentPort } from 'node:worker_threads'
 import type { Millis } from '@coppice/protocol'
+import { NodeDriver } from '@coppice/protocol/internal/helpers'
 import { monotonicMs, nodeBytes, setImmediate, setTimeout, systemClock, wallMs } from '@coppice/runtime'
-import { NodeDriver } from '@coppice/runtime/server'
+import { systemLoop } from '@coppice/runtime/server'
 import { Counts } from '../../core/counts.js'
 import type { ReplicaEffect, ReplicaInput } from '../../core/io.js'
 import type { Rebuilt } from '../../core/stored.js'
@@ -118,6 +119,7 @@ class ThreadHost {
     this.#driver = new NodeDriver<ReplicaInput, ReplicaEffect>({
       core,
       clock: systemClock,
+      loop: systemLoop,
       wire: {
         setAddress: (id, address, dial) => emit({ kind: 'address', id, address, ...(dial && { dial }) }),
         send: (to, message) => emit({ kind: 'send', to, message }),

@@ -24,7 +24,7 @@ export interface GroupInThread {
   readonly port: MessagePort
   readonly machine: NonNullable<MakeMachine['thread']>
   readonly cells: Int32Array
-  /** See `NodeDriverOptions.pulsed`. */
+  /** See `DriverPorts.pulsed`. */
   readonly pulsed: boolean
 }
 

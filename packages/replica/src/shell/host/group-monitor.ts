@@ -42,7 +42,7 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica,
   const running = {
     endNow: () => (replica.hasEnded() ? undefined : core()?.end),
     headerFields: () => ({ clientTrust: transport.clientTrust?.current, timeline: runner()?.timeline?.spans }),
-    requestSnapshot: (index: number) => runner()?.input({ kind: 'snapshotWanted', index }),
+    requestSnapshot: (index: number) => runner()?.driver.input({ kind: 'snapshotWanted', index }),
     warn: replica.warn,
   }
   const shared = {
@@ -106,7 +106,7 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica,
 
 function statsOf({ access, runner }: ObservedReplica): OwnStats {
   const { core, driver } = runner() ?? {}
-  const loopDelays = driver?.loopDelays.counted ?? new Durations().counted
+  const loopDelays = driver?.node?.loopDelays.counted ?? new Durations().counted
   const own = core?.stats
   const clientCertificates = access.certificates.inUse()
   return {

@@ -72,7 +72,7 @@ export class ReplicaHost implements LivingServer {
       cluster: this.#cluster,
       halt,
       event,
-      checkHealth: () => this.#runner.driver?.lookNow(),
+      checkHealth: () => this.#runner.driver.node?.lookNow(),
     })
     this.#runner = new CoreRunner(this.#options, {
       life,
@@ -91,15 +91,15 @@ export class ReplicaHost implements LivingServer {
       handlers: {
         onMessage: (from, message) => {
           this.#cluster.onMessageFrom(from.id)
-          this.#runner.input({ kind: 'message', from, message })
+          this.#runner.driver.input({ kind: 'message', from, message })
           if ((message.kind === 'grant' || message.kind === 'answer') && message.configuration !== null)
             this.#process.onConfiguration(message.configuration)
         },
-        onProgress: (peer) => this.#runner.input({ kind: 'progress', peer }),
+        onProgress: (peer) => this.#runner.driver.input({ kind: 'progress', peer }),
         onClient: (connection, message, version) =>
-          this.#runner.onClient({ kind: 'client', connection, version, message }),
-        onCaller: (connection, caller) => this.#runner.onCaller(connection, caller),
-        onClientGone: (connection) => this.#runner.onClient({ kind: 'clientGone', connection }),
+          this.#runner.driver.onClient({ kind: 'client', connection, version, message }),
+        onCaller: (connection, caller) => this.#runner.driver.onCaller(connection, caller),
+        onClientGone: (connection) => this.#runner.driver.onClient({ kind: 'clientGone', connection }),
         observe: this.#monitor.observe,
       },
       logger: this.#wireLogger(),
@@ -116,9 +116,9 @@ export class ReplicaHost implements LivingServer {
     const core = await this.#runner.load()
     this.#refuseEnded()
     this.#process.backupPace.groups.add(this.#commitTotals)
-    this.#runner.start(core)
+    this.#runner.driver.start(core)
     this.#event('started', { address: this.#process.reached, version: VERSION, dataDir: this.#options.dataDir })
-    this.#runner.admitClients()
+    this.#runner.driver.admitClients()
     setImmediate(this.#onStarted)
     return this.#address
   }
@@ -139,8 +139,8 @@ export class ReplicaHost implements LivingServer {
     return {
       idleTime: () => this.#runner.core?.idleTime,
       skipTime: (toMs) => {
-        this.#runner.input(this.#runner.health(0, 0))
-        this.#runner.input({ kind: 'skipTime', toMs })
+        this.#runner.driver.input(this.#runner.health(0, 0))
+        this.#runner.driver.input({ kind: 'skipTime', toMs })
       },
     }
   }
@@ -152,23 +152,23 @@ export class ReplicaHost implements LivingServer {
   leave(withinMs: number): boolean {
     this.#runner.finalSnapshot.startClock()
     // While its core is being loaded, the replica has no role that it would need to hand over.
-    if (this.#runner.isLoading) return false
-    this.#runner.input({ kind: 'leave', withinMs })
+    if (this.#runner.core === undefined) return false
+    this.#runner.driver.input({ kind: 'leave', withinMs })
     return true
   }
 
   suspend(): void {
-    this.#runner.driver?.suspend()
+    this.#runner.driver.node?.suspend()
   }
 
   resume(): void {
-    this.#runner.driver?.resume()
+    this.#runner.driver.node?.resume()
   }
 
   /** Resolves when a snapshot for a quick restart is written, if one is worthwhile and there is time for it. */
   async takeFinalSnapshot(): Promise<void> {
     if (this.dataDir === undefined || this.life.ended || this.#runner.core?.wantsFinalSnapshot !== true) return
-    await this.#runner.finalSnapshot.take(() => this.#runner.input({ kind: 'stop' }))
+    await this.#runner.finalSnapshot.take(() => this.#runner.driver.input({ kind: 'stop' }))
   }
 
   async drain(): Promise<void> {

@@ -1,83 +1,12 @@
 // Drives one core. The driver passes one input at a time to the core, executes the core's effects before the next step,
 // wakes the core when it is due, and stops at the first broken invariant. It asks the core what it needs next once per
-// event loop turn, however many inputs the turn had. The driver knows nothing about the protocol.
-import { Durations, latestOf } from '@coppice/protocol'
-import type { Clock, CommonEffect, ConnectionId, Core, EventName, Millis, NodeId } from '@coppice/protocol'
-import { beatEarly } from '../network/link/heartbeat.js'
-import { setIdle } from './time/housekeeping.js'
-import { joinPulse, leavePulse, PULSED_FROM_MS } from './time/pulse.js'
-import { afterSending } from './time/turn.js'
-
-/** @internal A core as the driver sees it. The fields that only some cores have are optional. */
-export interface DrivenCore<I, E> extends Core<I, E> {
-  /** True if the core has an unfinished batch, and needs a `flush` input at the end of this event loop turn. */
-  readonly wantsFlush?: boolean
-  /**
-   * True if the core has background work, and needs an `apply` input after the messages of this event loop turn have
-   * been sent.
-   */
-  readonly wantsApply?: boolean
-  /**
-   * True if the core is capturing its state piece by piece, as for a snapshot, and needs a `capture` input when there
-   * is time.
-   */
-  readonly wantsCapture?: boolean
-  /**
-   * True if the core is quiescent: it needs no input and no health check before `wakeAt`. A core that uses the shared
-   * timer is then skipped by that timer.
-   */
-  readonly resting?: boolean
-  /** The core has no work and relies on no lease. The driver then checks the process only when it wakes the core. */
-  readonly idle?: boolean
-}
-
-// The payload types of a core's effects, by kind.
-type MessageOf<E> = Extract<E, { readonly kind: 'send' }> extends { readonly message: infer M } ? M : never
-type AnswerOf<E> = Extract<E, { readonly kind: 'reply' }> extends { readonly message: infer C } ? C : never
-type WriteOf<E> = Extract<E, { readonly kind: 'write' }> extends { readonly writes: readonly (infer W)[] } ? W : never
-type Common<E> = CommonEffect<MessageOf<E>, AnswerOf<E>, WriteOf<E>>
-/**
- * The effects in `E` that are specific to one kind of core. The driver passes them to its `other` option instead of
- * executing them.
- * @internal
- */
-export type OtherEffect<E> = Exclude<E, { readonly kind: Common<E>['kind'] }>
-
-/** @internal The part of ServerWire the driver uses. */
-export interface DriverWire<E> {
-  setAddress(id: NodeId, address: string, dial: boolean): void
-  send(to: NodeId, message: MessageOf<E>): void
-  reply(connection: ConnectionId, message: AnswerOf<E>): void
-}
-
-/** @internal A protocol core, and the objects and callbacks that execute its effects. */
-export interface NodeDriverOptions<I, E> {
-  readonly core: DrivenCore<I, E>
-  readonly clock: Clock
-  readonly wire: DriverWire<E>
-  /**
-   * Makes `writes` durable, in the order of the calls (R2). The implementation then either calls `durable` or passes
-   * the `written` input to the core itself. `durable` does nothing if the core has been replaced in the meantime.
-   */
-  write(token: number, writes: readonly WriteOf<E>[], durable: () => void): void
-  /** Effects that are not common to all cores. */
-  other(effect: OtherEffect<E>): void
-  /** Called once if the core asked to stop or threw an exception. The core gets no input afterwards. */
-  onHalt(reason: string): void
-  onEvent(name: EventName, fields: Readonly<Record<string, unknown>>): void
-  /**
-   * Returns the input that reports the process's health to the core, or undefined. The driver calls this function every
-   * 100 ms. After a stall or a clock jump, the driver also calls it before delivering any other input. `sleptMs` is the
-   * event loop's delay if it amounts to a stall, and otherwise 0. `lateMs` is the delay, however short.
-   */
-  readonly health?: (sleptMs: Millis, lateMs: Millis) => I | undefined
-  /**
-   * True if the core shares one timer with many other cores in this process. A wake-up may then be up to 100 ms late,
-   * unless it was requested at short notice. Health is then reported only once a second, or after a stall or a clock
-   * jump.
-   */
-  readonly pulsed?: boolean | undefined
-}
+// event loop turn, however many inputs the turn had. The driver knows nothing about the protocol, and reaches the
+// outside only through ports, so that production and the simulator both run it.
+import type { Millis } from '../cluster/ids.js'
+import type { Clock } from '../contracts/ports.js'
+import { latestOf } from '../leases/lease-deadline.js'
+import { Durations } from '../monitoring/durations.js'
+import type { Common, DrivenCore, EventLoop, NodeDriverOptions, OtherEffect } from './ports.js'
 
 const HEALTH_EVERY_MS = 100
 /** An idle core is woken after this long without an input, so that a stall of the process is still noticed. */
@@ -88,6 +17,8 @@ const IDLE_CHECK_MS = 1_000
  * A health check that is more than this many ms late is assumed to have been delayed by a stall, not by ordinary work.
  */
 const STALL_MS = 100
+/** A wake-up that is due in fewer than this many ms gets its own timer instead of waiting for the shared timer. */
+const PULSED_FROM_MS = 50
 /** The number of ticks of the shared timer between two health reports to a core that uses that timer. */
 const HEALTH_PULSES = 10
 /** Even under load, a core that is capturing its state may capture one piece at least this often, in ms. */
@@ -97,6 +28,9 @@ const TICK = { kind: 'tick' } as const
 const FLUSH = { kind: 'flush' } as const
 const APPLY = { kind: 'apply' } as const
 const CAPTURE = { kind: 'capture' } as const
+
+/** Ends the step of a core that has asked to stop. */
+class HaltRequest extends Error {}
 
 /**
  * Drives one core in this process. It passes inputs one at a time, executes effects in order, and stops after a broken
@@ -108,6 +42,7 @@ export class NodeDriver<I, E> {
   readonly loopDelays = new Durations()
   readonly #options: NodeDriverOptions<I, E>
   readonly #clock: Clock
+  readonly #loop: EventLoop
   #core: DrivenCore<I, E> | undefined
   /** Inputs that arrived while effects were executed, or while the core was suspended. */
   #queue: I[] = []
@@ -137,10 +72,11 @@ export class NodeDriver<I, E> {
   constructor(options: NodeDriverOptions<I, E>) {
     this.#options = options
     this.#clock = options.clock
+    this.#loop = options.loop
     this.#core = options.core
     this.#healthAt = this.#clock.now() + HEALTH_EVERY_MS
-    setIdle(this, false)
-    if (options.pulsed === true) joinPulse(this)
+    this.#loop.setIdle(this, false)
+    if (options.pulsed === true) this.#loop.joinPulse(this)
     else if (options.health !== undefined) this.#armHealth()
     this.#settle()
   }
@@ -191,8 +127,8 @@ export class NodeDriver<I, E> {
     this.#queue = []
     this.#cancelWake?.()
     this.#cancelHealth?.()
-    leavePulse(this)
-    setIdle(this, undefined)
+    this.#loop.leavePulse(this)
+    this.#loop.setIdle(this, undefined)
   }
 
   /**
@@ -235,7 +171,7 @@ export class NodeDriver<I, E> {
       this.#step(input)
       while (this.#queue.length > 0) this.#stepQueued()
     } catch (error) {
-      this.#halt(error instanceof Error ? (error.stack ?? error.message) : String(error))
+      this.#halt(error)
     } finally {
       this.#stepping = false
     }
@@ -252,8 +188,12 @@ export class NodeDriver<I, E> {
   #step(input: I): void {
     const core = this.#core
     if (core === undefined || this.#stopped) return
+    const { observer } = this.#options
+    observer?.beforeStep(input)
     const effects = core.step(this.#clock.now(), input)
+    observer?.beforeEffects(effects)
     for (let i = 0; i < effects.length && !this.#stopped; i++) this.#execute(effects[i]!)
+    if (!this.#stopped) observer?.afterEffects(input)
   }
 
   #execute(effect: E): void {
@@ -275,16 +215,17 @@ export class NodeDriver<I, E> {
       case 'event':
         return this.#options.onEvent(common.name, common.fields)
       case 'halt':
-        return this.#halt(common.reason)
+        throw new HaltRequest(common.reason)
       default:
         return this.#options.other(effect as OtherEffect<E>)
     }
   }
 
-  #halt(reason: string): void {
+  #halt(error: unknown): void {
     if (this.#stopped) return
     this.stop()
-    this.#options.onHalt(reason)
+    if (error instanceof HaltRequest) this.#options.onHalt(error.message)
+    else this.#options.onHalt(error instanceof Error ? (error.stack ?? error.message) : String(error), error)
   }
 
   /** Schedules what the core needs next. `mayWantTurn` is false if it is known to want no flush and no capture. */
@@ -302,7 +243,7 @@ export class NodeDriver<I, E> {
       this.#awaitTurnEnd()
     if (!this.#applySet && core.wantsApply === true) {
       this.#applySet = true
-      afterSending(this.#onSent)
+      this.#loop.afterSending(this.#onSent)
     }
   }
 
@@ -364,14 +305,14 @@ export class NodeDriver<I, E> {
 
   #restOrNot(): void {
     this.#resting = !this.#resting
-    setIdle(this, this.#resting)
-    if (this.#resting) leavePulse(this)
-    else joinPulse(this)
+    this.#loop.setIdle(this, this.#resting)
+    if (this.#resting) this.#loop.leavePulse(this)
+    else this.#loop.joinPulse(this)
   }
 
   #toggleIdle(): void {
     this.#idle = !this.#idle
-    setIdle(this, this.#idle)
+    this.#loop.setIdle(this, this.#idle)
     this.#cancelHealth?.()
     if (this.#idle || this.#options.health === undefined) return
     this.#healthAt = this.#clock.now() + HEALTH_EVERY_MS
@@ -386,7 +327,7 @@ export class NodeDriver<I, E> {
     const now = this.#clock.now()
     this.#healthAt = Math.max(now, Math.min(wakeAt, now + IDLE_HEALTH_MS))
     if (this.#healthAt !== this.#wakeSetFor) this.#armWake(this.#healthAt)
-    beatEarly()
+    this.#loop.onIdleTurn()
   }
 
   #armHealth(): void {

@@ -2,7 +2,8 @@
 // batches closed at the end of a turn, captures, health, and the stop at the first broken
 // invariant. Time is the test's.
 import { InvariantError, type Clock, type CommonEffect, type CommonInput } from '@coppice/protocol'
-import { NodeDriver, type DrivenCore } from '@coppice/runtime/server'
+import { NodeDriver, type DrivenCore } from '@coppice/protocol/internal/helpers'
+import { systemLoop } from '@coppice/runtime/server'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 
@@ -69,6 +70,7 @@ function setUp(options: { health?: boolean; pulsed?: boolean } = {}) {
   const driver: NodeDriver<Input, Effect> = new NodeDriver<Input, Effect>({
     core,
     clock,
+    loop: systemLoop,
     wire: {
       setAddress: (id, address) => note(`address ${id} ${address}`),
       send: (to, message) => note(`send ${to} ${message.text}`),
