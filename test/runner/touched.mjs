@@ -25,7 +25,7 @@ export const SUBJECTS = {
   'packages/protocol/': [...SIMULATED, 'releases'],
   'packages/replica/': [...SIMULATED, 'backups', 'full-disks', 'damage', 'releases', 'replication', 'serial', 'store'],
   'packages/runtime/': ['full-disks', 'hosts', 'packaging', 'platforms', 'replication'],
-  'packages/server/': ['backups', 'hosts', 'procedures', 'releases', 'replication'],
+  'packages/server/': ['backups', 'majority', 'mutants', 'hosts', 'procedures', 'releases', 'replication'],
   'packages/server/src/security/': ['migration'],
   'packages/sim/': SIMULATED,
   'packages/simulate/': ['machines'],

@@ -42,6 +42,7 @@ export const CENTRAL_MUTANTS = [
   'a restart forgets the commit index',
   'a tail is dropped without a copy',
   'one upgraded backup is enough for a switch',
+  'a host asks for a vote without recording that',
 ]
 
 /** These mutants show that one particular check of the majority model can fail. */

@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util'
 import { context } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
-const PACKAGES = ['protocol', 'mergeable', 'runtime', 'configsvc', 'replica', 'clerk', 'vkv', 'sim']
+const PACKAGES = ['protocol', 'mergeable', 'runtime', 'configsvc', 'replica', 'clerk', 'vkv', 'server', 'sim']
 const WORKERS = 2
 /**
  * The number of random seeds to try when a scenario no longer catches its mutant, so that the report shows whether
@@ -105,8 +105,8 @@ async function createBundler(dir) {
   let bundles = 0
   let previous = Promise.resolve()
   const setup = ({ onLoad }) =>
-    onLoad({ filter: /@coppice|majority/ }, ({ path }) =>
-      edited.has(path) ? { contents: edited.get(path), loader: 'default' } : undefined,
+    onLoad({ filter: /@coppice/ }, ({ path }) =>
+      edited.has(path) ? { contents: edited.get(path) } : undefined,
     )
   const esbuild = await context({
     entryPoints: [join(dir, 'play.mjs')],
@@ -146,8 +146,7 @@ async function copyPackages(dir) {
     if (name.startsWith('.') || name === '@coppice') continue
     await symlink(join(ROOT, 'node_modules', name), join(dir, 'node_modules', name))
   }
-  // Edits name their files relative to packages/, so the tests lie beside the copied packages.
-  await cp(new URL('.', import.meta.url), join(scope, '../test/simulation'), { recursive: true })
+  await cp(new URL('.', import.meta.url), join(dir, 'simulation'), { recursive: true })
   await writeFile(join(dir, 'play.mjs'), PLAY)
 }
 
@@ -158,10 +157,10 @@ async function copyPackages(dir) {
 const PLAY = `
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { runSeed } from '@coppice/sim'
-import { NAMED_SEQUENCES } from 'test/simulation/majority/named.ts'
-import { runSequence } from 'test/simulation/majority/run-sequence.ts'
-import { MUTANTS } from 'test/simulation/mutants/index.ts'
-import { MUTANT_SCENARIOS } from 'test/simulation/scenarios/index.ts'
+import { NAMED_SEQUENCES } from './simulation/majority/named.ts'
+import { runSequence } from './simulation/majority/run-sequence.ts'
+import { MUTANTS } from './simulation/mutants/index.ts'
+import { MUTANT_SCENARIOS } from './simulation/scenarios/index.ts'
 const { list, scenario: name, first = 1, seeds } = JSON.parse(process.argv[2])
 if (list) {
   console.log(JSON.stringify(MUTANTS))

@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { withCandidate } from '../../../packages/server/src/host/learned-servers.js'
+import { withCandidate } from '../../../packages/server/src/core/learned.js'
+import { readLearned } from '../../../packages/server/src/host/learned-servers.js'
 import { HostReconciler } from '../../../packages/server/src/host/reconciler.js'
 
 test('a host that has taken the address of a lost replica does not propose that replica as a member', async () => {
@@ -15,7 +16,7 @@ test('a host that has taken the address of a lost replica does not propose that 
     status: async (address: string) => servers.findLast((server) => server.address === address),
     reconfigure: vi.fn(async (_to: string[]) => ({ ok: true })),
   }
-  const machine = { configServer: configServers[2], configServers, settled: false }
+  const machine = { configServer: configServers[2], replica: servers[3], configServers, settled: false }
   const dir = mkdtempSync(join(tmpdir(), 'coppice-reconciler-'))
   onTestFinished(() => rmSync(dir, { recursive: true }))
   const reconciler = new HostReconciler(dir, machine as never, { runsConfigServer: true } as never, admin as never)
@@ -39,7 +40,7 @@ test('a host that stops after its request for a vote starts its config server ag
   const machine = { configServer: c3, replica: servers[2], configServers: [c1, c2], settled: false } as never
   const dir = mkdtempSync(join(tmpdir(), 'coppice-reconciler-'))
   onTestFinished(() => rmSync(dir, { recursive: true }))
-  const listAtStart = () => withCandidate(dir, machine).configServers
+  const listAtStart = () => withCandidate(machine, readLearned(dir)).configServers
   const listsAtRequests: unknown[] = []
   const admin = {
     getGroup: async () => ({ state }),

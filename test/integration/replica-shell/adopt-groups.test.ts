@@ -4,8 +4,8 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Liveness } from '@coppice/protocol'
 import { plainConnect } from '@coppice/runtime'
-import { createLogger } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
+import { Adoption } from '../../../packages/replica/src/core/adoption.js'
 import { GroupAdoption } from '../../../packages/replica/src/shell/groups/adopt-groups.js'
 import { until } from '../../kit/index.mjs'
 import { onCleanup } from './support.js'
@@ -25,22 +25,22 @@ test.each([
   })
   await once(r1.listen(0, '127.0.0.1'), 'listening')
   onCleanup(() => void r1.close().closeAllConnections())
-  const peers = [{ id: 'r1', address: `127.0.0.1:${(r1.address() as AddressInfo).port}` }] as never
+  const peers = [{ id: 'r1', address: `127.0.0.1:${(r1.address() as AddressInfo).port}` }]
   const later: Liveness['groups'] = { main: group(['r1', 'r2'], ['r1', 'r2']), orders: group(['r1'], []) }
   const hosted = new Map<string, unknown>([['main', {}]])
 
-  const adoption = new GroupAdoption('main', {
-    peers: async () => (++looks > 1 || main.up.includes('r1') ? peers : []),
-    liveness: async () => ({
+  const adoption = new GroupAdoption(new Adoption('r2', 'main'), {
+    getReplicas: async () => [{ id: 'r2' }, ...(++looks > 1 || main.up.includes('r1') ? peers : [])] as never,
+    getLiveness: async () => ({
       leader: 'c1',
       configServers: { up: ['c1'], down: [] },
       groups: looks === 1 ? { main } : later,
     }),
     isStandby: () => false,
-    hosted: () => [...hosted.keys()],
+    getHosted: () => [...hosted.keys()],
     host: async (name, spec) => void hosted.set(name, spec),
     connect: plainConnect,
-    logger: createLogger({ id: 'r2', role: 'replica', write: () => undefined }),
+    log: () => undefined,
   })
   onCleanup(() => adoption.stop())
 

@@ -6,6 +6,7 @@ import type { AdminResult, ClusterSize, ConfigState, NodeId } from '@coppice/pro
 import {
   type SimPorts,
   ClientHost,
+  type ConfigHost,
   type Surroundings,
   type HostObserver,
   Switchboard,
@@ -25,6 +26,8 @@ import { dialInTurn, GroupRouter } from './wiring.js'
 
 const POLL_MS = 20
 const CHANGE_MS = 30_000
+/** Long enough for a config leader to give up without a quorum. */
+const DOWN_MS = 5_000
 
 export class Fleet {
   readonly kernel = new Kernel()
@@ -37,6 +40,8 @@ export class Fleet {
   readonly hosts: SupervisedHost[] = []
   /** Receives the events of all servers. */
   onEvent: Surroundings['onEvent'] = () => undefined
+  /** While true, the hosts reconcile only when the fleet tells them to, so that it decides who gets a vote. */
+  ordersLooks = true
   readonly #trace: Trace
   #changes = 0
 
@@ -87,9 +92,13 @@ export class Fleet {
     return this.hosts[Number(server.slice(1)) - 1]!
   }
 
+  get leader(): ConfigHost | undefined {
+    return this.hosts.find(({ config }) => config.view?.isLeader)?.config
+  }
+
   /** The group's configuration at the config leader, if there is one. */
   chosen(group: string): ConfigState | undefined {
-    return this.hosts.find(({ config }) => config.view?.isLeader)?.config.view!.chosen(group)
+    return this.leader?.view!.chosen(group)
   }
 
   note(who: string, text: string): void {
@@ -147,28 +156,64 @@ export class Fleet {
     const ids = this.voters.map((host) => host.replica(DEFAULT_GROUP).id)
     const order = [`r${primary}`, ...this.random.shuffle(ids.filter((id) => id !== `r${primary}`))]
     await this.#change((admin, id) => admin.reconfigure(order, id))
-    for (const host of this.hosts) for (const group of this.groups.slice(1)) host.addGroup(group)
-    await this.#reach('all groups', () => this.groups.every((group) => this.chosen(group)?.members.length === members))
+    if (this.groups.length > 1) await this.#createGroups()
+  }
+
+  /** The spares are down while the additional groups are created, and must adopt them. */
+  async #createGroups(): Promise<void> {
+    const { groups, hosts, voters } = this
+    const spares = hosts.filter(({ isVoter }) => !isVoter)
+    for (const spare of spares) spare.kill()
+    for (const host of voters) for (const group of groups.slice(1)) host.addGroup(group)
+    await this.#reach('all groups', () => groups.every((group) => this.chosen(group)?.members.length === voters.length))
+    for (const spare of spares) spare.start()
+    await this.#reach('the adoption', () => groups.every((group) => this.chosen(group)?.servers.length === hosts.length))
   }
 
   /** `coppice size`, while all hosts run. The hosts with the lowest numbers keep or get the votes. */
   async resize(size: ClusterSize): Promise<void> {
+    this.ordersLooks = true
     await this.#change((admin, id) => admin.setSize(size, id))
     for (const host of this.voters.slice(size).toReversed()) {
       await this.#change((admin, id) => admin.withdrawVote(host.config.id, id))
-      host.setVoter(false)
+      await this.#reconcile(host)
     }
-    for (const host of this.hosts.filter(({ isVoter }) => !isVoter)) {
-      await this.#reach('a config leader', () => host.reconcile())
-      if (!needsConfigServer(host.config.id, this.chosen(DEFAULT_GROUP)!)) continue
-      host.setVoter(true)
-      const { id, address } = host.config
-      await this.#change((admin, adminId) => admin.changeConfigServers({ add: { id, address }, remove: null }, adminId))
-    }
+    for (const host of this.hosts.filter(({ isVoter }) => !isVoter)) await this.#reconcile(host)
     check(this.voters.length === size, 'resize', () => `${this.voters.length} hosts vote at the size ${size}`)
     const running = this.groups.filter((group) => this.chosen(group) !== undefined)
     await this.#reach(`${size} members`, () => running.every((group) => this.chosen(group)?.wanted === size))
-    for (const host of this.hosts) host.reconcile()
+    for (const host of this.hosts) await this.#reconcile(host)
+    this.ordersLooks = false
+  }
+
+  /** Lets a host look at the cluster, after which its config server must run and vote exactly if it is needed. */
+  async #reconcile(host: SupervisedHost): Promise<void> {
+    const { id } = host.config
+    await this.#reach('a config leader', () => this.chosen(DEFAULT_GROUP) !== undefined)
+    const isNeeded = needsConfigServer(id, this.chosen(DEFAULT_GROUP)!)
+    const getsVote = isNeeded && !host.isVoter
+    await this.complete(host.reconcile())
+    host.isVoter = isNeeded
+    if (getsVote && this.layout.crashAtVote === host.number) {
+      host.kill()
+      await this.sleep(DOWN_MS)
+      host.start()
+    }
+    await this.#reach(`the vote of ${id} to be ${isNeeded ? 'cast' : 'gone'}`, () => {
+      const hasVote = this.chosen(DEFAULT_GROUP)?.configServers.some((voter) => voter.id === id)
+      return hasVote === isNeeded && host.config.alive === isNeeded
+    })
+  }
+
+  /** Makes a request with an admin client of its own. */
+  async ask(request: (admin: AdminClient) => Promise<AdminResult>): Promise<AdminResult> {
+    const client = this.newClient(DEFAULT_GROUP)
+    const configServers = this.voters.map(({ config }) => config.address)
+    try {
+      return await request(new AdminClient({ configServers, group: DEFAULT_GROUP, timeoutMs: CHANGE_MS }, client.ports))
+    } finally {
+      client.crash()
+    }
   }
 
   #closedAt(address: string, caller?: SupervisedHost): boolean {
@@ -180,11 +225,7 @@ export class Fleet {
   }
 
   async #change(ask: (admin: AdminClient, adminId: string) => Promise<AdminResult>): Promise<void> {
-    const client = this.newClient(DEFAULT_GROUP)
-    const configServers = this.voters.map(({ config }) => config.address)
-    const admin = new AdminClient({ configServers, group: DEFAULT_GROUP, timeoutMs: CHANGE_MS }, client.ports)
-    const { ok, message } = await this.complete(ask(admin, `change-${++this.#changes}`))
-    client.crash()
+    const { ok, message } = await this.complete(this.ask((admin) => ask(admin, `change-${++this.#changes}`)))
     check(ok, 'resize', () => message)
   }
 }

@@ -29,6 +29,7 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'host-takes-the-address-of-a-dead-one': 'crash3 stop2 reuse2 start3',
   'member-returns-after-a-spare-has-stood-in': 'hosts=4 groups=2 crash3 start3',
   'host-fails-again-after-its-return': 'hosts=4 stall3 crash3 start3',
+  'second-voter-crashes-before-it-learns-of-its-vote': 'crashAtVote=2 crash1',
   'three-grow-to-five-and-lose-two': 'hosts=5 groups=2 size5 loseAny',
   'five-shrink-to-one-and-grow-again': 'hosts=5 members=5 primary=5 size3 size1 size5 crash1+ crash2',
 }

@@ -43,6 +43,8 @@ const DEFAULT_LAYOUT = {
   primary: 1,
   /** If not 0, replicas take a snapshot after this many bytes and keep no log, so that they catch up by snapshot. */
   snapshotBytes: 0,
+  /** If not 0, this host crashes whenever it has just been granted a vote, before its next look at the cluster. */
+  crashAtVote: 0,
 }
 export type Layout = Readonly<typeof DEFAULT_LAYOUT & { members: ClusterSize }>
 

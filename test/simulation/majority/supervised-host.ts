@@ -1,9 +1,12 @@
-// One host as `coppice run` supervises it: a config server and a replica process with one disk and one address. This
-// mirrors packages/server/src/host, and takes its durations from there and from the replica's shell.
+// One host as `coppice run` supervises it: a config server and a replica process with one disk and one address. It
+// runs production's reconciler and adoption. The starts and stops of its processes mirror packages/server/src/host.
 import { DEFAULT_ELECTION, DEFAULT_GROUP, MIN_LOG_BYTES_KEPT, NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { SNAPSHOT_EVERY_BYTES, type NodeId, type ServerAddress } from '@coppice/protocol'
-import { REPLICA_PORT_OFFSET, withConfirmed } from '@coppice/protocol/internal/helpers'
+import { REPLICA_PORT_OFFSET, runScript, withConfirmed } from '@coppice/protocol/internal/helpers'
 import { DIAL_AGAIN_MS, DIAL_CHECK_MS, DIAL_TIMEOUT_MS } from '@coppice/protocol'
+import { Adoption } from '@coppice/replica'
+import { confirmedOf, hasConfigServerIn, Reconciler, withCandidate } from '@coppice/server/internal/core'
+import type { Learned, Machine } from '@coppice/server/internal/core'
 import {
   ConfigHost,
   type Host,
@@ -14,10 +17,10 @@ import {
 } from '@coppice/sim/internal/kit'
 import { FENCING_EVENTS, REPORTING_EVENTS } from './evidence.js'
 import type { Fleet } from './fleet.js'
+import { adoptionExecutor, reconcilerExecutor } from './supervision.js'
 
 const LEAVE_MS = 5_000
 const RESTART_MS = 1_000
-const RECONCILE_MS = 10_000
 const IDLE_AFTER_MS = 3_000
 const REST_AFTER_MS = 10_000
 const DISK_MS = 0.8
@@ -32,10 +35,8 @@ const PROCESS = { pid: 1, startedAt: 0, version: 'sim' }
 export interface Directory {
   readonly config: ConfigHost
   readonly replicas: ReplicaHost[]
-  /** The list in `machine.json`. */
-  configServers: readonly ServerAddress[]
-  /** The list in `learned.json`. */
-  learned: readonly ServerAddress[]
+  machine: Machine
+  learned: Learned | undefined
   isFenced: boolean
   /** Whether a replica has reported writes that its group lacks. */
   hasReported: boolean
@@ -43,6 +44,7 @@ export interface Directory {
 
 export class SupervisedHost {
   readonly number: number
+  /** Whether the host's config server has a vote, whatever the host itself knows. */
   isVoter: boolean
   state: 'running' | 'stopping' | 'down' = 'down'
   /** True if the host has stopped by itself, or has refused to start. */
@@ -58,6 +60,8 @@ export class SupervisedHost {
   directory: Directory
   readonly #fleet: Fleet
   readonly #observer: HostObserver
+  /** One look of the running host's reconciler, which resolves with the pause until the next. */
+  reconcile: () => Promise<number | undefined> = async () => undefined
   #copies = 0
   /** Incremented at each change of `state`, which cancels the timers. */
   #phase = 0
@@ -74,8 +78,14 @@ export class SupervisedHost {
     this.directory = {
       config: new ConfigHost(options, `${self.id}-store`, fleet.newClock(), DISK_MS, observer, fleet.around),
       replicas: [this.#newReplica({ idleAfterMs: IDLE_AFTER_MS }, fleet.around)],
-      configServers: fleet.hosts[0]?.directory.configServers ?? [self],
-      learned: [],
+      machine: {
+        format: 1,
+        configServer: self,
+        replica: { id: `r${number}`, address: this.#addresses.replica },
+        configServers: fleet.hosts[0]?.directory.machine.configServers ?? [self],
+        settled: false,
+      },
+      learned: undefined,
       isFenced: false,
       hasReported: false,
     }
@@ -86,7 +96,7 @@ export class SupervisedHost {
   }
 
   get servers(): Host[] {
-    return [...(this.isVoter ? [this.config] : []), ...this.directory.replicas]
+    return [...(this.isVoter || this.config.alive ? [this.config] : []), ...this.directory.replicas]
   }
 
   get #addresses(): { config: string; replica: string } {
@@ -108,15 +118,12 @@ export class SupervisedHost {
     this.ip = ip
   }
 
-  /** Starts or stops the config server of a running host, as its reconciler does when the size changes. */
-  setVoter(isVoter: boolean): void {
-    this.isVoter = isVoter
-    if (isVoter) this.#startConfigServer()
-    else this.config.crash()
+  get groups(): string[] {
+    return this.directory.replicas.map(({ store }) => store.meta.group)
   }
 
   replica(group: string): ReplicaHost {
-    return this.directory.replicas[this.#fleet.groups.indexOf(group)]!
+    return this.directory.replicas.find(({ store }) => store.meta.group === group)!
   }
 
   addGroup(group: string): void {
@@ -127,7 +134,7 @@ export class SupervisedHost {
     const shared = { hosts: [], guardOf: none, onStart: none, onEnd: none, setAddress }
     const options = { restAfterMs: REST_AFTER_MS }
     this.directory.replicas.push(this.#newReplica(options, { ...around, board: shared, additional: { group, first } }))
-    this.#startReplicas(this.directory.configServers)
+    this.#startReplicas(this.directory.machine.configServers)
   }
 
   /** `coppice run --listen` with the host's current address, and never with `--peers`. */
@@ -138,32 +145,53 @@ export class SupervisedHost {
     if (directory.isFenced) return
     this.#enter('running')
     const self = { id: config.id, address: this.#addresses.config }
-    const listed = directory.configServers.map((each) => (each.id === self.id ? self : each))
-    directory.configServers = listed
+    const moved = {
+      ...directory.machine,
+      configServer: self,
+      replica: { ...directory.machine.replica, address: this.#addresses.replica },
+      configServers: directory.machine.configServers.map((each) => (each.id === self.id ? self : each)),
+    }
+    const machine = (directory.machine = withCandidate(moved, directory.learned))
     this.setFreeBytes(this.#freeBytes)
-    if (this.isVoter) this.#startConfigServer()
+    if (hasConfigServerIn(machine, machine.configServers)) this.startConfigServer()
     this.#confirmLearned(this.replica(DEFAULT_GROUP))
-    const reconcile = (): void => this.#after(this.reconcile() ? RECONCILE_MS : RESTART_MS, reconcile)
+    this.reconcile = this.#newReconciler()
     this.#after(this.#fleet.random.between(0, SPAWN_MS), () => {
-      this.#startReplicas(listed)
-      reconcile()
+      this.#startReplicas(machine.configServers)
+      this.#keepReconciling()
+      this.#keepAdopting(new Adoption(machine.replica.id, DEFAULT_GROUP))
       this.#checkDials(false)
     })
   }
 
-  /** Copies the config leader's list into `machine.json`. Returns false if the host cannot find a leader. */
-  reconcile(): boolean {
-    const { directory } = this
-    const answers = ({ id, address }: ServerAddress): boolean => this.#fleet.board.at(address)?.id === id
-    const chosen = this.#fleet.chosen(DEFAULT_GROUP)
-    const known = [...directory.configServers, ...(this.replica(DEFAULT_GROUP).store.meta.configServers ?? [])]
-    if (chosen === undefined || !known.some(answers)) return false
-    directory.configServers = chosen.configServers.map(({ id, address }) => {
-      const before = directory.configServers.find((each) => each.id === id)
-      return before === undefined || answers({ id, address }) ? { id, address } : before
+  #newReconciler(): SupervisedHost['reconcile'] {
+    const { config, directory } = this
+    const reconciler = new Reconciler(directory.machine, String)
+    const executor = reconcilerExecutor(this, this.#fleet)
+    const phase = this.#phase
+    return () => {
+      const configVersion = config.view?.chosen(DEFAULT_GROUP)?.version
+      const look = reconciler.look({ now: this.#fleet.kernel.now, runsConfigServer: config.alive, configVersion })
+      return runScript(look, executor, () => this.#phase !== phase)
+    }
+  }
+
+  #keepReconciling(): void {
+    if (this.#fleet.ordersLooks) return this.#after(RESTART_MS, () => this.#keepReconciling())
+    this.#afterWork(this.reconcile(), (pauseMs) => this.#after(pauseMs!, () => this.#keepReconciling()))
+  }
+
+  #keepAdopting(adoption: Adoption): void {
+    this.#after(adoption.pauseMs, () => {
+      const look = runScript(adoption.look(false), adoptionExecutor(this, this.#fleet), () => false)
+      this.#afterWork(look, () => this.#keepAdopting(adoption))
     })
-    directory.learned = common(directory.configServers, chosen.configServers)
-    return true
+  }
+
+  #afterWork<T>(work: Promise<T>, run: (result: T) => void): void {
+    const phase = this.#phase
+    this.#fleet.kernel.touchClients()
+    void work.then((result) => this.#phase === phase && run(result))
   }
 
   /** SIGTERM: the replicas leave their groups and exit, and then the config server hands over and exits. */
@@ -250,10 +278,11 @@ export class SupervisedHost {
     })
   }
 
-  #startConfigServer(): void {
-    const { config, directory } = this
-    const others = directory.configServers.filter(({ id }) => id !== config.id)
-    const part = others.length === 0 ? { peers: directory.configServers, wanted: 1 } : { peers: others, wanted: 3 }
+  startConfigServer(): void {
+    const { config } = this
+    const { configServers } = this.directory.machine
+    const others = configServers.filter(({ id }) => id !== config.id)
+    const part = others.length === 0 ? { peers: configServers, wanted: 1 } : { peers: others, wanted: 3 }
     config.configure({ address: this.#addresses.config, ...part })
     this.#confirmLearned(config)
     config.start()
@@ -261,7 +290,7 @@ export class SupervisedHost {
 
   #confirmLearned(server: Host): void {
     const { residences } = server
-    const learned = common(this.directory.configServers, this.directory.learned)
+    const learned = confirmedOf(this.directory.machine, this.directory.learned)
     server.residences = residences && { ...residences, confirmed: withConfirmed(residences.confirmed, learned) }
   }
 
@@ -324,8 +353,4 @@ export class SupervisedHost {
     if (condition()) run()
     else this.#after(CLOSE_MS, () => this.#when(condition, run))
   }
-}
-
-function common(list: readonly ServerAddress[], other: readonly ServerAddress[]): ServerAddress[] {
-  return list.filter(({ id, address }) => other.some((each) => each.id === id && each.address === address))
 }

@@ -213,12 +213,26 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: 'M4',
     edits: [
       {
-        file: '../test/simulation/majority/supervised-host.ts',
-        find: 'withConfirmed(residences.confirmed, learned)',
-        replace: 'residences.confirmed',
+        file: 'server/dist/core/learned.js',
+        find: 'learned?.configServers ?? []',
+        replace: '[]',
       },
     ],
     scenario: 'last-host-of-a-renumbering-returns',
+    seeds: 1,
+  },
+  {
+    name: 'a host asks for a vote without recording that',
+    rule: 'P9',
+    edits: [{ file: 'server/dist/core/reconciler.js', find: '...(isCandidate && { isCandidate })', replace: '' }],
+    scenario: 'second-voter-crashes-before-it-learns-of-its-vote',
+    seeds: 1,
+  },
+  {
+    name: 'a starting replica adopts no groups',
+    rule: '2',
+    edits: [{ file: 'replica/dist/core/adoption.js', find: 'isStandby || !this.#isDone', replace: 'isStandby' }],
+    scenario: 'spare-takes-over-in-two-groups',
     seeds: 1,
   },
 ]

@@ -198,9 +198,11 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
       s.cut(members.pop()!.id, s.c.names)
       await s.until(() => s.running(2))
       await s.sleep(4 * failMs)
-      s.members[1]!.freeDiskBytes = 1_000_000
+      // An idle replica checks its disk only about once a second, and the news begins with that check.
+      const measure = (freeDiskBytes: number): void => Object.assign(s.members[1]!, { freeDiskBytes }).reportHealth()
+      measure(1_000_000)
       await expectAll('full disks', (id) => shortages.get(id) !== undefined)
-      s.members[1]!.freeDiskBytes = FREE_BYTES
+      measure(FREE_BYTES)
       await expectAll('free space', (id) => shortages.get(id) === undefined)
       check(registers.epoch === 2, 'I10', () => 'a shortage of space has started an epoch')
     },

@@ -123,8 +123,9 @@ export const TIMEOUT_SCENARIOS: readonly Scenario[] = [
       steady(s)
       const writer = new SteadyWriter(s, 10)
       await s.sleep(2_500)
-      s.leader.pause(60, false)
-      await s.sleep(100)
+      // Health is checked every 100 ms, so a shorter pause may make no check late enough to count.
+      s.leader.pause(150, false)
+      await s.sleep(190)
       s.members[1]!.pause(700, false)
       await s.sleep(1_000)
       writer.checkEpochs()

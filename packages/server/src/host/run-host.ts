@@ -5,10 +5,11 @@ import { reachLocally } from '@coppice/runtime/internal/helpers'
 import { queueStandardStreams, tuneCollector } from '@coppice/runtime/server'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
+import { hasConfigServerIn, withCandidate } from '../core/learned.js'
 import { Ending } from '../process/ending.js'
 import { adminOf } from './admin.js'
 import { fencedHostOf, fenceOfHost, refuseFencedHost } from './directory.js'
-import { withCandidate } from './learned-servers.js'
+import { readLearned } from './learned-servers.js'
 import type { Machine } from './machine-file.js'
 import type { ServerSettings } from './server-arguments.js'
 import { MachineServers } from './servers.js'
@@ -34,7 +35,7 @@ export interface RunOptions {
  */
 export async function runHost(dataDir: string, stored: Machine, options: RunOptions): Promise<void> {
   queueStandardStreams()
-  const machine = withCandidate(dataDir, stored)
+  const machine = withCandidate(stored, readLearned(dataDir))
   let copyMessage: string | undefined
   const refuseFenced = async (): Promise<void> => {
     if (copyMessage !== undefined) throw new ExitError(EXIT.conditionNotMet, copyMessage)
@@ -63,7 +64,7 @@ export async function runHost(dataDir: string, stored: Machine, options: RunOpti
     if (copyMessage !== undefined || fenceOfHost(dataDir, machine) !== undefined) void ending.stop()
     else if (!ending.begun) note(`${id} died (${how}) and is started again`)
   }
-  const isVoter = machine.configServers.some(({ id }) => id === machine.configServer.id)
+  const isVoter = hasConfigServerIn(machine, machine.configServers)
   const started = Promise.all([
     ...(isVoter ? [servers.startConfigServer(machine)] : []),
     servers.startReplica(machine),
