@@ -1,5 +1,10 @@
-// The large values of the entry or query that is running (PROTOCOL 7 V3). A job that lacks a value pauses until the loader
-// has found it, and the replica handles its other inputs meanwhile.
+// Supplies large values to the job that is running, which is the application of one log entry or the answer to one query
+// (PROTOCOL 7 V3). A job that lacks a value pauses until the loader has found it, and the replica handles its other
+// inputs meanwhile. A job needs a value in one of two ways:
+//
+// - Its result depends on the value, as in a comparison. It calls `read`, `readOrWait`, `load` or `repeat`. An entry
+//   must have the same result on every member, so it waits for as long as the value is missing. A query fails instead.
+// - It only copies the value into its reply. `writeTo` then leaves a gap, which `completeReply` fills afterwards.
 import { assert, type Index, type Writer } from '@coppice/protocol'
 import { VALUES } from '../../tuning.js'
 import type { NamedGap, NamedValue, NeededValue } from './ports.js'
@@ -7,6 +12,7 @@ import { ReplyGaps } from './reply-gaps.js'
 import { DamagedValueError, ValueNotLoaded } from './value-errors.js'
 import { bufferFor, type ValueLoader } from './value-loader.js'
 
+/** Work that may pause. It must not be continued while `isWaiting` is true. */
 type Waiting<Result> = Generator<void, Result, void>
 
 /** The bytes of values, by address. */
@@ -22,7 +28,7 @@ export class JobValues {
   stuckOn: NamedValue | undefined
   /** Set by a restore that continues without lost values. It notes that the entry needs one, and returns a stand-in. */
   onLost: (() => Uint8Array) | undefined
-  /** Names the values of later entries, which are loaded when an entry must wait anyway. */
+  /** Returns the values that later entries will need. They are loaded ahead when an entry must wait anyway. */
   upcoming: () => readonly NamedValue[] = () => []
   /** How often entries have read a value. */
   uses = 0
@@ -30,11 +36,12 @@ export class JobValues {
   /** The gaps that `completeReply` is filling. */
   #replyGaps: readonly NamedGap[] = []
   #isQuery = false
+  /** The values that were loaded for earlier attempts of this job, which the cache may have dropped since. */
   #held: HeldValues | undefined
-  /** Whether only `retry` ends the wait. */
+  /** True if no load is in progress, so that only a call of `retry` ends the wait. */
   #awaitsRetry = false
   /** The values that the latest entries have read, oldest first. Members that lag behind may ask for them. */
-  #used: NamedValue[] = []
+  #recentlyRead: NamedValue[] = []
 
   constructor(loader: ValueLoader) {
     this.#loader = loader
@@ -65,13 +72,16 @@ export class JobValues {
     return bytes
   }
 
-  /** Like `read`, for code that can pause. A query pauses only if it has been repeated too often, as entries wait for it. */
+  /**
+   * Like `read`, for code that can pause. A paused query would hold up the entries behind it, so a query throws and is
+   * run again with the value. It pauses only when it already holds the most values that it may.
+   */
   *readOrWait(value: NamedValue): Waiting<Uint8Array> {
     try {
       return this.read(value)
     } catch (error) {
-      const isRepeated = this.#isQuery && (this.#held?.size ?? 0) < VALUES.maxCachedPerQuery
-      if (isRepeated || !(error instanceof ValueNotLoaded)) throw error
+      const mayRunAgain = this.#isQuery && (this.#held?.size ?? 0) < VALUES.maxCachedPerQuery
+      if (mayRunAgain || !(error instanceof ValueNotLoaded)) throw error
     }
     const [bytes] = yield* this.load([value])
     this.#loader.cache.set(value.address, bytes!)
@@ -107,20 +117,24 @@ export class JobValues {
     const { into, gaps, views } = bufferFor(needed)
     const missing: NamedGap[] = []
     for (const gap of yield* this.#fill(into, gaps)) {
+      // An entry may carry a copy of the value that it needs, as its operand.
       const { operand } = needed[gaps.indexOf(gap)]!
       if (operand === undefined || this.#isQuery) missing.push(gap)
       else into.set(operand, gap.at)
     }
-    yield* this.#insistOn(into, missing)
+    yield* this.#waitUntilFilled(into, missing)
     return views
   }
 
-  /** Fills the gaps of the reply in progress. Returns false if a value is lost, unless the state needs the reply. */
+  /**
+   * Fills the gaps of the reply in progress, and returns false if a value is lost. If the reply `isNeeded`, because the
+   * state keeps it, the job instead waits until it has every value.
+   */
   *completeReply(isNeeded = false): Waiting<boolean> {
     const { buffer } = this.reply.out!
     this.#replyGaps = this.reply.take()
     const missing = yield* this.#fill(buffer, this.#replyGaps)
-    if (isNeeded) yield* this.#insistOn(buffer, missing)
+    if (isNeeded) yield* this.#waitUntilFilled(buffer, missing)
     this.#replyGaps = []
     return isNeeded || missing.length === 0
   }
@@ -150,41 +164,41 @@ export class JobValues {
   #noteUse(value: NamedValue): void {
     if (this.#isQuery) return
     this.uses++
-    this.#used.push(value)
-    if (this.#used.length > 2 * VALUES.maxUsed) this.#used = this.#used.slice(VALUES.maxUsed)
+    this.#recentlyRead.push(value)
+    if (this.#recentlyRead.length > 2 * VALUES.maxUsed) this.#recentlyRead = this.#recentlyRead.slice(VALUES.maxUsed)
   }
 
   /** Returns the values of a version that the latest entries have read, whether or not the state still has them. */
   usedOf(version: Index): NamedValue[] {
-    return this.#used.filter((each) => each.version === version)
+    return this.#recentlyRead.filter((each) => each.version === version)
   }
 
-  /** Returns the gaps of which no intact copy was found. */
+  /** Fills gaps at once where that is possible, and pauses for the rest. Returns those with no intact copy. */
   *#fill(into: Uint8Array, gaps: readonly NamedGap[]): Waiting<readonly NamedGap[]> {
     const loader = this.#loader
-    const cold: NamedGap[] = []
+    const unloaded: NamedGap[] = []
     for (const gap of gaps) {
       this.#noteUse(gap)
-      if (!loader.copy(gap, into, gap.at)) cold.push(gap)
+      if (!loader.copy(gap, into, gap.at)) unloaded.push(gap)
       yield
     }
-    if (cold.length === 0 || !this.mayWait) return cold
+    if (unloaded.length === 0 || !this.mayWait) return unloaded
     if (!loader.isConnected) yield* this.#awaitRetry()
     let missing: readonly NamedGap[] = []
-    const then = (notFound: readonly NamedGap[]): void => {
+    const onLoaded = (notFound: readonly NamedGap[]): void => {
       missing = notFound
       this.isWaiting = false
     }
     this.isWaiting = true
     // Entries wait behind this job, so a query does not wait for other replicas.
-    const load = (): void => loader.load(into, cold, then, () => !this.#isQuery, this.#isQuery)
+    const load = (): void => loader.load(into, unloaded, onLoaded, () => !this.#isQuery, this.#isQuery)
     loader.preload(this.#isQuery ? [] : this.upcoming(), load, () => false)
     yield* this.#pause()
     return missing
   }
 
   /** An entry must have the same result on every member, so it waits for as long as a value is missing. */
-  *#insistOn(into: Uint8Array, gaps: readonly NamedGap[]): Waiting<void> {
+  *#waitUntilFilled(into: Uint8Array, gaps: readonly NamedGap[]): Waiting<void> {
     for (let missing = gaps; missing.length > 0; missing = yield* this.#fill(into, missing)) {
       if (this.#isQuery || !this.mayWait) throw new DamagedValueError(missing[0]!)
       this.stuckOn = missing[0]

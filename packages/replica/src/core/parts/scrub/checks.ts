@@ -1,7 +1,9 @@
 // Reads one piece of a replica's store, and starts the repair of any damage in it (PROTOCOL 7 V6). It waits for no peer.
+// A pass reads the log, the snapshot, the state's values and the history, in this order. Each check takes the cursor of its
+// piece, and returns that of the next.
 import { readU53, type Index } from '@coppice/protocol'
 import type { LocalBlocks } from '../../journal/block-reader.js'
-import { clearLoss } from '../../journal/mark.js'
+import { clearLoss, type Block } from '../../journal/mark.js'
 import type { Position } from '../../journal/record.js'
 import type { JournalDone } from '../../journal/requests.js'
 import type { ScrubCursor, ScrubRequest } from '../../journal/scrub-ports.js'
@@ -45,6 +47,7 @@ export class Checks {
   readonly #snapshots: Snapshots
   readonly #logEnd: Index
   readonly #valuesEnd: number
+  /** Whether this pass has asked for the repair of a block. That repair also tries all older blocks. */
   #hasRepairedHistory = false
 
   constructor(s: CheckNeeds, snapshots: Snapshots, isUrgent: boolean) {
@@ -73,9 +76,11 @@ export class Checks {
     if (from === 0 && (yield* this.#ask({ op: 'checkMetadata' })).error !== undefined) this.#s.counts.repairs.store++
     const { bytes, error } = yield* this.#ask({ op: 'checkLog', from })
     if (error !== undefined) this.#snapshots.demand('damagedLog')
-    if (bytes === undefined || readU53(bytes, 0) >= this.#logEnd) return { part: 'snapshot', chunk: 0 }
+    // The answer is the index at which the next piece begins.
+    const next = bytes === undefined ? Infinity : readU53(bytes, 0)
+    if (next >= this.#logEnd) return { part: 'snapshot', chunk: 0 }
     this.bytes += SCRUB.pieceBytes
-    return { part: 'log', from: readU53(bytes, 0) }
+    return { part: 'log', from: next }
   }
 
   *#checkSnapshot(chunk: number): Steps<ScrubCursor> {
@@ -83,13 +88,15 @@ export class Checks {
     if (error !== undefined) this.#snapshots.demand('damagedSnapshot')
     if (bytes === undefined) return { part: 'values' }
     this.bytes += bytes.length
-    // The snapshot's values are usually read later, as those of the state or of the history.
+    // The snapshot's values are usually checked later, as those of the state or of the history. They must be checked here
+    // only if some have left the state since the snapshot, and the history does not reach back that far.
     const { undoFloor, values } = this.#s.recovered.changes
-    if (values?.releasedBytes !== values?.atSnapshot.releasedBytes && undoFloor > this.#s.log.snapshotIndex)
-      yield* this.#checkValues(gapsOf(bytes))
+    const hasReleased = values?.releasedBytes !== values?.atSnapshot.releasedBytes
+    if (hasReleased && undoFloor > this.#s.log.snapshotIndex) yield* this.#checkValues(gapsOf(bytes))
     return { part: 'snapshot', chunk: chunk + 1 }
   }
 
+  /** Checks the values of the keys that follow `after`, which is a key as Latin-1 text. */
   *#checkState(after: string | undefined): Steps<ScrubCursor> {
     const { bytes, recovered, rules } = this.#s
     const journal = recovered.changes
@@ -102,6 +109,7 @@ export class Checks {
       yield* this.#checkValues(found)
       if (last !== undefined) return { part: 'values', after: bytes.latin1(last, 0, last.length) }
     }
+    // The newest blocks are still in memory, so only the stored values that they refer to can be damaged.
     const below = journal.writtenTo
     for (const { stored } of journal.blocks.filter(({ at }) => at >= below))
       yield* this.#checkValues([...(stored?.gaps ?? [])])
@@ -116,34 +124,37 @@ export class Checks {
     const first = journal.findBlock(
       ({ at, length }) => at >= journal.intactFrom && at + length > end - SCRUB.pieceBytes,
     )
-    const blocks = journal.blocks.slice(
-      first,
-      journal.findBlock(({ at }) => at >= end),
-    )
+    const afterLast = journal.findBlock(({ at }) => at >= end)
+    const blocks = journal.blocks.slice(first, afterLast)
     if (blocks.length === 0) return undefined
     const { parts, error } = yield* waitFor<LocalBlocks>((then) =>
       journalIo.reader.readLocal(journal.id!, blocks, then),
     )
     // A block that was dropped meanwhile may have failed the read.
     if (blocks[0]!.at < journal.start) return { part: 'history', below }
-    for (const [i, block] of blocks.entries()) {
-      const part = parts[i]
-      this.bytes += block.length
-      if (part === undefined || crcWithGaps(this.#s.bytes.crc32, part.bytes, block.length, part.gaps) !== block.crc) {
-        this.damaged++
-        // The repair of one block also tries all older ones.
-        if (block.isLost === true && this.#hasRepairedHistory) continue
-        clearLoss(block)
-        if (block.stored === undefined) block.lacksValues = false
-        this.#hasRepairedHistory = true
-        journalIo.suspect(block, error)
-        continue
-      }
-      clearLoss(block)
-      if (this.#uncured(part.damaged).length > 0) this.damaged++
-      if (part.damaged.length > 0) journalIo.onValuesDamaged?.(block, part.damaged)
-    }
+    for (const [i, block] of blocks.entries()) this.#checkBlock(block, parts[i], error)
     return { part: 'history', below: blocks[0]!.at }
+  }
+
+  /** `part` is what was read of the block, or undefined if the read failed with `error`. */
+  #checkBlock(block: Block, part: LocalBlocks['parts'][number] | undefined, error: LocalBlocks['error']): void {
+    this.bytes += block.length
+    if (part === undefined || crcWithGaps(this.#s.bytes.crc32, part.bytes, block.length, part.gaps) !== block.crc)
+      return this.#onBlockDamaged(block, error)
+    // The block itself is intact, but the large values that it refers to may not be.
+    clearLoss(block)
+    if (this.#newlyDamaged(part.damaged).length > 0) this.damaged++
+    if (part.damaged.length > 0) this.#s.recovered.journalIo.onValuesDamaged?.(block, part.damaged)
+  }
+
+  #onBlockDamaged(block: Block, error: LocalBlocks['error']): void {
+    this.damaged++
+    if (block.isLost === true && this.#hasRepairedHistory) return
+    // Forget that earlier repairs have failed, so that this one asks the peers again.
+    clearLoss(block)
+    if (block.stored === undefined) block.lacksValues = false
+    this.#hasRepairedHistory = true
+    this.#s.recovered.journalIo.suspect(block, error)
   }
 
   *#checkValues(all: readonly ValueRef[]): Steps {
@@ -152,13 +163,13 @@ export class Checks {
     // A slow pass would not find what it has read ahead in the page cache any more.
     const damaged = yield* damagedAmong(values, all, this.isUrgent ? 'all' : undefined)
     this.bytes += bytesIn(all)
-    this.damaged += this.#uncured(damaged).length
+    this.damaged += this.#newlyDamaged(damaged).length
     // No reader waits for these, and without their keys they are not urgent.
     for (const { address, length, crc } of damaged) values.suspect({ address, length, crc })
   }
 
-  /** The history still names a lost value whose key has been put or deleted, but that is no news. */
-  #uncured(damaged: readonly ValueRef[]): ValueRef[] {
+  /** Leaves out the lost values whose keys were since overwritten or deleted, because they were already reported. */
+  #newlyDamaged(damaged: readonly ValueRef[]): ValueRef[] {
     return damaged.filter(({ address }) => !this.#s.recovered.changes.values!.cured.has(address))
   }
 
