@@ -105,9 +105,7 @@ async function createBundler(dir) {
   let bundles = 0
   let previous = Promise.resolve()
   const setup = ({ onLoad }) =>
-    onLoad({ filter: /@coppice/ }, ({ path }) =>
-      edited.has(path) ? { contents: edited.get(path) } : undefined,
-    )
+    onLoad({ filter: /@coppice/ }, ({ path }) => (edited.has(path) ? { contents: edited.get(path) } : undefined))
   const esbuild = await context({
     entryPoints: [join(dir, 'play.mjs')],
     write: false,

@@ -167,7 +167,9 @@ export class Fleet {
     for (const host of voters) for (const group of groups.slice(1)) host.addGroup(group)
     await this.#reach('all groups', () => groups.every((group) => this.chosen(group)?.members.length === voters.length))
     for (const spare of spares) spare.start()
-    await this.#reach('the adoption', () => groups.every((group) => this.chosen(group)?.servers.length === hosts.length))
+    await this.#reach('the adoption', () =>
+      groups.every((group) => this.chosen(group)?.servers.length === hosts.length),
+    )
   }
 
   /** `coppice size`, while all hosts run. The hosts with the lowest numbers keep or get the votes. */

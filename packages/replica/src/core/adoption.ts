@@ -64,7 +64,9 @@ export class Adoption {
     const hosted = yield* perform('getHosted')
     // Groups that run on dedicated servers are not adopted.
     const missing = Object.entries(liveness.groups)
-      .filter(([group, view]) => !hosted.includes(group) && peers.some(({ id }) => registeredReplicas(view).includes(id)))
+      .filter(
+        ([group, view]) => !hosted.includes(group) && peers.some(({ id }) => registeredReplicas(view).includes(id)),
+      )
       .map(([group]) => group)
     if (this.#isDone && missing.length === 0) return true
     const answers = yield* perform('askPeers', peers)
@@ -84,7 +86,8 @@ export class Adoption {
     return isDone
   }
 
-  *#adopt({ group, problem: _, ...spec }: GroupHere): Steps<boolean> {
+  *#adopt(running: GroupHere): Steps<boolean> {
+    const { group, problem: _, ...spec } = running
     try {
       yield* perform('host', group, spec)
       return true

@@ -1,6 +1,13 @@
 // Runs the production ConfigNode on a simulated host.
 import { ConfigNode, clusterFactsOf, delayReport, listsToConfirm, registeredAddress } from '@coppice/configsvc'
-import type { ConfigEffect, ConfigInput, ConfigOptions, ConfigView, RecoveredRegister, RegisterWrite } from '@coppice/configsvc'
+import type {
+  ConfigEffect,
+  ConfigInput,
+  ConfigOptions,
+  ConfigView,
+  RecoveredRegister,
+  RegisterWrite,
+} from '@coppice/configsvc'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { Liveness, ClusterFacts, ConfigState, Message, NodeId, ServerStore } from '@coppice/protocol'
 import { NodeDriver } from '@coppice/protocol/internal/helpers'

@@ -276,7 +276,11 @@ export class Oracle {
   loaded(host: ReplicaHost, view: ReplicaView): void {
     this.#seenCommit.set(host.id, 0)
     this.standbys.loaded(host)
-    check(view.nextIndex === host.store.end, 'disk', () => `${host.id} recovered ${view.nextIndex}; its disk has ${host.store.end}`)
+    check(
+      view.nextIndex === host.store.end,
+      'disk',
+      () => `${host.id} recovered ${view.nextIndex}; its disk has ${host.store.end}`,
+    )
   }
 
   /** Checks a replica's commit index, log time and lease after every step of its core. */

@@ -46,6 +46,9 @@ export class OwnHealth {
 }
 
 /** @internal The input for a health check that was `lateMs` late. A prompt check is not worth a step of the core. */
-export function delayReport(sleptMs: Millis, lateMs: Millis): { kind: 'slept'; sleptMs: Millis; lateMs: Millis } | undefined {
+export function delayReport(
+  sleptMs: Millis,
+  lateMs: Millis,
+): { kind: 'slept'; sleptMs: Millis; lateMs: Millis } | undefined {
   return lateMs > PROMPT_MS ? { kind: 'slept', sleptMs, lateMs } : undefined
 }

@@ -110,7 +110,8 @@ export class CoreRunner {
       journal: (effect, done) => void executeJournal(store.journal!, effect).then(done),
       keepTime: (effect) => this.#times.keep(effect),
       keepTimeline: (spans) => this.timeline?.keep(spans),
-      reload: (rebuilt, done) => void this.load(rebuilt).then(done, (error: Error) => this.#host.life.halt(error.message)),
+      reload: (rebuilt, done) =>
+        void this.load(rebuilt).then(done, (error: Error) => this.#host.life.halt(error.message)),
     }
   }
 
