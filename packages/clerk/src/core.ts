@@ -2,7 +2,7 @@
 // build on it.
 export type * from './client/api.js'
 export { Clerk } from './client/clerk.js'
-export { ToldChanges, type Told, type ToldOptions } from './client/change-iterator.js'
+export { ToldChanges, type Told } from './client/change-iterator.js'
 export { INSPECT, summaryOf, type ClientSummary } from './client/summary.js'
 export { drainOf, endOfLateLoop, Loop, WorkCount, type AsyncContext } from './client/drain.js'
 export type { CallKind } from './client/api.js'
@@ -19,6 +19,6 @@ export {
   type GroupView,
   type ReplicaHash,
 } from './client/admin/admin.js'
-export type { NewToken, SecretPort, TokenSecret, TokenUse, Tokens } from './client/admin/tokens.js'
+export type { NewToken, TokenSecret, TokenUse, Tokens } from './client/admin/tokens.js'
 export { type ClusterAddress, type Duration, parseAddresses, parseClusterUrl } from '@coppice/protocol'
 export { callName, inContext, named, observed } from './client/calls/observed.js'

@@ -11,15 +11,7 @@ export {
   type WriteConditions,
 } from './core/wire/operations/operations.js'
 export { encodeOnce, type Once } from './core/wire/operations/idempotency.js'
-export {
-  encodeCount,
-  encodeGet,
-  encodeGetMany,
-  encodeRange,
-  TABLE_KEYS,
-  type KeySpan,
-  type RangeQuery,
-} from './core/wire/queries/queries.js'
+export { encodeCount, encodeGet, encodeGetMany, encodeRange, TABLE_KEYS } from './core/wire/queries/queries.js'
 export {
   decodeCountReply,
   decodeGetReply,
@@ -27,9 +19,6 @@ export {
   decodeRangeReply,
   decodeWriteReply,
   type Found,
-  type ManyReply,
-  type RangeEntry,
-  type RangeReply,
   type WriteReply,
 } from './core/wire/replies/replies.js'
 export { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from './core/wire/changes.js'

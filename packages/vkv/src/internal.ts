@@ -1,7 +1,6 @@
 // Internals of the store for this repository's own programs: the command, the simulator and the tests. They may change
 // at any time.
 export { decodeSession } from './core/store/lifetimes/session-table.js'
-export { RECORD_PREFIX } from './core/access/records-of-keys.js'
 export { decodeLock } from './core/store/locks/lock-record.js'
 export { MAX_PARSED_BYTES } from './core/native/json/json-comparer.js'
 export { usageUnder, type Usage } from './client/kv/reads/usage.js'
@@ -25,11 +24,10 @@ export {
   encodeKeepAlive,
   encodeOpenSession,
 } from './core/wire/operations/session-operations.js'
-export { encodeDeleteRange, decodeDeleteRangeReply, OP_DELETE_RANGE } from './core/wire/operations/delete-range.js'
+export { encodeDeleteRange } from './core/wire/operations/delete-range.js'
 export {
   encodePastOfKey,
   encodePastRange,
-  isPastQuery,
   QUERY_CHANGED,
   QUERY_GET_AT,
   QUERY_RANGE_AT,
@@ -38,9 +36,8 @@ export {
 } from './core/wire/queries/past-queries.js'
 export { decodePastStatus, readKey, readPage, readState, type PastState } from './core/wire/replies/past-replies.js'
 export { encodeExpire, OP_EXPIRE } from './core/wire/operations/expire.js'
-export { decodeIncrementReply, encodeIncrement, OP_INCREMENT } from './core/wire/operations/increment.js'
-export { encodeMerge, OP_MERGE, type MergeStep } from './core/wire/operations/merge-operations.js'
-export { decodeMergeReply } from './core/wire/replies/merge-reply.js'
+export { encodeIncrement, OP_INCREMENT } from './core/wire/operations/increment.js'
+export { encodeMerge, OP_MERGE } from './core/wire/operations/merge-operations.js'
 export {
   boundsOf,
   encodeEntries,
@@ -131,7 +128,6 @@ export { indexesAgo, purgeHistory } from './client/kv/history-admin.js'
 export { encodeRevokeLeases } from './core/wire/operations/revoke-leases.js'
 export { workDone } from './core/table/work.js'
 export { leaseOfSession } from './core/etcd/lease-text.js'
-export { countedBytes } from './core/wire/quotas.js'
 export {
   STEP_CANCEL,
   STEP_COMPLETE,

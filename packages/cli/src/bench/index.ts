@@ -1,13 +1,11 @@
 // @coppice/cli/bench: the load generator, for the programs that compare stores with it.
 export { Histogram } from './histogram.js'
-export { DISTRIBUTIONS } from './key-chooser.js'
 export { MIX_NAMES, MIXES, reads } from './mixes.js'
 export { cpuMicrosPerOp, latencyMs } from './report.js'
 export { Random } from './random.js'
 export { runBench } from './run.js'
 export type { CoppiceOptions } from './coppice-store.js'
 export type { Dataset } from './dataset.js'
-export type { Distribution } from './key-chooser.js'
 export type { MixName } from './mixes.js'
 export type { LatencyMs } from './report.js'
 export type { BenchObserver, BenchResult, Watched } from './run.js'
