@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect } from 'node:http2'
 import { Agent, request } from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { KnownClients } from '@coppice/monitoring/diagnostics'
+import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import { watchMemory } from '@coppice/runtime/internal/helpers'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { encodeFrame } from '../../packages/etcd-api/src/grpc/frames.js'
@@ -53,7 +53,7 @@ test("the callers of a spare keep their own rights on one connection, and do not
   const value = Buffer.alloc(9_000_000, 'large').toString('base64')
   expect(await spare.call('put', { key: b64('large'), value }, cluster.adminToken)).toMatchObject(OK)
   expect((await spare.call('range', { key: b64('large') }, cluster.adminToken)).kvs[0].value === value).toBe(true)
-  const { clients }: KnownClients = await get(cluster.addresses[0]!, '/clients')
+  const { clients }: ReplyOf<'/clients'> = await get(cluster.addresses[0]!, '/clients')
   expect(clients.length).toBeGreaterThan(5)
   // The backup, the spare and this request.
   expect(new Set(clients.map(({ actor }) => actor.address)).size).toBeLessThanOrEqual(3)
