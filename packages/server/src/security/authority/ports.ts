@@ -1,5 +1,6 @@
 // The interfaces that the authority requires from its callers.
 import type { ConfigState } from '@coppice/protocol'
+import type { CertificateName } from '@coppice/runtime'
 
 /** @internal A server's client of its own cluster: an `AdminClient` that presents the server's certificate. */
 export interface ClusterClient {
@@ -16,3 +17,6 @@ export interface ClusterClient {
     ): Promise<{ readonly ok: boolean; readonly message: string; readonly ordinal: number }>
   }
 }
+
+/** Handles the requests to one path. `peer` is the identity in the caller's certificate. */
+export type Answer = (body: unknown, peer: CertificateName | undefined) => Promise<object>
