@@ -84,6 +84,10 @@ test('the code cites exactly the rules of the protocol', () => {
   const cited = new Set([
     ...[...code.matchAll(/\b([APMLCRDIOSHGF]\d{1,2}|[VQ][1-7]|(?<=rule )K\d)\b/g)].map(([, rule]) => rule!),
     ...[...code.matchAll(/PROTOCOL (\d(?:\.\d)?)/g)].map(([, section]) => section!),
+    // Some invariants are checked only by the simulator's scenarios.
+    ...['test/simulation/directed', 'test/simulation/kit']
+      .flatMap((dir) => under(dir, '.ts'))
+      .flatMap((file) => read(file).match(/\bI\d{1,2}\b/g) ?? []),
   ])
   expect([...cited].filter((name) => !rules.includes(name) && !sections.includes(name))).toEqual([])
   expect(rules.filter((rule) => !cited.has(rule))).toEqual([])
