@@ -62,6 +62,7 @@ export interface Definition<
    *   matches, and of new arrays with more than 64 elements. A new frozen object is stored unfrozen.
    * - Maps, Sets and dates can be instances of subclasses. Copy them with `structuredClone` before you use
    *   `util.isDeepStrictEqual` or `Map.prototype.get.call(map)`.
+   * - A query gets a copy of each byte array that it reads, and a property that holds one can be a getter.
    * - A query's write is ignored if it comes from an unbundled library outside strict mode. Only `simulate` reports it.
    */
   readonly initial: () => State
