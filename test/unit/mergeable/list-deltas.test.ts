@@ -165,7 +165,8 @@ test('at vkv/12, the store records the delta between the whole texts of a list',
   const after = edit(listOf(latest()), before as never, stamps(), (list) => list.move('198', 3))
   const [was, is] = [storedText(type, before), storedText(type, after)]
   const key = { key: 'key', type: type.name, lineage: {} }
-  const [since] = (await kv.merge([{ ...key, lca: { version: 0 }, incoming: { value: was } }])) as [{ version: number }]
+  const [answer] = await kv.merge([{ ...key, lca: { version: 0 }, incoming: { value: was } }])
+  const since = answer as { version: number }
   await kv.merge([{ ...key, lca: { version: since.version }, incoming: { patch: diff(type, before, after) } }])
   const patch = JSON.stringify([0, deltaOf(was, is)])
   expect(patch).not.toBe(diff(type, before, after))
