@@ -63,9 +63,7 @@ test.each([
   [746, 'a stalling primary has a backup on a thin link', [/sick primary .*stalls/, THIN_BACKUP]],
   [779, 'a backup waits for its machine while another is sick', [THIN_BACKUP, /machineBlocks backup/, /attemptBegun/]],
   [1_359, 'a backup joins a lossy primary', [LOSSY_PRIMARY, JOIN, /attemptBegun .*loses packets/]],
-  [1_486, 'a primary loses packets after a backup has joined', [JOIN, LOSSY_PRIMARY]],
   [1_759, 'the primary and a backup both have thin links', [THIN_PRIMARY, THIN_BACKUP, HANDOVER]],
-  [2_015, 'a primary on a thin link pauses', [THIN_PRIMARY, /machineBlocks primary/]],
   [2_210, 'a saturated primary hands over on a slow link', [/sick primary delay.*bandwidth/, LOSSY_BACKUP, HANDOVER]],
   [
     2_402,
@@ -76,6 +74,19 @@ test.each([
   [2_586, 'a spare on a thin link copies the state', [/r7 sick spare .*bandwidth/, /r7 transferBegun/]],
 ])('with seed %i, latency recovers and no healthy member is removed when %s', async (seed, _, situation) => {
   await expectSituation(randomSickness(seed), seed, situation)
+})
+
+test('latency recovers when a primary loses packets after a backup has joined', async () => {
+  const phases = [
+    { role: 'backup', fault: 'disk' },
+    { role: 'primary', fault: 'loss' },
+  ] as const
+  await expectSituation(randomSickness(1_486, phases), 1_486, [JOIN, LOSSY_PRIMARY])
+})
+
+test('latency recovers when a primary on a thin link pauses', async () => {
+  const phases = [{ role: 'primary', fault: 'bandwidth', blocks: true }] as const
+  await expectSituation(randomSickness(2_015, phases), 2_015, [THIN_PRIMARY, /machineBlocks primary/])
 })
 
 test('latency recovers when a member is replaced while a spare has a thin link', async () => {

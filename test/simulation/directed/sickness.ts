@@ -33,8 +33,15 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
 }
 
-/** Returns the sequence of sicknesses of one seed. */
-export function randomSickness(seed: number): Scenario {
+/** A phase that is not drawn: one member gets one fault, and may also wait for its machine. */
+export interface Phase {
+  readonly role: 'primary' | 'backup'
+  readonly fault: string
+  readonly blocks?: boolean
+}
+
+/** Returns the sequence of sicknesses of one seed. With `directed`, the seed decides only the layout and the severity. */
+export function randomSickness(seed: number, directed?: readonly Phase[]): Scenario {
   const shape = new Prng(seed)
   const plan = {
     wanted: shape.pick([3, 3, 5]),
@@ -47,12 +54,12 @@ export function randomSickness(seed: number): Scenario {
   const body = (s: Script): Promise<void> => {
     // In every tenth run, the members' machines are busy with short calls throughout.
     if (seed % 10 === 7) repeat(s, 430, () => s.members.forEach((member) => member.waitForMachine(1)))
-    return play(s, s.c.random.fork())
+    return play(s, s.c.random.fork(), directed)
   }
   return untilDone(`sickness-${seed}`, body, plan)
 }
 
-async function play(s: Script, random: Prng): Promise<void> {
+async function play(s: Script, random: Prng, directed: readonly Phase[] | undefined): Promise<void> {
   const { kernel, network, configs, replicas, plan, trace } = s.c
   const writer = new SteadyWriter(s, WRITE_EVERY_MS, VALUE_BYTES)
   const sickUntil = new Map<NodeId, number>()
@@ -63,20 +70,22 @@ async function play(s: Script, random: Prng): Promise<void> {
     checkOnlySickRemoved(history, sick)
     checked = history.at(-1)!.epoch
   })
-  for (let phases = 1 + random.int(3); phases > 0; phases--) {
+  for (const phase of directed ?? Array.from({ length: 1 + random.int(3) }, () => undefined)) {
     const part = random.between(0.1, 0.4)
-    const sick = [...replicas, ...configs].filter(() => random.chance(part))
+    const sick = [...replicas, ...configs].filter((host) =>
+      phase === undefined ? random.chance(part) : host === s.members[phase.role === 'primary' ? 0 : 1],
+    )
     const cures = sick.flatMap((host) => {
-      const first = random.pick(Object.keys(FAULTS))
-      const names = Object.keys(FAULTS).filter((name) => name === first || random.chance(0.15))
+      const first = phase?.fault ?? random.pick(Object.keys(FAULTS))
+      const names = Object.keys(FAULTS).filter((name) => name === first || (phase === undefined && random.chance(0.15)))
       if (trace.enabled) trace.line(kernel.now, host.id, `** sick: ${names.join(', ')}`)
       s.c.onEvent?.(host.id, 'sick', { role: roleOf(s, host), names })
       sickUntil.set(host.id, Infinity)
       return names.map((name) => FAULTS[name]!(s, host, random))
     })
     // A machine that blocks is no sickness, and must cost nobody its place.
-    if (random.chance(0.3)) {
-      const member = random.pick(s.members)
+    if (phase === undefined ? random.chance(0.3) : phase.blocks === true) {
+      const member = phase === undefined ? random.pick(s.members) : s.members.find((each) => sick.includes(each))!
       const ms = random.between(200, 3_000)
       s.c.onEvent?.(member.id, 'machineBlocks', { role: roleOf(s, member), ms })
       member.waitForMachine(ms)
