@@ -32,7 +32,7 @@ export type ListOfView<View> = readonly View[] & {
 /** A list whose elements merge as `type`. */
 export function listOf<V, View, Draft>(
   type: MergeType<V, View, Draft>,
-): MergeType<Items<V>, ListOfView<View>, ListOfDraft<Draft>> {
+): MergeType<readonly Identified<V>[], ListOfView<View>, ListOfDraft<Draft>> {
   const fromJson = (json: unknown): Items<V> => (isReusable(json) ? (json as Items<V>) : itemsFrom(type, json))
   return mergeType<Items<V>, ListOfView<View>, ListOfDraft<Draft>>(
     {
