@@ -1,5 +1,6 @@
 // The list of mutants is complete and current, and the simulator catches those of the central safety rules.
 import { readFileSync } from 'node:fs'
+import { parseSync } from 'oxc-parser'
 import { expect, test } from 'vitest'
 import { NAMED_SEQUENCES } from './majority/named.js'
 import { CENTRAL_MUTANTS, testMutants, testScenariosOf } from './mutant-tests.js'
@@ -27,16 +28,18 @@ test('every scenario for mutants is used by one', () => {
   expect([...used].sort()).toEqual(MUTANT_SCENARIOS.map((s) => s.name).sort())
 })
 
-test('every mutant applies to the built code, also if only the nightly tier runs it', () => {
+test('every mutant applies to the built code and can be parsed, also if only the nightly tier runs it', () => {
   const stale = MUTANTS.filter(({ edits }) => {
     const edited = new Map<string, string>()
-    return edits.some(({ file, find, replace }) => {
+    const isMissing = edits.some(({ file, find, replace }) => {
       const parts = (
         edited.get(file) ?? readFileSync(new URL(`../../packages/${file}`, import.meta.url), 'utf8')
       ).split(find)
       edited.set(file, parts.join(replace))
       return parts.length !== 2
     })
+    const hasErrors = ([file, code]: [string, string]) => parseSync(file, code, { showSemanticErrors: true }).errors.length > 0
+    return isMissing || [...edited].some(hasErrors)
   })
   expect(stale.map(({ name }) => name)).toEqual([])
 })

@@ -26,9 +26,9 @@ export const TXN_MUTANTS: readonly Mutant[] = [
       {
         file: FILE,
         find: WRITE,
-        replace: `Array.from(writeKeys(txn.stepsOf(branch), index, b, store, changes));
+        replace: `{ Array.from(writeKeys(txn.stepsOf(branch), index, b, store, changes));
     if (failed < 0) Array.from(writeKeys(txn.stepsOf('failure'), index, b, store, changes));
-    return [].values();`,
+    return [].values(); }`,
       },
     ],
     scenario: SCENARIO,
@@ -41,8 +41,8 @@ export const TXN_MUTANTS: readonly Mutant[] = [
       {
         file: FILE,
         find: WRITE,
-        replace: `const steps = txn.stepsOf(branch).begin(txn[branch + 'At'], Math.max(1, txn[branch] - 1));
-    return writeKeys(steps, index, b, store, changes);`,
+        replace: `{ const steps = txn.stepsOf(branch).begin(txn[branch + 'At'], Math.max(1, txn[branch] - 1));
+    return writeKeys(steps, index, b, store, changes); }`,
       },
     ],
     scenario: SCENARIO,

@@ -1,9 +1,10 @@
 // F6: decides whether a standby's own copy or the members serve a serializable read or a watch. While the group can be
 // reached, the endpoint never goes back behind one of its responses, and serves nothing from a copy that is not current.
 import type { ClerkLike, ReadAnswer, WatchFilter, WatchHandle, WatchHandler } from '@coppice/clerk/core'
-import { CoppiceError, MAX_CURRENT_LAG_MS, type ReplicaStats } from '@coppice/protocol'
+import { CoppiceError, MAX_CURRENT_LAG_MS, within, type ReplicaStats } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { monotonicMs, sleep } from '@coppice/runtime'
+import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import { decodeEtcdReply, EtcdStatus, type Revision } from '@coppice/vkv/etcd'
 import type { LeaderMonitor } from './leader-monitor.js'
 import { type Reader } from './store.js'
@@ -109,7 +110,7 @@ export class StandbyCopy {
     for (;;) {
       const outcome = await Promise.race([answered, this.#isOutOfReach()])
       if (outcome === true) break
-      const answer = outcome || (await Promise.race([answered, sleep(CHECK_MS)]))
+      const answer = outcome || (await within(holdingTimers, CHECK_MS, answered))
       if (answer !== undefined) return answer
     }
     abandon.abort()

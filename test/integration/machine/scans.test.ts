@@ -5,7 +5,7 @@ import { Transaction } from '../../../packages/machine/src/core/state/transactio
 import { decodeReply, encodeQuery } from '../../../packages/machine/src/core/wire.js'
 import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import { newPair } from './pair.js'
+import { newPair } from '../../unit/machine/pair.js'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 
