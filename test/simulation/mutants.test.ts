@@ -38,7 +38,8 @@ test('every mutant applies to the built code and can be parsed, also if only the
       edited.set(file, parts.join(replace))
       return parts.length !== 2
     })
-    const hasErrors = ([file, code]: [string, string]) => parseSync(file, code, { showSemanticErrors: true }).errors.length > 0
+    const hasErrors = ([file, code]: [string, string]) =>
+      parseSync(file, code, { showSemanticErrors: true }).errors.length > 0
     return isMissing || [...edited].some(hasErrors)
   })
   expect(stale.map(({ name }) => name)).toEqual([])

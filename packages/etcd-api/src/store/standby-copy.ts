@@ -110,7 +110,7 @@ export class StandbyCopy {
     for (;;) {
       const outcome = await Promise.race([answered, this.#isOutOfReach()])
       if (outcome === true) break
-      const answer = outcome || (await within(holdingTimers, CHECK_MS, answered))
+      const answer = outcome || (await within<ReadAnswer>(holdingTimers, CHECK_MS, answered))
       if (answer !== undefined) return answer
     }
     abandon.abort()
