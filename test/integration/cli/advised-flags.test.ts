@@ -37,14 +37,27 @@ const sources = new Map(
   ),
 )
 
-/** The commands whose modules import each file of `cli`, directly or indirectly. */
+/** The commands run these features of `server`. */
+const isOfFeature = (file: string): boolean => /^server\/src\/(backup|security)\//.test(file) && !(file in REACHED_BY)
+const featureFileOf = new Map(
+  [...sources]
+    .filter(([file]) => isOfFeature(file))
+    .flatMap(([file, source]) =>
+      [...source.matchAll(/^export (?:async )?(?:function|class|const) (\w+)/gm)].map(([, name]) => [name!, file]),
+    ),
+)
+
+/** The commands whose modules import each file of `cli` or of a feature, directly or indirectly. */
 const importers = new Map<string, Set<string>>()
 function markImports(file: string, command: string): void {
   const known = importers.get(file) ?? new Set()
-  if (known.has(command)) return
+  if (known.has(command) || !(file.startsWith('cli/') || isOfFeature(file))) return
   importers.set(file, known.add(command))
-  for (const [, path] of sources.get(file)?.matchAll(/(?<=from '|import\(')(\.[^']+)\.js'/g) ?? [])
+  const source = sources.get(file) ?? ''
+  for (const [, path] of source.matchAll(/(?<=from '|import\(')(\.[^']+)\.js'/g))
     markImports(join(dirname(file), `${path}.ts`), command)
+  for (const [, names] of source.matchAll(/\{([^{}]*)\} (?:from |= await import\()'@coppice\/server\/internal\//g))
+    for (const name of names!.match(/\w+/g) ?? []) markImports(featureFileOf.get(name) ?? '', command)
 }
 for (const [, command, path] of sources.get('cli/src/lazy-commands.ts')!.matchAll(/'([\w-]+)',[^']+'(\S+)\.js'/g))
   markImports(join('cli/src', `${path}.ts`), command!)
