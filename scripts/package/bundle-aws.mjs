@@ -5,6 +5,8 @@ import { AWS_SDK, bundle, COMPACT, placeOf } from './bundler.mjs'
 export function bundleAwsSdk() {
   return bundle({
     ...COMPACT,
+    // Users read the messages of this library's errors, and not its stack traces.
+    minifyIdentifiers: true,
     inputs: new Map([[placeOf(AWS_SDK).replace(/\.js$/, '.cjs'), { source: AWS_SDK }]]),
     libraries: /./,
     format: 'cjs',

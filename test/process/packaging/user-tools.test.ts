@@ -75,11 +75,13 @@ test('the CommonJS build has the exports of the other, and each recognizes the e
 })
 
 test('the chunks that the CommonJS build loads late need no ECMAScript module either', async () => {
-  const chunks = readdirSync(join(dist, 'chunks'))
-    .filter((file) => file.endsWith('.cjs'))
-    .map((file) => join(dist, 'chunks', file))
-  const late = chunks.flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/=>\s*require\(\s*"\.\/([^"]+)"/g)])
-  expect(late.length).toBeGreaterThan(10)
+  const matchesIn = (ending: string, pattern: RegExp) =>
+    readdirSync(join(dist, 'chunks'))
+      .filter((file) => file.endsWith(ending))
+      .flatMap((file) => [...readFileSync(join(dist, 'chunks', file), 'utf8').matchAll(pattern)])
+  const late = matchesIn('.cjs', /=>\s*require\(\s*"\.\/([^"]+)"/g)
+  expect(late).not.toEqual([])
+  expect(late).toHaveLength(matchesIn('.js', /\bimport\(\s*"\.\/[^"]+"/g).length)
   project.write(
     'late.cjs',
     late.map(([, file]) => `require(${JSON.stringify(join(dist, 'chunks', file!))})`).join('\n'),

@@ -4,9 +4,9 @@ import type { Mutant } from './mutant.js'
 const CRASHES = 'journal-is-torn-by-crashes'
 const TRANSFER = 'journal-arrives-with-a-snapshot'
 
-function mutant(name: string, scenario: string, file: string, find: string, replace: string): Mutant {
+function mutant(name: string, scenario: string, file: string, find: string, replace: string, seeds = 2): Mutant {
   const edits = [{ file: `replica/dist/core/${file}.js`, find, replace }]
-  return { name, rule: 'PROTOCOL 7 journal', edits, scenario, seeds: 2 }
+  return { name, rule: 'PROTOCOL 7 journal', edits, scenario, seeds }
 }
 
 export const JOURNAL_MUTANTS: readonly Mutant[] = [
@@ -51,6 +51,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     'parts/watches/watches',
     'this.#log.releaseUndelivered(',
     'void (',
+    6,
   ),
   mutant(
     'the history is copied with its values expanded',

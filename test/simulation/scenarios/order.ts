@@ -1,10 +1,10 @@
 // Directed scenarios about the order of streams and of writes (rules O1 to O4).
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
 import { Db, encodeCondPut, type Kv } from '@coppice/vkv/core'
-import { FLAG_PATTERN, MAX_PARSED_BYTES } from '@coppice/vkv/internal'
+import { FLAG_PATTERN, MAX_PARSED_BYTES, OP_INCREMENT } from '@coppice/vkv/internal'
 import { type Begun, check, checkOrder, outcomeOf } from '@coppice/sim/internal/kit'
 import type { Scenario } from '../kit/scenario.js'
-import { QUIET, type Script, type Scripted, scripted } from '../kit/script.js'
+import { type Script, type Scripted, scripted } from '../kit/script.js'
 
 const FRAMED = { fragmentBytes: 200 }
 /** A value whose fragments fill the connection's send window several times. */
@@ -136,23 +136,28 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000, sliceWork: 100_000 },
   ),
-  // The writes start before the first epoch, so they arrive while the group still runs its first state machine version.
-  // That version does not support increments.
-  {
-    name: 'write-follows-an-unsupported-one',
-    plan: { ...QUIET, orderedWrites: true },
-    play: (cluster, _nemesis, { tasks }) => {
-      const { host, clerk } = tasks.connect('writer')
-      const { kv } = new Db(clerk, { text: cluster.text })
-      tasks.run(host, () =>
-        allInOrder([
-          ['a put', kv.put('o', '1')],
-          ['an increment', kv.increment('o')],
-          ['a put', kv.put('o', '5')],
-        ]),
-      )
+  // For a while, the primary's machine lacks an operation that its next version has, as it lacks a new custom merge type
+  // until the group has switched.
+  scripted(
+    'write-follows-an-unsupported-one',
+    async (s) => {
+      const machine = s.members[0]!.machine!
+      const isNew = (buffer: Uint8Array, start: number): boolean => buffer[start] === OP_INCREMENT
+      const validate = machine.validateOperation!.bind(machine)
+      let hasSwitched = false
+      machine.needsNewer = isNew
+      machine.validateOperation = (buffer, start, end) =>
+        !hasSwitched && isNew(buffer, start) ? 'the next version has this operation' : validate(buffer, start, end)
+      const { kv } = dbOf(s, s.client('writer'))
+      const writes = allInOrder([
+        ['a put', kv.put('o', '1')],
+        ['an increment', kv.increment('o')],
+        ['a put', kv.put('o', '5')],
+      ])
+      await Promise.all([writes, s.sleep(300).then(() => (hasSwitched = true))])
     },
-  },
+    { orderedWrites: true },
+  ),
 ]
 
 function chainsOfConditions(name: string, viewOf: (kv: Kv) => Kv<string, object>): Scenario {
