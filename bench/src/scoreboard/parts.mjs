@@ -13,7 +13,7 @@ export const PARTS = {
     tiny: '--runs 1 --ms 100 --round-trips 2',
     summary: {
       '2 ms: a lone put, at the leader': 'one put, hosts 2 ms apart, ms',
-      '2 ms: a get at a follower, under writes': 'a read at a backup during writes, ms',
+      '2 ms: a get at a follower, under writes': 'a read at another replica during writes, ms',
       '2 ms: lock and unlock, 3 contenders': 'lock and unlock with 3 contenders, ms',
     },
   },

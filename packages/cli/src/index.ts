@@ -1,4 +1,5 @@
 // The coppice command as a library for other tools.
 export { buildProgram } from './program.js'
 export { run } from './run.js'
-export { EXIT } from '@coppice/server/internal/base'
+// The other modules of `internal/base` need Node's types, which a user's project may lack.
+export { EXIT } from '@coppice/server/internal/exit'

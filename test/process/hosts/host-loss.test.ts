@@ -1,6 +1,7 @@
 // A secured cluster with two groups loses one host after the other. In each state, doctor's findings must be true, the
 // commands that it prints must work, and the alert rules must fire on the metrics that were scraped in that state.
 import { spawnSync } from 'node:child_process'
+import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
@@ -72,7 +73,9 @@ function showsOtherFailure(text: string, firing: readonly string[]): boolean {
     [...text.matchAll(new RegExp(`^coppice_has_primary\\{.*group="(\\w+)".* ${value}$`, 'gm'))].map(
       ([, group]) => group!,
     )
+  const waits = [...text.matchAll(/^coppice_uncommitted_seconds\{.* (\S+)$/gm)].map(([, seconds]) => Number(seconds))
   return (
+    waits.some((seconds) => 1_000 * seconds > DEFAULT_PARAMS.failMs) ||
     groupsWith(0).some((group) => !groupsWith(1).includes(group)) ||
     /^coppice_members\{.*state="silent".* [1-9]$/m.test(text) ||
     (!firing.includes('CoppiceReplicaDown') && /^coppice_(replica|config_server)_up\{.* 0$/m.test(text))
