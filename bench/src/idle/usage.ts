@@ -16,13 +16,28 @@ const field = (path: string, name: string): number =>
   Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(read(path))![1])
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
 
+/** The CPU time of these processes and their descendants. A process or a thread that ends meanwhile is left out. */
+export function cpuMsOf(roots: readonly number[]): number {
+  const threads = withDescendants(roots).flatMap((pid) => unlessEnded(() => threadsOf(pid), []))
+  return sum(threads.map((thread) => unlessEnded(() => parseInt(read(`${thread}/schedstat`), 10) / 1e6, 0)))
+}
+
+function unlessEnded<T>(measure: () => T, ofEnded: T): T {
+  try {
+    return measure()
+  } catch (error) {
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return ofEnded
+    throw error
+  }
+}
+
 /** The usage of these processes and all their descendants since they started. */
 export function usageOf(roots: readonly number[]): Usage {
   const pids = withDescendants(roots)
   const threads = pids.flatMap(threadsOf)
   return {
     processes: pids.length,
-    cpuMs: sum(threads.map((thread) => parseInt(read(`${thread}/schedstat`), 10) / 1e6)),
+    cpuMs: cpuMsOf(roots),
     wakeUps: sum(threads.map((thread) => field(`${thread}/status`, 'voluntary_ctxt_switches'))),
     pssMiB: sum(pids.map((pid) => field(`/proc/${pid}/smaps_rollup`, 'Pss') / 1024)),
   }

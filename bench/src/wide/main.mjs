@@ -7,7 +7,7 @@
 //   --ms 1000        the length of a run. Shorter runs leave the servers' code cold.
 //   --runs 5         the runs of each side, after a warm-up. The sides alternate, and each figure is the median.
 //   --keys 100000    the size of the large stores and states, a multiple of 1000
-//   --release DIR    also measures the package and the servers of this built clone
+//   --release DIR    also measures the package and the servers of this clone, after its "npm ci"
 //   -o json
 import { resolve } from 'node:path'
 import { isInstalled } from '../../../test/kit/servers.mjs'

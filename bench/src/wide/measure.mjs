@@ -1,6 +1,6 @@
 // Measures the sides of one row in turn.
 import { inOrderOf } from '../../dist/base/stats.js'
-import { usageOf } from '../../dist/idle/usage.js'
+import { cpuMsOf } from '../../dist/idle/usage.js'
 
 /** Three servers need several runs before V8 has optimized their code. */
 const WARM_UP_RUNS = 3
@@ -26,9 +26,9 @@ export async function measureSides(row, sides, { ms, runs }) {
 
 async function run({ client, kind, pids }, ms) {
   await client.ask('reset', kind)
-  const before = usageOf(pids).cpuMs
+  const before = cpuMsOf(pids)
   const measured = await client.ask('run', kind, ms)
-  const serverMicros = 1_000 * (usageOf(pids).cpuMs - before)
+  const serverMicros = 1_000 * (cpuMsOf(pids) - before)
   return {
     cpu: (measured.micros + serverMicros) / measured.operations,
     elapsed: (1_000 * measured.ms) / measured.operations,

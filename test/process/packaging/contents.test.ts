@@ -156,14 +156,20 @@ test('every bundle has the licenses of its libraries, and no path of the clone',
     for (const [, name] of code.matchAll(/This file includes parts of (\S+)/g)) {
       bundled.add(name!)
       const dir = join(project.dir, 'node_modules', name!)
-      const license = read(
-        join(
-          dir,
-          readdirSync(dir).find((each) => /^license/i.test(each))!,
-        ),
-      )
-      expect(code.includes(license.trim()), `${name} in ${relative(installed, file)}`).toBe(true)
+      const { license, version, author } = JSON.parse(read(join(dir, 'package.json')))
+      const ownText = () =>
+        read(
+          join(
+            dir,
+            readdirSync(dir).find((each) => /^license/i.test(each))!,
+          ),
+        ).trim()
+      // The package's own LICENSE has the text of the Apache License, so such a library needs only its attribution.
+      const isApache = license === 'Apache-2.0' && author?.name !== undefined
+      const notice = isApache ? `${name} ${version}, by ${author.name}, under the Apache License 2.0` : ownText()
+      expect(code.includes(notice), `${name} in ${relative(installed, file)}`).toBe(true)
     }
   }
+  expect(read(join(installed, 'LICENSE'))).toMatch(/Apache License\s+Version 2\.0/)
   expect([...bundled]).toEqual(expect.arrayContaining(['commander', 'node-diff3', 'zod']))
 })

@@ -1,6 +1,5 @@
 // The problems that the dashboard shows: the findings of `coppice doctor`, made from the servers' summaries. Pure.
-import type { ConfigState, GroupName, Liveness, NodeId } from '@coppice/protocol'
-import type { StartedBy } from '@coppice/protocol/internal/helpers'
+import type { ConfigState, GroupName, Liveness, NodeId, StartedBy } from '@coppice/protocol'
 import type { ReportedEvent, Summary } from '@coppice/protocol/internal/routes'
 import { describeFinding, listOf } from '../diagnosis/finding.js'
 import { findingsOf, isProblem } from '../diagnosis/index.js'

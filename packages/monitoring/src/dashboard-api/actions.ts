@@ -1,7 +1,6 @@
 // /page/do: performs the actions of the dashboard's buttons, in development clusters only.
 import { readBody } from '@coppice/runtime'
-import { nodeIdSchema } from '@coppice/protocol'
-import type { DashboardAction, ServerSupervisor } from '@coppice/protocol/internal/helpers'
+import { nodeIdSchema, type DashboardAction, type ServerSupervisor } from '@coppice/protocol'
 import { sendText, type Handler } from '@coppice/runtime/server'
 
 const ACTIONS: readonly DashboardAction['what'][] = ['kill', 'pause', 'resume', 'handover']

@@ -1,7 +1,6 @@
 // Builds the advice that accompanies findings. A command is suggested only if it can succeed in the cluster's current
 // state. Each command includes the options that select the inspected cluster and group.
-import { DEFAULT_GROUP, isName, type GroupName, type NodeId } from '@coppice/protocol'
-import type { StartedBy } from '@coppice/protocol/internal/helpers'
+import { DEFAULT_GROUP, isName, type GroupName, type NodeId, type StartedBy } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { ServerSummary } from './view/server-summary.js'
 

@@ -1,6 +1,6 @@
 // The metrics of one server process, and the labels that they carry.
-import { clusterNameOf } from '@coppice/protocol'
-import type { BackupStatus, Certificate, Labels, Metric } from '@coppice/protocol/internal/helpers'
+import { clusterNameOf, type BackupStatus } from '@coppice/protocol'
+import type { Certificate, Labels, Metric } from '@coppice/protocol/internal/helpers'
 import type { ServerStats } from './stats.js'
 import { configMetrics, epochMetrics } from './config-metrics.js'
 import { counter, gauge, histogram, type LabelledMetrics } from './metric.js'

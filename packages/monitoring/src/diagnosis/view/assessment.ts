@@ -1,6 +1,5 @@
 // The condition of a cluster, from the servers' status and from the config leader's view. Pure.
-import { DEFAULT_GROUP, findCondition, type ConfigState, type Liveness } from '@coppice/protocol'
-import type { StartedBy } from '@coppice/protocol/internal/helpers'
+import { DEFAULT_GROUP, findCondition, type ConfigState, type Liveness, type StartedBy } from '@coppice/protocol'
 import type { Context } from '../remedies.js'
 import { healthOfGroups, type GroupHealth, type SeenGroup } from './group-health.js'
 import type { InspectedCluster, InspectedServer } from './inspection.js'

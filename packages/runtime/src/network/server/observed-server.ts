@@ -13,11 +13,11 @@ import type {
   TokenUsage,
   CopiedStore,
   Liveness,
+  ServerSupervisor,
 } from '@coppice/protocol'
 import type {
   AuditAction,
   EntryAge,
-  ServerSupervisor,
   Certificate,
   OwnStats,
   ReplicaVitals,
