@@ -1,4 +1,4 @@
-// What the rows use inside a client process: the installed libraries, the connections and the programs.
+// The context of the rows in a client process: the installed libraries, the connections and the programs.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'

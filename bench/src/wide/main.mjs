@@ -1,7 +1,7 @@
 // npm run bench -- wide: every interface that users call, beside what a Node user would pick instead. It covers the SDK,
 // the adapters, machines, mergeable values and the command. A figure is the CPU time of the client and all its servers for
 // one operation. Coppice and etcd have three members, and Redis is one server with "appendfsync always".
-// It needs Linux, and redis-server, etcd and etcdctl on the PATH.
+// The benchmark needs Linux, and redis-server, etcd and etcdctl on the PATH.
 //
 //   --rows PATTERN   a regular expression that selects rows by name; "none" lists the names
 //   --ms 1000        the length of a run. Shorter runs leave the servers' code cold.

@@ -1,4 +1,4 @@
-// Who may use each administrative route of a secured host. The list below is written by hand, so that a change to the
+// The callers that may use each administrative route of a secured host. The list below is written by hand, so that a change to the
 // table of routes cannot widen access unnoticed.
 import { join } from 'node:path'
 import { misfitOf, ROUTES, type RouteRule } from '@coppice/protocol/internal/routes'

@@ -1,4 +1,4 @@
-// What the store answers about mergeable values. It needs none of their types, which take long to load.
+// The store's answers about mergeable values. This file needs none of their types, which take long to load.
 import type { MergeAnswer, StoredValue } from '@coppice/mergeable'
 import { CoppiceError } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'

@@ -63,7 +63,7 @@ const groupLiveness = object(() => ({
   timeoutMs: z.optional(figure),
   /** The servers that are clearly slower than the members: those that delay writes, and those that are kept out. */
   slow: z.optional(z.array(slowServer)),
-  /** What keeps the leader from repairing the group, and whether the group accepts no writes meanwhile. */
+  /** The reason why the leader cannot repair the group, and whether the group accepts no writes meanwhile. */
   waiting: z.optional(z.object({ reason: text, remedy: z.optional(text), isStopped: z.boolean() })),
   /** For each running member that lacks a part of the key history, the bytes that it has yet to copy or verify. */
   missingHistory: z.optional(z.array(z.object({ id: text, bytes: figure }))),

@@ -1,4 +1,4 @@
-// What a driver needs from its core and from its surroundings. Production and the simulator each supply these ports.
+// The ports from a driver to its core and to its surroundings. Production and the simulator each supply them.
 import type { Millis, NodeId } from '../cluster/ids.js'
 import type { CommonEffect, ConnectionId, Core } from '../contracts/core.js'
 import type { Clock } from '../contracts/ports.js'

@@ -1,4 +1,4 @@
-// What a server reports to the monitor that is attached to it.
+// The reports of a server to the monitor that is attached to it.
 import type { Millis } from '../cluster/ids.js'
 import type { CountedDurations } from './durations.js'
 import type { ConfigStats, ReplicaStats } from './stats.js'

@@ -1,4 +1,4 @@
-// What the supervisor of a server tells the server's monitor, and does on its behalf.
+// The facts and the actions that a server's supervisor offers to the server's monitor.
 import type { Millis, NodeId } from '../cluster/ids.js'
 
 /** The command that started the servers, and that is needed to start them again. */

@@ -12,7 +12,7 @@ const SETTLED_MS = 10_000
 /** While its own config server knows of no change, a host asks the config leader only at this interval. */
 const UNCHANGED_MS = 300_000
 
-/** What a host knows of itself at the start of a look. */
+/** A host's knowledge of itself at the start of a look. */
 export interface HostFacts {
   readonly now: Millis
   readonly runsConfigServer: boolean
@@ -20,7 +20,7 @@ export interface HostFacts {
   readonly configVersion: number | undefined
 }
 
-/** What the reconciler asks its host to do. Each effect may fail. */
+/** The effects that the reconciler asks its host to carry out. Each may fail. */
 export interface ReconcilerEffects {
   /** Asks the config leader for the state of the first group. */
   getState(): ConfigState

@@ -1,4 +1,4 @@
-// What a replica shows its monitor: the figures for health checks and metrics, backups, and its state machine's routes.
+// A monitor's view of a replica: the figures for health checks and metrics, backups, and its state machine's routes.
 import { Durations } from '@coppice/protocol'
 import type { OwnStats, ReplicaVitals } from '@coppice/protocol/internal/helpers'
 import {

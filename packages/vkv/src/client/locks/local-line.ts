@@ -11,7 +11,7 @@ import { perClerk } from '../calls/per-clerk.js'
 /** All waiters watch once the line has stood still for this long, because a holder may have lost its lock unawares. */
 const STALL_MS = 250
 
-/** What a call takes of a semaphore. A lock is a semaphore with a limit of 1. */
+/** The share of a semaphore that a call takes. A lock is a semaphore with a limit of 1. */
 export interface Demand {
   /** Identifies the lock or the semaphore. */
   readonly line: string
