@@ -1,9 +1,9 @@
 // promtool evaluates the alert rules for a cluster that stops reporting, alone and beside a healthy one.
 import { DEFAULT_PARAMS } from '@coppice/protocol'
-import { describe, expect, test } from 'vitest'
+import { describe, test } from 'vitest'
 import { rulesYaml } from '../../../packages/cli/src/alerts/rules-file.js'
 import { alertRules } from '../../../packages/cli/src/alerts/rules.js'
-import { testRules } from '../../process/support/prometheus.js'
+import { expectRulesPass } from '../../process/support/prometheus.js'
 import { findTool } from '../../process/support/tools.js'
 
 const PROMTOOL = findTool('promtool')
@@ -57,6 +57,6 @@ describe.skipIf(PROMTOOL === undefined)('alerts', () => {
       eval_time: at,
       exp_samples: alerts.map((name) => ({ labels: `{alertname="Coppice${name}"${cluster}}`, value: 1 })),
     }
-    expect(testRules(PROMTOOL!, rules, '1h', [{ input_series: series, promql_expr_test: [check] }])).toBe('')
+    expectRulesPass(PROMTOOL!, rules, '1h', [{ input_series: series, promql_expr_test: [check] }])
   })
 })

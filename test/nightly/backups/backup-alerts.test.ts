@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { checkAlerts, type Phase, type Scrapes } from '../../process/support/prometheus.js'
+import { expectAlerts, type Phase, type Scrapes } from '../../process/support/prometheus.js'
 import { findTool } from '../../process/support/tools.js'
 
 const PROMTOOL = findTool('promtool')
@@ -91,6 +91,6 @@ test.skipIf(PROMTOOL === undefined)(
       minutes: 15,
       firing: [...NO_REDUNDANCY, 'CoppiceBackupOld'],
     }
-    expect(checkAlerts(PROMTOOL!, (await dev.coppice(['alerts'])).out, [...phases, overdue])).toBe('')
+    expectAlerts(PROMTOOL!, (await dev.coppice(['alerts'])).out, [...phases, overdue])
   },
 )

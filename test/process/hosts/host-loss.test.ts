@@ -6,7 +6,7 @@ import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
-import { checkAlerts, scrapeAll, type Phase, type Scrapes } from '../../process/support/prometheus.js'
+import { expectAlerts, scrapeAll, type Phase, type Scrapes } from '../../process/support/prometheus.js'
 import { runShell } from '../../process/support/shell.js'
 import { findTool } from '../../process/support/tools.js'
 
@@ -66,20 +66,39 @@ async function listenAddress(i: number): Promise<string> {
 const join = async (i: number): Promise<string> =>
   hosts[i]!.start(['join', '--listen', await listenAddress(i)], joinLine)
 
-/** Whether the metrics show a failure that `firing` does not expect. A stall causes such failures for a moment. */
-function showsOtherFailure(text: string, firing: readonly string[]): boolean {
-  if (firing.includes('CoppiceNoPrimary')) return false
+/**
+ * Names what the scrapes show besides the losses that `firing` expects. A busy test host causes such states for a moment,
+ * and a recorded scrape stands for ten minutes.
+ */
+function passingTrouble(scrapes: Scrapes, firing: readonly string[]): string[] {
+  const text = Object.values(scrapes).join('\n')
+  // A host without a vote runs no config server, so only a target that has answered before must answer now.
+  const expected = targets
+    .flatMap((each, i) => (hosts[i]!.isRunning ? each : []))
+    .filter((target) => phases.some((phase) => phase.scrapes[target] !== undefined))
   const groupsWith = (value: number): string[] =>
     [...text.matchAll(new RegExp(`^coppice_has_primary\\{.*group="(\\w+)".* ${value}$`, 'gm'))].map(
       ([, group]) => group!,
     )
   const waits = [...text.matchAll(/^coppice_uncommitted_seconds\{.* (\S+)$/gm)].map(([, seconds]) => Number(seconds))
-  return (
-    waits.some((seconds) => 1_000 * seconds > DEFAULT_PARAMS.failMs) ||
-    groupsWith(0).some((group) => !groupsWith(1).includes(group)) ||
-    /^coppice_members\{.*state="silent".* [1-9]$/m.test(text) ||
-    (!firing.includes('CoppiceReplicaDown') && /^coppice_(replica|config_server)_up\{.* 0$/m.test(text))
-  )
+  const always = {
+    'a slow replica': /^coppice_replica_slow\{.* 1$/m.test(text),
+    'a change of the config leader':
+      (text.match(/^coppice_config_leader\{.* 1$/gm) ?? []).length !==
+      (firing.includes('CoppiceNoConfigLeader') ? 0 : 1),
+  }
+  const whileStopped = { 'a primary that still serves': groupsWith(1).length > 0 }
+  // Without a quorum, a server cannot verify the token of the scrape.
+  const whileServing = {
+    'a failed scrape': expected.some((target) => scrapes[target] === undefined),
+    'a waiting write': waits.some((seconds) => 1_000 * seconds > DEFAULT_PARAMS.failMs),
+    'a group without a primary': groupsWith(0).some((group) => !groupsWith(1).includes(group)),
+    'a silent member': /^coppice_members\{.*state="silent".* [1-9]$/m.test(text),
+    'a silent server':
+      !firing.includes('CoppiceReplicaDown') && /^coppice_(replica|config_server)_up\{.* 0$/m.test(text),
+  }
+  const troubles = { ...always, ...(firing.includes('CoppiceNoPrimary') ? whileStopped : whileServing) }
+  return Object.entries(troubles).flatMap(([name, isShown]) => (isShown ? [name] : []))
 }
 
 /** Waits until `status --check` succeeds, which it does not during a failover. */
@@ -90,7 +109,9 @@ async function record(firing: readonly string[], ...patterns: RegExp[]): Promise
   const scrapes = await until(`metrics with ${patterns.join(' and ')}`, async () => {
     const now = await scrapeAll(targets.flat(), ca, metricsToken)
     const text = Object.values(now).join('\n')
-    return patterns.every((pattern) => pattern.test(text)) && !showsOtherFailure(text, firing) && now
+    const trouble = passingTrouble(now, firing)
+    if (trouble.length > 0) throw new Error(`the metrics show ${trouble.join(' and ')}`)
+    return patterns.every((pattern) => pattern.test(text)) && now
   })
   phases.push({ scrapes, minutes: 10, firing })
   return scrapes
@@ -141,6 +162,7 @@ test('a lost host fires an alert although a spare replaces it, and the printed c
   await hosts[2]!.crash()
   const down = [
     /^coppice_config_server_up\{config_server="c3".* 0$/m,
+    /^coppice_replica_up\{.*replica="r3".* 0$/m,
     /^coppice_member\{.*server="r4",group="orders"\} 1$/m,
     /^coppice_member\{.*server="r4",group="main"\} 1$/m,
   ]
@@ -169,6 +191,7 @@ test('groups with two of three members are reported, and a new host completes th
   await record(
     firing,
     /^coppice_config_server_up\{config_server="c2".* 0$/m,
+    /^coppice_replica_up\{.*replica="r2".* 0$/m,
     settled,
     serving('main', 2),
     serving('orders', 2),
@@ -210,13 +233,13 @@ test.skipIf(PROMTOOL === undefined)(
   'on recorded metrics, the alert rules fire for each loss and at no other time',
   () => {
     expect(phases).toHaveLength(7)
-    expect(checkAlerts(PROMTOOL!, rules, phases)).toBe('')
+    expectAlerts(PROMTOOL!, rules, phases)
     // No backup was ever taken.
     const healthy = { ...phases[1]!, minutes: 27 * 60, firing: ['CoppiceBackupMissing'] }
     const few = Object.entries(healthy.scrapes).map(([target, body]) => [
       target,
       body?.replace(/^(?!coppice_(epoch|has_primary|config_leader)\{).*\n/gm, ''),
     ])
-    expect(checkAlerts(PROMTOOL!, rules, [{ ...healthy, scrapes: Object.fromEntries(few) }])).toBe('')
+    expectAlerts(PROMTOOL!, rules, [{ ...healthy, scrapes: Object.fromEntries(few) }])
   },
 )

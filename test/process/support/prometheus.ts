@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { expect } from 'vitest'
 
 /** A busy test machine makes these alerts fire in any state. */
 const CAUSED_BY_LOAD = 'CoppiceManyFailovers|CoppiceMemberLags'
@@ -42,20 +43,21 @@ export async function scrapeAll(targets: readonly string[], ca: string, token: s
   return Object.fromEntries(await Promise.all(bodies))
 }
 
-function samplesOf(scrapes: Scrapes): Map<string, string> {
+/** Leaves out the metrics that no rule mentions, because promtool is slow to load them. */
+function samplesOf(scrapes: Scrapes, rules: string): Map<string, string> {
   const samples = new Map<string, string>()
   for (const [target, body] of Object.entries(scrapes)) {
     const labels = `job="db",instance="${target}"`
     samples.set(`up{${labels}}`, body === undefined ? '0' : '1')
     for (const [, name, own, value] of (body ?? '').matchAll(/^(\w+)\{(.*)\} (\S+)$/gm))
-      if (!name!.endsWith('_bucket')) samples.set(`${name}{${own},${labels}}`, Number(value).toFixed(3))
+      if (rules.includes(name!)) samples.set(`${name}{${own},${labels}}`, Number(value).toFixed(3))
   }
   return samples
 }
 
-/** Runs `promtool test rules` on the phases in order, one scrape a minute. Returns '' or promtool's complaint. */
-export function checkAlerts(promtool: string, rules: string, phases: readonly Phase[]): string {
-  const samples = phases.map(({ scrapes }) => samplesOf(scrapes))
+/** Asserts with `promtool test rules` that the expected alerts fire in the phases, at one scrape a minute. */
+export function expectAlerts(promtool: string, rules: string, phases: readonly Phase[]): void {
+  const samples = phases.map(({ scrapes }) => samplesOf(scrapes, rules))
   const input = [...new Set(samples.flatMap((each) => [...each.keys()]))].map((series) => {
     const values = phases.map(({ minutes }, i) => {
       const value = samples[i]!.get(series)
@@ -70,11 +72,11 @@ export function checkAlerts(promtool: string, rules: string, phases: readonly Ph
     eval_time: `${(end += minutes) - 1}m`,
     exp_samples: firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
   }))
-  return testRules(promtool, rules, '1m', [{ input_series: input, promql_expr_test: checks }])
+  expectRulesPass(promtool, rules, '1m', [{ input_series: input, promql_expr_test: checks }])
 }
 
 /** Runs test groups in promtool's format, with one scrape and one evaluation in each `interval`. */
-export function testRules(promtool: string, rules: string, interval: string, groups: readonly object[]): string {
+export function expectRulesPass(promtool: string, rules: string, interval: string, groups: readonly object[]): void {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-promtool-'))
   try {
     writeFileSync(join(dir, 'rules.yml'), rules)
@@ -86,7 +88,8 @@ export function testRules(promtool: string, rules: string, interval: string, gro
     const { status, stdout, stderr } = spawnSync(promtool, ['test', 'rules', join(dir, 'test.yml')], {
       encoding: 'utf8',
     })
-    return status === 0 ? '' : `${stdout}${stderr}`
+    // The message is not shortened, so a log names the alert that differs.
+    expect(status, `${stdout}${stderr}`).toBe(0)
   } finally {
     rmSync(dir, { recursive: true, force: true })
   }
