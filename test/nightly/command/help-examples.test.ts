@@ -98,8 +98,13 @@ const examplesIn = (where: Rule['where']) =>
   )
 
 const SEATS = `export * from '${fileURLToPath(new URL('../../../examples/machine/seats.mjs', import.meta.url))}'`
-const SESSION = `import { connect } from '${new URL('../../../packages/vkv/dist/index.js', import.meta.url)}'
-const db = await connect('coppice://127.0.0.1:7101')
+const CONNECT = `import { connect } from '${new URL('../../../packages/vkv/dist/index.js', import.meta.url)}'
+const db = await connect('coppice://127.0.0.1:7101')`
+/** Some examples name the log index 1042, so each put gets an index of its own. */
+const ORDERS = `${CONNECT}
+for (let i = 0; i < 1_100; i++) await db.kv.put('orders/' + i, 'photo')
+await db.close()`
+const SESSION = `${CONNECT}
 await db.kv.put('bound/a', 'x', { session: await db.session() })
 const mail = db.queue('mail', { attempts: 1 })
 const worker = mail.work(() => Promise.reject(new Error('no such mailbox')))
@@ -212,10 +217,10 @@ describe.skipIf(network === undefined)('examples', () => {
     beforeAll(async () => {
       for (const [name, script] of Object.entries(STAND_INS)) write(join(root, 'bin', name), `#!/bin/sh\n${script}\n`)
       dev = sandbox(1, { COPPICE_DATA: devData, COPPICE_TIMEOUT: '60s' })
-      // Some examples name the log index 1042.
+      write(join(dev.cwd, 'orders.mjs'), ORDERS)
       for (let i = 0; i < 1_100; i++) write(join(dev.cwd, 'photos', String(i)), 'photo')
       await serve('coppice dev --config-servers 1 --spares 2', dev)
-      await succeed('coppice kv import photos --prefix orders/ && coppice kv put logo.png image', dev)
+      await succeed('node orders.mjs && coppice kv put logo.png image', dev)
       await succeed('for key in users/0017 users/0018 a orders/42; do coppice kv put $key "value of $key"; done', dev)
       await succeed('coppice backup monday.backup', dev)
       renameSync(join(dev.cwd, 'monday.backup'), backupFile)
