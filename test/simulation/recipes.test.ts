@@ -1,10 +1,10 @@
-// The mirror, discovery and the semaphore against plain models, under the simulator's random faults of servers, and with
-// clients that are partitioned, paused and killed.
+// The mirror, discovery, the semaphore and `withLocks` against plain models, under the simulator's random faults of servers,
+// and with clients that are partitioned, paused and killed.
 import { expect, test } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { runSeed, type RunOptions } from '@coppice/sim'
-import { Db, type HeldLock, type Mirror, type Registration } from '@coppice/vkv/core'
+import { Db, type HeldLock, type HeldLocks, type Mirror, type Registration } from '@coppice/vkv/core'
 import { OP_ACQUIRE_PERMIT } from '../../packages/vkv/src/core/wire/operations/operations.js'
 import { rounds } from '../kit/rounds.mjs'
 
@@ -255,4 +255,47 @@ test('the permits of a semaphore never exceed its limit, by the holders or by th
   expect(lost).toBeGreaterThan(0)
   expect(shared).toBeGreaterThan(0)
   expect(answered).toBeGreaterThan(0)
+})
+
+test('withLocks never deadlocks, and the store accepts no write of two holders of one name', async () => {
+  const NAMES = ['a', 'b', 'c', 'd']
+  let lost = 0
+  for (const seed of SEEDS) {
+    const uses: { names: string[]; versions: number[] }[] = []
+    await simulate(
+      seed,
+      ({ client, random, isOver }) => {
+        for (let i = 0; i < 4; i++) {
+          const body: Parameters<typeof client>[0] = async (db, sleep, pause) => {
+            while (!isOver()) {
+              const use = { names: [1, 2, 3].map(() => random.pick(NAMES)), versions: [] as number[] }
+              const work = async ({ kv, signal }: HeldLocks) => {
+                uses.push(use)
+                use.versions.push((await kv.put('k', 'first')).version)
+                if (uses.length % 10 === 2) pause(1_500)
+                await sleep(random.between(0, 100))
+                if (signal.aborted) lost++
+                use.versions.push((await kv.put('k', 'last')).version)
+              }
+              // The simulator fails the run if a wait does not end soon after the faults.
+              await db.withLocks(use.names, { ttl: '1s', ...PATIENT }, work).catch((error: unknown) => {
+                if (!(error instanceof CoppiceError)) throw error
+              })
+              await sleep(50)
+            }
+          }
+          client(body, i === 0 ? () => undefined : undefined)
+        }
+      },
+      NEWEST_STORE,
+    )
+    for (const use of uses) {
+      const others = uses.filter((other) => other !== use && other.names.some((name) => use.names.includes(name)))
+      const between = others
+        .flatMap(({ versions }) => versions)
+        .filter((at) => use.versions[0]! < at && at < use.versions[1]!)
+      expect(between, `seed ${seed}`).toEqual([])
+    }
+  }
+  expect(lost).toBeGreaterThan(0)
 })

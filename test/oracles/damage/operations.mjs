@@ -199,6 +199,18 @@ const COPIES = {
     assert.equal(code, 0, err)
     await withRestored(file, (db) => trial.checkState(db)).finally(() => rmSync(file))
   },
+  async export({ trial, model }) {
+    const { code, out, err } = await trial.coppice('kv', 'export', '-')
+    assert.equal(code, 0, err)
+    const lines = out
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line))
+    assertSame(
+      lines.map(({ key, value }) => [key, value]),
+      [...model.current.keys()].sort().map((key) => [key, model.current.get(key)]),
+    )
+  },
   async newMember({ trial }) {
     const { cluster } = trial
     const ids = (await cluster.members()).filter(({ isRunning }) => isRunning).map(({ id }) => id)
