@@ -12,6 +12,7 @@ import { afterAll, expect, test } from 'vitest'
 import { readKeyFile } from '../../../packages/cli/src/base/text-file.js'
 import { addImport } from '../../../packages/cli/src/commands/kv/import.js'
 import { rootCommand } from '../../../packages/cli/src/root-command.js'
+import { existingAt } from '../../../packages/server/src/backup/take/replacement.js'
 import { TestCa } from '../../conformance/tls-kit.js'
 import { findTool } from '../../process/support/tools.js'
 
@@ -119,4 +120,18 @@ test('a passphrase on a backup or on its key is named, and so is a key of the wr
   await expect(read('backup', identity.recipient)).rejects.toThrow('only a public key')
   await expect(read('backup', issued.key)).rejects.toThrow('an SSH or TLS key')
   await expect(encrypterFor(['ssh-ed25519 AAAA'])).rejects.toThrow('but an SSH key')
+})
+
+test('a backup does not take the place of a file that it cannot read as a backup', async () => {
+  const encrypter = new Encrypter()
+  encrypter.addRecipient(identity.recipient)
+  writeFileSync(at('passwords.age'), await encrypter.encrypt('my passwords'))
+  writeFileSync(at('script'), 'coppice backup monday.backup\n')
+  const kept = (name: string, key?: string) =>
+    expect(existingAt({ group: 'main', readIdentity: key === undefined ? undefined : () => key }, at(name))).rejects
+  const refusal = (reason: string) => ({ exitCode: 4, message: expect.stringContaining(reason) })
+  await kept('passwords.age').toMatchObject(refusal('--identity'))
+  await kept('passwords.age', (await newIdentity()).text).toMatchObject(refusal('--identity'))
+  await kept('passwords.age', identity.text).toMatchObject(refusal('not a backup'))
+  await kept('script').toMatchObject(refusal('not a backup'))
 })

@@ -75,6 +75,12 @@ test('the token from init backs up every group, and no lesser backup replaces th
   writeFileSync(notes, 'mine')
   expect(await host.coppice(['backup', notes])).toMatchObject({ code: 4, err: expect.stringContaining('not a backup') })
   expect(readFileSync(notes, 'utf8')).toBe('mine')
+
+  const [key, secret] = [`${notes}.key`, `${notes}.backup`]
+  const encrypted = ['backup', secret, '--encrypt-to', await operator('backup', 'keygen', key)]
+  await operator(...encrypted)
+  expect(await host.coppice(encrypted)).toMatchObject({ code: 4, err: expect.stringContaining('--identity') })
+  await operator(...encrypted, '--identity', key)
 })
 
 test("only an admin of main reads another group's backup, and only the backup", async () => {

@@ -193,6 +193,8 @@ export class Operator {
       file,
       '--encrypt-to',
       deployment.recipient,
+      '--identity',
+      deployment.identity,
       '--timeout',
       '10s',
       '-o',

@@ -43,7 +43,8 @@ const OPERATIONS = {
     return [200, '', { etag: '"part"' }]
   },
   start: () => [200, '<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>'],
-  complete() {
+  complete({ headers }) {
+    if (headers['if-none-match'] === '*' && stored !== undefined) return [412, errorXml('PreconditionFailed')]
     if (part === undefined) return [404, errorXml('NoSuchUpload')]
     ;[stored, part] = [part, undefined]
     return [200, '<CompleteMultipartUploadResult/>']
@@ -209,6 +210,20 @@ test('an upload whose last response is lost succeeds only if the object has its 
   await upload(Buffer.from('first'))
   faults.complete = [refuse(404, 'NoSuchUpload')]
   await assert.rejects(upload(Buffer.from('other')), /NoSuchUpload/)
+})
+
+test('an upload that must be new keeps an existing object, and works on a server without conditional writes', async () => {
+  const create = (text) =>
+    targetAt(URL_OF_FILE, { mustBeNew: true }).write(Readable.from([Buffer.from(text)]), new AbortController().signal)
+  await assert.rejects(create('other'), { exitCode: 4, message: /was not replaced/ })
+  assert.deepEqual([stored, received('abort').length], [DATA, 1])
+  stored = undefined
+  await create('first')
+  assert.equal(String(stored), 'first')
+  stored = undefined
+  faults.complete = [refuse(501, 'NotImplemented')]
+  await create('second')
+  assert.equal(String(stored), 'second')
 })
 
 test('an interrupted download continues, also if the server ignores the range', async () => {

@@ -11,7 +11,12 @@ const without = (reason: string): BackupManifest => ({
   groups: ['main'],
   omitted: [{ group: 'orders', reason }],
 })
-const backup = (manifest = whole, fields = {}): Existing => ({ kind: 'backup', head: { ...head, ...fields }, manifest })
+const backup = (manifest = whole, fields = {}): Existing => ({
+  kind: 'backup',
+  head: { ...head, ...fields },
+  manifest,
+  isEncrypted: false,
+})
 const replace = (existing: Existing, fields: Partial<Candidate>) => (): void =>
   refuseToReplace('f', existing, { manifest: whole, heads: [head], lacksData: false, isEncrypted: false, ...fields })
 const SELECTED = without(notSelected('main'))
@@ -23,9 +28,7 @@ test.each<[string, Existing, Partial<Candidate>]>([
   ['newer data', backup(whole, { index: 101 }), {}],
   ['lacks values', backup(), { lacksData: true }],
   ['CA', backup({ ...whole, authority: { key: '', certificates: '', leftOut: [] } }), {}],
-  ['it is encrypted', { kind: 'encrypted' }, {}],
-  ['--identity', { kind: 'encrypted' }, { manifest: SELECTED, isEncrypted: true }],
-  ['partial', { kind: 'damaged' }, { manifest: SELECTED }],
+  ['it is encrypted', { kind: 'backup', head, manifest: whole, isEncrypted: true }, {}],
   ['partial', { kind: 'forbidden' }, { manifest: without('no replica answers') }],
 ])('an existing file is kept (%s)', (reason, existing, candidate) => {
   expect(replace(existing, candidate)).toThrow(reason)
@@ -39,8 +42,7 @@ test.each<[string, Existing, Partial<Candidate>]>([
     { manifest: { ...whole, groups: ['main'], removedGroups: ['orders'] } },
   ],
   ['one of the same selection', backup(SELECTED), { manifest: SELECTED }],
-  ['an encrypted one', { kind: 'encrypted' }, { manifest: without(NOT_STARTED), isEncrypted: true }],
-  ['a damaged one', { kind: 'damaged' }, {}],
+  ['an encrypted one', { kind: 'backup', head, manifest: whole, isEncrypted: true }, { isEncrypted: true }],
   ['nothing', { kind: 'nothing' }, { lacksData: true }],
 ])('a backup replaces %s', (_, existing, candidate) => {
   expect(replace(existing, candidate)).not.toThrow()

@@ -44,7 +44,7 @@ export function addBackup(program: Command): void {
     .option('--encrypt-to <age1…>', "encrypt for these public keys, and include the key of the cluster's CA")
     .option('--plaintext-ca-key', 'include the key of the CA although the file is not encrypted')
     .addOption(noHistoryOption())
-    .option('--identity <file>', 'the private key of an encrypted file, for ls, inspect, verify and extract')
+    .option('--identity <file>', 'the private key of an encrypted file, to read it or to replace it')
     .option('--cluster <id>', 'for ls, inspect, verify and extract: one of the histories in a directory of backups')
     .option('--from <host:port>', 'the replica to read from (default: a member that is not the primary)', addressOption)
     .addOption(
@@ -63,7 +63,7 @@ export function addBackup(program: Command): void {
 The file holds every group with its keys, locks, sessions, tokens, settings and state machine code; with --group, that group alone. Every
 write that was acknowledged before the command started is in it. "coppice init --restore" starts a new cluster from it. Without the key of
 the CA, that cluster has another URL. An existing file is replaced only if it is a backup of this cluster that holds no more
-than the new one. S3 is configured by the standard AWS_* variables, and by HTTPS_PROXY.
+than the new one, so replacing an encrypted file needs --identity. S3 is configured by the standard AWS_* variables, and by HTTPS_PROXY.
 
 Examples:
   coppice backup monday.backup

@@ -38,12 +38,11 @@ export async function checkLocation(path: string): Promise<void> {
   if (isS3(path)) await s3At(path)
 }
 
-export function targetAt(path: string): BackupTarget {
+/** With `mustBeNew`, S3 is asked to refuse the upload if the object exists. */
+export function targetAt(path: string, { mustBeNew = false } = {}): BackupTarget {
   if (path === PIPE) return STDOUT
   if (!isS3(path)) return { canRepeat: true, write: (parts) => writeFile(path, parts) }
-  if (isDirectory(path))
-    throw new ExitError(EXIT.usage, `${path} is an S3 prefix: give the key of an object, or add --every`)
-  return { canRepeat: true, write: async (parts, signal) => (await s3At(path)).put(parts, signal) }
+  return { canRepeat: true, write: async (parts, signal) => (await s3At(path)).put(parts, signal, mustBeNew) }
 }
 
 /** An S3 location counts as a directory if it is a bucket or ends with a slash. */

@@ -10,11 +10,7 @@ type Bytes = AsyncIterable<Uint8Array>
 /** A file is not encrypted for any of the given keys. Unlike a damaged file, it can be read with another key. */
 export class IdentityError extends ExitError {}
 
-/** Whether a file begins like a backup that the command has written. An encrypted one may hold anything. */
-export function beginsLikeBackup(start: Buffer): boolean {
-  const text = start.toString('latin1', 0, START_BYTES)
-  return text.startsWith('coppice backup ') || (text.startsWith(MAGIC.toString()) && ageFileProblem(text) === undefined)
-}
+export const isAgeFile = (start: Buffer): boolean => start.subarray(0, MAGIC.length).equals(MAGIC)
 
 /** Creates a key pair, and the text of an identity file as `age-keygen` writes it. */
 export async function newIdentity(): Promise<{ readonly text: string; readonly recipient: string }> {
@@ -68,7 +64,7 @@ export async function* decrypted(source: Bytes, name: string, identities: string
     }
     const problem = ageFileProblem(Buffer.concat(first).toString('latin1', 0, START_BYTES))
     if (problem !== undefined) throw new ExitError(EXIT.usage, `${name} ${problem}`)
-    if (!Buffer.concat(first).subarray(0, MAGIC.length).equals(MAGIC)) return yield* all()
+    if (!isAgeFile(Buffer.concat(first))) return yield* all()
     const decrypter = await decrypterFor(name, identities)
     try {
       yield* await decrypter.decrypt(webStreamOf(all()))

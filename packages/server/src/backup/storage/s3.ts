@@ -6,6 +6,7 @@ import type { CompletedPart, CreateMultipartUploadRequest, S3Client } from '@aws
 import { ExitError, EXIT } from '../../base/exit.js'
 import { aws } from './aws-sdk.js'
 import { readAwsSettings, type AwsSettings } from './aws-settings.js'
+import { notReplaced } from './not-replaced.js'
 import { inParts } from './parts.js'
 import { ATTEMPTS, createClient, pauseAfterMs, S3Error } from './s3-client.js'
 
@@ -66,7 +67,7 @@ export class S3Location {
   }
 
   /** Stores the object. It appears only when it is complete, and a failed upload is aborted. */
-  async put(source: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
+  async put(source: AsyncIterable<Uint8Array>, signal: AbortSignal, mustBeNew: boolean): Promise<void> {
     const options = { abortSignal: signal }
     const start = new aws.CreateMultipartUploadCommand({ ...this.#object, ...this.#encryption })
     const { UploadId } = await this.#described(this.#client.send(start, options), signal)
@@ -83,8 +84,7 @@ export class S3Location {
         hash.update(Body)
         parts.push({ PartNumber, ETag })
       }
-      const complete = new aws.CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } })
-      await this.#described(this.#client.send(complete, options), signal).catch(async (error: unknown) => {
+      await this.#complete(UploadId!, parts, mustBeNew, signal).catch(async (error: unknown) => {
         // An attempt whose response was lost may have completed the upload.
         if (!(error instanceof S3Error && error.code === 'NoSuchUpload')) throw error
         if ((await this.#sha256(signal).catch(() => undefined)) !== hash.digest('hex')) throw error
@@ -93,6 +93,20 @@ export class S3Location {
       // The first error is the one to report. If the abort fails too, the next scheduled backup removes the parts.
       await this.abort(this.key, UploadId!, AbortSignal.timeout(ABORT_TIMEOUT_MS)).catch(() => undefined)
       throw error
+    }
+  }
+
+  async #complete(UploadId: string, Parts: CompletedPart[], mustBeNew: boolean, signal: AbortSignal): Promise<void> {
+    const request = { ...this.#object, UploadId, MultipartUpload: { Parts }, IfNoneMatch: mustBeNew ? '*' : undefined }
+    try {
+      const complete = new aws.CompleteMultipartUploadCommand(request)
+      await this.#described(this.#client.send(complete, { abortSignal: signal }), signal)
+    } catch (error) {
+      if (!mustBeNew || !(error instanceof S3Error)) throw error
+      // Some servers have no conditional writes.
+      if (error.code === 'NotImplemented') return this.#complete(UploadId, Parts, false, signal)
+      if (error.code !== 'PreconditionFailed') throw error
+      throw notReplaced(this.#url, 'these credentials may not read it')
     }
   }
 

@@ -33,8 +33,7 @@ export async function backUp(
 ): Promise<{ cluster: ClusterId; failure?: string }> {
   const { operator, request } = job
   const atMs = Date.now()
-  const named = sequence === undefined ? targetAt(destination) : undefined
-  const existing = named && (await existingAt(operator, destination))
+  const existing = sequence === undefined ? await existingAt(operator, destination) : undefined
   signal.throwIfAborted()
   const plan = await new Promise<BackupPlan>((resolve, reject) => {
     const forget = whenAborted(signal, () => reject(signal.reason as Error))
@@ -50,7 +49,7 @@ export async function backUp(
   }
   let path = destination
   const targetFor = (head: BackupHead, mayLackValues: boolean): BackupTarget => {
-    if (sequence === undefined) return named!
+    if (sequence === undefined) return targetAt(destination, { mustBeNew: existing?.kind === 'forbidden' })
     // A file of `--group main` has the same kind of name as a whole one, which it must not push out of a schedule.
     const lacksGroups = head.group === DEFAULT_GROUP && lackingGroups(manifest).length > 0
     const content = contentOf(head, manifest, lacksGroups || mayLackValues || staleIn([head]).length > 0)

@@ -1,21 +1,28 @@
 // Decides whether a new backup may take the place of what is at its path. It may replace only a backup of the same
-// cluster that holds nothing more than it does.
+// cluster that holds nothing more than it does, so it never replaces a file that it cannot read.
 import { statSync } from 'node:fs'
 import { clusterNameOf, type BackupHead, type BackupManifest } from '@coppice/protocol'
 import { BackupError } from '@coppice/replica/server'
 import { ExitError, EXIT, exitCodeOf } from '../../base/exit.js'
-import { lackingGroups, missingGroups } from '../read/omissions.js'
+import { missingGroups } from '../read/omissions.js'
 import { isDamage, withBackup, type ReadSettings } from '../read/open-backup.js'
-import { backupAt, isS3, PIPE } from '../storage/backup-file.js'
-import { beginsLikeBackup, IdentityError } from '../storage/encryption.js'
+import { backupAt, isDirectory, isS3, PIPE } from '../storage/backup-file.js'
+import { ageFileProblem } from '../storage/age-problems.js'
+import { IdentityError, isAgeFile } from '../storage/encryption.js'
+import { notReplaced } from '../storage/not-replaced.js'
 
 /** Enough to recognize a backup. */
 const START_BYTES = 64
 
-/** Describes the file at the path. The content of a backup is unknown if it is encrypted or damaged, or may not be read. */
+/** Describes the file at the path. `forbidden` means that S3 does not say whether there is one. */
 export type Existing =
-  | { readonly kind: 'nothing' | 'encrypted' | 'damaged' | 'forbidden' }
-  | { readonly kind: 'backup'; readonly head: BackupHead; readonly manifest: BackupManifest | undefined }
+  | { readonly kind: 'nothing' | 'forbidden' }
+  | {
+      readonly kind: 'backup'
+      readonly head: BackupHead
+      readonly manifest: BackupManifest | undefined
+      readonly isEncrypted: boolean
+    }
 
 /** The new backup, as far as it has been read. */
 export interface Candidate {
@@ -26,11 +33,13 @@ export interface Candidate {
   readonly isEncrypted: boolean
 }
 
-/** Throws if the path holds something other than a backup. */
+/** Throws if the path holds something other than a backup that can be read. */
 export async function existingAt(settings: ReadSettings, path: string): Promise<Existing> {
   if (path === PIPE) return { kind: 'nothing' }
   if (!isS3(path) && statSync(path, { throwIfNoEntry: false })?.isFile() === false)
     throw new ExitError(EXIT.usage, `${path} is not a file; add --every for a directory, or write - for stdout`)
+  if (isS3(path) && isDirectory(path))
+    throw new ExitError(EXIT.usage, `${path} is an S3 prefix: give the key of an object, or add --every`)
   let start: Buffer
   try {
     start = await startOf(path)
@@ -41,12 +50,15 @@ export async function existingAt(settings: ReadSettings, path: string): Promise<
     throw error
   }
   if (start.length === 0) return { kind: 'nothing' }
-  if (!beginsLikeBackup(start)) throw refusal(path, 'it is not a backup')
+  if (ageFileProblem(start.toString('latin1')) !== undefined) throw notReplaced(path, 'it is not a backup')
+  const isEncrypted = isAgeFile(start)
   try {
-    return await withBackup(settings, path, ({ head, manifest }) => ({ kind: 'backup', head, manifest }))
+    return await withBackup(settings, path, ({ head, manifest }) => ({ kind: 'backup', head, manifest, isEncrypted }))
   } catch (error) {
-    if (error instanceof IdentityError) return { kind: 'encrypted' }
-    if (error instanceof BackupError || isDamage(error)) return { kind: 'damaged' }
+    if (error instanceof IdentityError)
+      throw notReplaced(path, 'it is encrypted, and only its private key in --identity can show what it holds')
+    if (error instanceof BackupError || isDamage(error))
+      throw notReplaced(path, 'it is not a backup that this release can read')
     throw error
   }
 }
@@ -62,34 +74,21 @@ async function startOf(path: string): Promise<Buffer> {
 
 export function refuseToReplace(path: string, existing: Existing, candidate: Candidate): void {
   const reason = reasonToKeep(existing, candidate)
-  if (reason !== undefined) throw refusal(path, reason)
-}
-
-function refusal(path: string, reason: string): ExitError {
-  return new ExitError(
-    EXIT.conditionNotMet,
-    `${path} was not replaced, because ${reason}. Choose another name, or remove that file first`,
-  )
+  if (reason !== undefined) throw notReplaced(path, reason)
 }
 
 function reasonToKeep(existing: Existing, candidate: Candidate): string | undefined {
   const { manifest, heads, lacksData, isEncrypted } = candidate
-  const isPartial = lacksData || lackingGroups(manifest).length > 0
   switch (existing.kind) {
     case 'nothing':
       return undefined
+    // A server without conditional writes would replace the object.
     case 'forbidden':
       return lacksData || missingGroups(manifest).length > 0
         ? 'it cannot be read, and the new backup is partial'
         : undefined
-    case 'damaged':
-      return isPartial ? 'it cannot be read, and the new backup is partial' : undefined
-    case 'encrypted':
-      if (!isEncrypted) return 'it is encrypted, and the new backup is not'
-      return isPartial
-        ? 'the new backup is partial, and only --identity can show that this file has no more'
-        : undefined
     case 'backup':
+      if (existing.isEncrypted && !isEncrypted) return 'it is encrypted, and the new backup is not'
       return surplusOf(existing.head, existing.manifest, heads[0]!, candidate)
   }
 }
