@@ -117,15 +117,20 @@ test('a timestamp selects the right point after restores, and after an outage th
   expect(versions.at(-1).agoMs).toBeGreaterThan(leastAgeMs)
 })
 
-test('if the point of a timestamp is not certain, undo refuses and lists versions, and a read warns', async () => {
+test('if the point of a timestamp is not certain, undo and reads refuse it and list versions', async () => {
   await restartAll(() => remove('timeline', 'r1', 'r2'))
   const undo = await coppice('kv', 'undo', 'orders/', '--to', paid.at, '--yes')
   expect(undo).toMatchObject({ code: 4, err: expect.stringMatching(/^\d+ .* put orders\/1$/m) })
   expect(await db.kv.get('orders/1')).toBe('later')
-  expect((await coppice('kv', 'ls', '--at', paid.at)).err).toContain('warning: that time lies between versions')
-  const warned = new Promise((resolve) => process.once('warning', resolve))
-  await db.kv.indexAgo(Date.now() - Date.parse(paid.at))
-  expect(await warned).toMatchObject({ message: expect.stringContaining('may be too early') })
+  expect(await coppice('kv', 'get', 'orders/1', '--at', paid.at)).toMatchObject({
+    code: 4,
+    err: expect.stringMatching(/^\d+ .* put orders\/1$/m),
+    out: '',
+  })
+  await expect(db.kv.indexAgo(Date.now() - Date.parse(paid.at))).rejects.toMatchObject({
+    code: 'CONFLICT',
+    message: expect.stringContaining('between versions'),
+  })
 })
 
 test('undo refuses a point among undated writes, even if no restore has followed them', async () => {

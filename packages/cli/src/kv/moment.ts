@@ -5,7 +5,6 @@ import { EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { InvalidArgumentError } from 'commander'
 import { table } from '../base/output.js'
-import { warn } from '../base/warnings.js'
 import { agoText, shownName } from './show.js'
 
 export type Moment = { readonly index: Index } | { readonly agoMs: Millis } | { readonly unixMs: Millis }
@@ -61,25 +60,15 @@ interface Bounds {
   readonly latest: Index
 }
 
-/** Returns the index of a moment for a read. Warns if it is not certain. */
-export async function indexOf(db: Db, moment: Moment): Promise<Index> {
+/** Returns the index of a moment. If it is not certain, throws an error that lists the versions under `prefix`. */
+export async function indexOf(db: Db, moment: Moment, prefix: string): Promise<Index> {
   const bounds = await boundsOf(db, moment)
-  if (bounds.earliest < bounds.latest) warn(`${doubtOf(bounds)}; version ${bounds.earliest} is used`)
-  return bounds.earliest
-}
-
-/** Returns the index of a moment for a change of `prefix`. If it is not certain, throws an error that lists versions. */
-export async function certainIndexOf(db: Db, moment: Moment, prefix: string): Promise<Index> {
-  const bounds = await boundsOf(db, moment)
-  if (bounds.earliest === bounds.latest) return bounds.earliest
-  const versions = await versionsWithin(db, bounds, prefix)
+  const { earliest, latest } = bounds
+  if (earliest === latest) return earliest
+  const doubt = `that time lies between versions ${earliest} and ${latest}, because the cluster answers slowly, or does not know the length of a restore or an outage since then`
   const advice =
     'Give a version instead, which selects the state right after that write; "coppice kv history KEY" shows the values.'
-  throw new ExitError(EXIT.conditionNotMet, `nothing was changed: ${doubtOf(bounds)}. ${advice}\n${versions}`)
-}
-
-function doubtOf({ earliest, latest }: Bounds): string {
-  return `that time lies between versions ${earliest} and ${latest}, because the cluster answers slowly, or does not know the length of a restore or an outage since then`
+  throw new ExitError(EXIT.conditionNotMet, `${doubt}. ${advice}\n${await versionsWithin(db, bounds, prefix)}`)
 }
 
 /** A timestamp is converted to an age by this host's clock. */

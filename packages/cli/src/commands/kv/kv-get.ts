@@ -58,7 +58,7 @@ Examples:
       if (key !== undefined && limit !== undefined) throw new ExitError(EXIT.usage, '--limit requires --prefix')
       const settings = settingsFor(command)
       await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        const at = flags.at === undefined ? undefined : await indexOf(db, flags.at)
+        const at = flags.at === undefined ? undefined : await indexOf(db, flags.at, key ?? prefix!)
         const options = flags.stale === true ? { consistency: 'stale' as const } : {}
         const showsViews = flags.stored !== true && at === undefined
         const reading = { db, json: settings.output === 'json', options, at, showsViews }

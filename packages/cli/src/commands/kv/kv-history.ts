@@ -65,7 +65,7 @@ Examples:
       endWithReader()
       const changes: object[] = []
       const since = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        const index = await indexOf(db, from)
+        const index = await indexOf(db, from, prefix)
         for await (const change of db.kv.bytes.changed({ prefix, since: index })) {
           if (settings.output === 'json') changes.push(fieldsOf(change))
           else print(lineOf(change))

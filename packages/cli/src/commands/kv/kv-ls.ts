@@ -63,7 +63,7 @@ Examples:
       let more = false
       await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
         const store = db.kv.bytes
-        const at = flags.at === undefined ? undefined : await indexOf(db, flags.at)
+        const at = flags.at === undefined ? undefined : await indexOf(db, flags.at, prefix ?? '')
         const options: RangeOptions<Uint8Array> = { ...spanOf(prefix, flags), limit, reverse, at }
         const show = (key: Uint8Array, columns = '', fields = {}): void => {
           last = key

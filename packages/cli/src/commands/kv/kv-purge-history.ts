@@ -8,7 +8,7 @@ import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { print, printJson } from '../../base/output.js'
 import { warn } from '../../base/warnings.js'
 import { askReplicas } from '../../change/preview.js'
-import { certainIndexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const POLL_MS = 100
@@ -35,7 +35,7 @@ Example:
         throw new ExitError(EXIT.usage, 'nothing was changed: add --yes to confirm')
       const { purgeHistory } = await import('@coppice/vkv/internal')
       const oldest = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        const index = before && (await certainIndexOf(db, before, '').catch(oldestKept))
+        const index = before && (await indexOf(db, before, '').catch(oldestKept))
         const part = index === undefined ? 'the whole history' : `the history before version ${index}`
         if (!yes && !(await confirm(`Drop ${part} of all keys?`)))
           throw new ExitError(EXIT.usage, 'nothing was changed')

@@ -3,7 +3,7 @@ import { ExitError, EXIT, confirm } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
-import { certainIndexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
 import { jsonField, shownName } from '../../kv/show.js'
 import { undo } from '../../kv/undo.js'
 import { isLeftAlone, stepFor, type LeftAlone, type UndoStep } from '../../kv/undo-plan.js'
@@ -42,7 +42,7 @@ Examples:
       const settings = settingsFor(command)
       const json = settings.output === 'json'
       await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        const index = await certainIndexOf(db, to, prefix)
+        const index = await indexOf(db, to, prefix)
         const plannedAt = performance.now()
         const steps: UndoStep[] = []
         const left: LeftAlone[] = []

@@ -1,5 +1,5 @@
 // Point-in-time reads: one key or a range at an index, the changes since an index, and the versions of one key.
-import type { Index, Millis } from '@coppice/protocol'
+import { CoppiceError, type Index, type Millis } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
 import {
   encodeIndexAgo,
@@ -157,19 +157,14 @@ export async function boundsAgo(
   return { earliest: r.u53(), latest: r.u53() }
 }
 
-/** The upper bound of each clerk's last warning, so that polling does not repeat it. */
-const warnedOf = new WeakMap<ClerkLike, Index>()
-
-/** Returns the index of the newest entry as of `ms` ago, and warns if it may be a later one. */
+/** Returns the index of the newest entry as of `ms` ago. Throws if several entries could be that one. */
 export async function indexAgo(clerk: ClerkLike, ms: Millis, budget: Budget, options: ReadOptions): Promise<Index> {
   const { earliest, latest } = await boundsAgo(clerk, ms, budget, options)
-  if (earliest < latest && warnedOf.get(clerk) !== latest) {
-    warnedOf.set(clerk, latest)
-    clerk.diagnostics?.warn(
-      `indexAgo: the cluster cannot date the entries ${earliest} to ${latest} exactly, so the result may be too early`,
-    )
-  }
-  return earliest
+  if (earliest === latest) return earliest
+  throw new CoppiceError(
+    `that time lies between versions ${earliest} and ${latest}, which the cluster cannot date exactly; choose a version from kv.history instead`,
+    { code: 'CONFLICT', outcome: 'not-applied' },
+  )
 }
 
 function atIndex(at: Index): string {
