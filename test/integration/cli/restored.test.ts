@@ -8,7 +8,11 @@ import { openReplicaStore } from '@coppice/replica/server'
 import { afterEach, expect, test } from 'vitest'
 import { run } from '../../../packages/cli/src/run.js'
 import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
+import { firstIndexAbove } from '../../../packages/replica/src/core/storage/restored.js'
+import { indexAfterRollback } from '../../../packages/replica/src/core/storage/rollback.js'
+import { skipIndexes } from '../../../packages/replica/src/shell/host/skip-indexes.js'
 
+const NEXT = `next-${Math.floor(Date.now() / 1_000)}`
 const dirs: string[] = []
 afterEach(() => {
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
@@ -40,14 +44,14 @@ async function registerIn(dir: string) {
 }
 
 function restored(...dirs: string[]): Promise<number> {
-  return run(['node', 'coppice', 'reset-cluster-id', '--as', 'next', ...dirs])
+  return run(['node', 'coppice', 'reset-cluster-id', '--as', NEXT, ...dirs])
 }
 
 test('a reset register has the new cluster id in all groups, and is otherwise unchanged', async () => {
   const dir = await configServerOf('first')
   const before = await registerIn(dir)
   expect(await restored(dir)).toBe(0)
-  const accepted = before.accepted.map((each) => ({ ...each, value: { ...each.value, clusterId: 'next' } }))
+  const accepted = before.accepted.map((each) => ({ ...each, value: { ...each.value, clusterId: NEXT } }))
   expect(accepted).toHaveLength(2)
   expect(await registerIn(dir)).toEqual({ ...before, accepted })
 })
@@ -78,4 +82,33 @@ test('the directory of a running server is refused', async () => {
 
 test('a directory without a store is refused', async () => {
   expect(await restored(join(directory(), 'missing'))).toBe(3)
+})
+
+test.each(['monday', 'monday-9999999999'])('the id %s is refused, because it lacks the current time', async (id) => {
+  const dir = await configServerOf('first')
+  expect(await run(['node', 'coppice', 'reset-cluster-id', '--as', id, dir])).toBe(2)
+  expect((await registerIn(dir)).accepted[0]!.value.clusterId).toBe('first')
+})
+
+test('indexes grow through any sequence of resets and restores, and the members of a group skip equally far', () => {
+  let seconds = Date.parse('2027-03-01') / 1_000
+  const copies = [{ start: 1, end: 5_000 }]
+  for (let i = 0; i < 300; i++) {
+    seconds += 60
+    const { start, end } = copies[((i * 7_919) % 101) % copies.length]!
+    const id = `life${i}-${seconds}`
+    const first = i % 3 === 2 ? firstIndexAbove(end, seconds * 1_000, 0)! : indexAfterRollback(end, start, id)!
+    expect(first).toBeGreaterThan(copies.at(-1)!.end)
+    expect(indexAfterRollback(end - 9, start, id)).toBe(indexAfterRollback(end, start, id)! - 9)
+    copies.push({ start: first, end: first + 1_000_000 })
+  }
+})
+
+test('a replica without space for the skip refuses to start, and skips at a later start', async () => {
+  const writes: unknown[] = []
+  const meta = { clusterId: NEXT, lineage: [[1, 1]], rolledBackIn: 1 }
+  const loader = { stored: { log: { nextIndex: 10 }, machine: { size: { bytes: 1_000 } }, unapplied: [] } }
+  const host = { store: { meta, write: (...args: unknown[]) => writes.push(args) }, freeDiskBytes: () => 1_999 }
+  await expect(skipIndexes(loader as never, host as never, async () => undefined)).rejects.toThrow('make space')
+  expect(writes).toEqual([])
 })

@@ -39,8 +39,9 @@ function restore(servers: readonly ServerProcess[]): void {
     cpSync(join(backup, id), dataDir, { recursive: true })
   }
 }
+const NEW_ID = `second-life-${Math.floor(Date.now() / 1_000)}`
 function restored(...directories: string[]): Promise<Ran> {
-  return runCommand(['reset-cluster-id', '--as', 'second-life', ...directories])
+  return runCommand(['reset-cluster-id', '--as', NEW_ID, ...directories])
 }
 
 test('copies of all data directories are served again, and clients that saw newer data are refused', async () => {

@@ -216,6 +216,7 @@ test('after reset-cluster-id, versions are new, and a client of either API that 
       cpSync(cluster.byId(id).dataDir, join(dir, id), { recursive: true, filter: (path) => !statSync(path).isSocket() })
   }
   const saved = await db.kv.put('orders/1', 'saved')
+  await succeed('backup', file)
   // The two replicas have different logs.
   const primary = await cluster.primary()
   await cluster.replicas.find((each) => each !== primary)!.kill()
@@ -227,7 +228,8 @@ test('after reset-cluster-id, versions are new, and a client of either API that 
       rmSync(dataDir, { recursive: true })
       cpSync(join(dir, id), dataDir, { recursive: true })
     }
-    return succeed('reset-cluster-id', '--as', 'again', ...cluster.processes.map((each) => each.dataDir))
+    const name = `again-${Math.floor(Date.now() / 1_000)}`
+    return succeed('reset-cluster-id', '--as', name, ...cluster.processes.map((each) => each.dataDir))
   })
   await Promise.all(Array.from({ length: 100 }, () => db.kv.put('passing', '')))
   const { version } = await db.kv.put('orders/1', 'again')
@@ -238,4 +240,7 @@ test('after reset-cluster-id, versions are new, and a client of either API that 
   expect(await resumed(version)).toBe('events')
   expect(await db.kv.get('orders/1', { at: saved.version })).toBe('saved')
   await succeed('verify')
+
+  await restore()
+  expect((await db.kv.put('orders/1', 'restored')).version).toBeGreaterThan(version)
 })

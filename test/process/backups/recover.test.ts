@@ -136,6 +136,6 @@ test('an old replica that has nothing newer than the survivor says so when it is
     code: 4,
     out: expect.stringContaining('It holds no acknowledged write that the new cluster lacks'),
   })
-  const renamed = await runCommand(['reset-cluster-id', '--as', 'other', former.dataDir])
+  const renamed = await runCommand(['reset-cluster-id', '--as', 'other-1700000000', former.dataDir])
   expect(renamed).toMatchObject({ code: 4, err: expect.stringContaining('is fenced') })
 })

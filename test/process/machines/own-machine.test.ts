@@ -32,6 +32,7 @@ export const seats = defineMachine({
     take: command(z.object({ n: z.number() }), (s: Seats, { n }) => { s.${state} -= n }),
     count: command(() => ${count}),
     lose: command((s: any) => s.lost.seats),
+    later: command((_, __, context) => context.after('1h', 'count')),
   },
   queries: { free: query((s: Seats) => s.${state}) },
   upgrade: { 2: (old: { free: number }) => ({ ${state}: ${free} }) },
@@ -44,6 +45,7 @@ interface Calls {
   take(input: { n: number }): Promise<void>
   count(): Promise<number>
   lose(): Promise<void>
+  later(): Promise<string>
   free(): Promise<number>
 }
 /** The machine as a client with that version's module sees it. */
@@ -100,4 +102,17 @@ test('a backup holds the code, and is restored with or without the module', asyn
   await dev.coppice(['backup', backup])
   expect(await dev.coppice(['restore', backup, join(dir, 'one', 'r1')])).toMatchObject({ code: 0 })
   expect(await dev.coppice(['restore', backup, join(dir, 'two', 'r1'), '--machine', module])).toMatchObject({ code: 0 })
+})
+
+test('after reset-cluster-id, a machine keeps its state, and does not name timers and effects as in the lost time', async () => {
+  await dev.signal('SIGINT')
+  const name = `again-${Math.floor(Date.now() / 1_000)}`
+  expect(await dev.coppice(['reset-cluster-id', '--as', name, dev.dataDir])).toMatchObject({ code: 0 })
+  await start()
+  const { calls, close } = await callsOf(2)
+  // Such a name begins with the index of its command.
+  expect(Number.parseInt(await calls.later(), 36)).toBeGreaterThan(2 ** 50)
+  expect(await calls.free()).toBe(90)
+  await close()
+  await dev.succeed('verify')
 })

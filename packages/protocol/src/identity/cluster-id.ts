@@ -41,6 +41,15 @@ export function supersedes(other: ClusterId, own: ClusterId): boolean {
   return stemOf(other) === stemOf(own) && stampOf(other) > stampOf(own)
 }
 
+/**
+ * The time at the end of an id that `coppice reset-cluster-id` has given, as in NAME-SECONDS, in milliseconds since 1970.
+ * @internal
+ */
+export function resetTimeOf(id: ClusterId): Millis | undefined {
+  const seconds = /-(\d{10})$/.exec(id)?.[1]
+  return seconds === undefined ? undefined : Number(seconds) * 1_000
+}
+
 const stemOf = (id: ClusterId): string => clusterNameOf(id).slice(0, MAX_NAME_CHARS)
 const stampOf = (id: ClusterId): string => id.split(SEPARATOR)[1] ?? ''
 const digits = (value: number, width: number): string => value.toString(36).padStart(width, '0')

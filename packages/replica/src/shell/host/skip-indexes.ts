@@ -1,5 +1,7 @@
 // Writes the snapshot with which a replica's log continues after `coppice reset-cluster-id` (core/storage/rollback.ts).
-import { nodeBytes, nodeText, randomSeed } from '@coppice/runtime'
+import { lastOf } from '@coppice/protocol'
+import { nodeBytes, randomSeed } from '@coppice/runtime'
+import { StartupError } from '@coppice/runtime/server'
 import type { SnapshotHeader } from '../../core/stored.js'
 import { encodeSummaries } from '../../core/journal/summary.js'
 import { withSkip } from '../../core/services/time/timeline.js'
@@ -30,24 +32,34 @@ export async function skipIndexes(
 ): Promise<string | undefined> {
   const { changes: journal, log, machine } = state
   const { rolledBackIn: _, ...meta } = store.meta
-  const name = nodeText.encode(meta.clusterId)
-  const index = indexAfterRollback(log.nextIndex, nodeBytes.crc32(name, 0, name.length) >>> 0)
+  const index = indexAfterRollback(log.nextIndex, lastOf(meta.lineage)[1], meta.clusterId)
   const giveUp = (reason: string): string => {
     store.write(NO_TOKEN, [{ kind: 'meta', meta }])
     return reason
   }
-  if (freeDiskBytes() < 2 * (machine.size?.bytes ?? 0)) return giveUp('the disk has no space for a snapshot')
+  if (index === undefined) return giveUp('no higher ones are left')
   if (state.unapplied.length > 0) return giveUp('a value is damaged')
-  machine.journalUser!.onRestored?.(index - 1)
-  journal.floor = index
-  let marks: Pick<SnapshotHeader, 'journal' | 'summaries' | 'values'> | undefined
-  journalIo.mark(log.elapsedMs, (found) => {
-    marks = found && { ...found, summaries: encodeSummaries(journal.blocks) }
-  })
-  await flush()
-  if (marks === undefined) return giveUp('a value is damaged, or the disk is full')
-  timeline?.keep(withSkip(timeline.spans, log.nextIndex, index))
-  await timeline?.written
+  const neededBytes = 2 * (machine.size?.bytes ?? 0)
+  if (freeDiskBytes() < neededBytes)
+    throw new StartupError(
+      'STORE_UNUSABLE',
+      `the first start after "coppice reset-cluster-id" writes a snapshot, and needs ${neededBytes} free bytes for ${store.path}: make space, and start the server again`,
+    )
+  // The copies of all groups are from one moment, so their calls to each other still run exactly once.
+  machine.supervision?.onRestored?.({ index, end: log.nextIndex, isLossless: true })
+  let marks: Pick<SnapshotHeader, 'journal' | 'summaries' | 'values'> | undefined = {}
+  if (machine.journalUser !== undefined) {
+    machine.journalUser.onRestored?.(index - 1)
+    journal.floor = index
+    marks = undefined
+    journalIo.mark(log.elapsedMs, (found) => {
+      marks = found && { ...found, summaries: encodeSummaries(journal.blocks) }
+    })
+    await flush()
+    if (marks === undefined) return giveUp('a value is damaged, or the disk is full')
+    timeline?.keep(withSkip(timeline.spans, log.nextIndex, index))
+    await timeline?.written
+  }
   const identity = { snapshotId: `${SKIPPED}${index}.${randomSeed().toString(36)}`, lineage: meta.lineage }
   for (const write of restoredSnapshot(state, index, nodeBytes, marks, identity).writes) {
     if (write.kind !== 'snapshotChunk' || write.chunk % MAX_QUEUED_CHUNKS === 0) await store.drained()
