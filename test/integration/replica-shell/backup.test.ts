@@ -13,7 +13,8 @@ import { startReplica } from '@coppice/server/replica'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import fc from '../../unit/seeded-fast-check.js'
-import { firstIndexAbove } from '../../../packages/replica/src/core/storage/restored.js'
+import { successorId } from '../../../packages/protocol/src/identity/cluster-id.js'
+import { firstIndexAbove, foundingTime } from '../../../packages/replica/src/core/storage/restored.js'
 import { BLOCK_HEAD, encodeBlock, firstLine } from '../../../packages/replica/src/shell/backup/blocks.js'
 import { takeBackup } from '../../../packages/replica/src/shell/backup/take-backup.js'
 import { pause } from '../../kit/index.mjs'
@@ -211,6 +212,22 @@ test('the first index of a restore exceeds all earlier indexes, whichever backup
     }
   })
   fc.assert(property)
+})
+
+test('with a clock that is behind, the first index of a recovery is above the log of the cluster that it replaces', () => {
+  const DAY_MS = 86_400_000
+  const rebuild = (replaced: string, now: number) => {
+    const id = successorId(replaced, now, 0)
+    return { id, first: firstIndexAbove(1_000, foundingTime(id, now), 0)! }
+  }
+  const now = Date.parse('2027-03-01')
+  const earlier = rebuild('shop', now)
+  expect(earlier.first).toBe(firstIndexAbove(1_000, now, 0))
+  for (const wrong of [0, now - 10 * DAY_MS, now - 1]) {
+    const { id, first } = rebuild(earlier.id, wrong)
+    expect(first).toBeGreaterThan(earlier.first + 2 ** 36)
+    expect(rebuild(id, now + 2 * DAY_MS).first).toBeGreaterThan(first + 2 ** 36)
+  }
 })
 
 test('with a wrong clock, the first index of a restore is still far above its backup', () => {

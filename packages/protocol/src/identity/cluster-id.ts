@@ -22,13 +22,20 @@ export function clusterNameOf(id: ClusterId): string {
 }
 
 /**
+ * The time in the id of a rebuilt cluster, in milliseconds since 1970, or 0 for an original cluster.
+ * @internal
+ */
+export function rebuildTimeOf(id: ClusterId): Millis {
+  return (Number.parseInt(stampOf(id).slice(0, TIME_DIGITS), 36) || 0) * 1_000
+}
+
+/**
  * The id of a cluster that replaces the cluster `id`. `random` is in [0, 1).
  * @internal
  */
 export function successorId(id: ClusterId, wallMs: Millis, random: number): ClusterId {
   // The new cluster id must sort after the old id, even if this host's clock is slow.
-  const previous = Number.parseInt(stampOf(id).slice(0, TIME_DIGITS), 36) || 0
-  const second = Math.max(Math.floor(wallMs / 1_000), previous + 1)
+  const second = Math.max(Math.floor(wallMs / 1_000), rebuildTimeOf(id) / 1_000 + 1)
   const stamp = digits(second, TIME_DIGITS) + digits(Math.floor(random * 36 ** RANDOM_DIGITS), RANDOM_DIGITS)
   return `${stemOf(id)}${SEPARATOR}${stamp}`
 }

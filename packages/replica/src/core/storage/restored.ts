@@ -1,7 +1,7 @@
 // Turns a state from a backup file or a surviving replica into the first store of a new cluster (PROTOCOL P7, P8). The
 // new log starts far above every index that the old cluster can have used, so versions, fencing tokens and client ids
 // keep growing.
-import { GENESIS_LINEAGE, INDEXES_OF_A_LIFE } from '@coppice/protocol'
+import { GENESIS_LINEAGE, INDEXES_OF_A_LIFE, rebuildTimeOf } from '@coppice/protocol'
 import type { BytesPort, ClusterId, Epoch, Index } from '@coppice/protocol'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '../stored.js'
 import type { StoredState } from './stored-state.js'
@@ -15,6 +15,17 @@ const FIRST_CLOCK_INDEX = 64 * INDEXES_OF_A_LIFE
 const CLOCK_INDEXES_PER_MS = 2 ** 11
 /** Where the clock's index is unusable, the first index still grows slowly with the time. */
 const SPARE_INDEXES_PER_MS = 8
+/** A day of the clock's index leaves 177 billion entries to a predecessor, and correct clocks soon pass it. */
+const PREDECESSOR_MS = 86_400_000
+
+/**
+ * Returns the time from which the cluster `clusterId` derives its first index. That is this host's time, unless the id
+ * shows that the clock is behind the rebuild of a predecessor: an id is at least a second later than its predecessor's.
+ */
+export function foundingTime(clusterId: ClusterId, wallMs: number): number {
+  const predecessorMs = rebuildTimeOf(clusterId) - 1_000
+  return wallMs >= predecessorMs ? wallMs : predecessorMs + PREDECESSOR_MS
+}
 
 /**
  * Returns the first index of a restored or recovered log, or undefined if no indexes are left. The index is derived from

@@ -6,7 +6,7 @@ import { explainNoSpace } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../../core/stored.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { restoredTimeline } from '../../core/services/time/timeline.js'
-import { firstIndexAbove, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'
+import { firstIndexAbove, foundingMeta, foundingTime, restoredSnapshot } from '../../core/storage/restored.js'
 import type { StoredState } from '../../core/storage/stored-state.js'
 import { storeBytes } from '../store/checksums.js'
 import type { DiskStore } from '../store/disk-store.js'
@@ -96,7 +96,8 @@ async function createStore(
   options: RestoreReplicaOptions,
 ): Promise<RestoredReplica> {
   const { dataDir, id, above = 0, placement: { as, within, founds, lossless } = {} } = options
-  const index = firstIndexAbove(Math.max(backup.index, above), wallMs(), randomSeed() / 2 ** 32)
+  const atMs = founds === undefined ? wallMs() : foundingTime(founds.clusterId, wallMs())
+  const index = firstIndexAbove(Math.max(backup.index, above), atMs, randomSeed() / 2 ** 32)
   if (index === undefined)
     throw new BackupError(`cannot be restored: ${above} is too high for log indexes to continue above it`)
   makeDirectory(dataDir)
