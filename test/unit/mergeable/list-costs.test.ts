@@ -1,5 +1,6 @@
 // An edit of a `listOf` serializes only the elements that it changes.
-import { counter, listOf, type MergeType } from '@coppice/mergeable'
+import { inspect } from 'node:util'
+import { counter, edit, listOf, type MergeType } from '@coppice/mergeable'
 import { expect, test, vi } from 'vitest'
 import { textOf } from '../../../packages/mergeable/src/elements/order.js'
 import { storedText } from '../../../packages/mergeable/src/merge-type.js'
@@ -36,4 +37,12 @@ test('the text and the measured growth of any edited list are those of its JSON'
     ])
   })
   fc.assert(property)
+})
+
+test('a long list that nothing has read yet is logged with its elements', () => {
+  const type = listOf(counter())
+  const before = type.fromJson(Array.from({ length: 200 }, (_, i) => ({ id: `id${i}`, value: i })))
+  const after = edit(type, before, { by: 'ada', fresh: () => 'ada:1' }, (list) => list.delete('id0'))
+  expect(inspect(after)).toContain("{ id: 'id1', value: 1 }")
+  expect(after).toEqual(before.slice(1))
 })

@@ -20,13 +20,23 @@ export function chunkedArrays<Source extends { readonly chunks: readonly unknown
       return source
     },
     arrayOf(this: void, source: Source): readonly Element[] {
-      if (source.chunks.length > 1) return new Proxy([], new DeferredArray(key, source, toElements))
+      if (source.chunks.length > 1) return new Proxy(newTarget<Element>(), new DeferredArray(key, source, toElements))
       const array = toElements(source)
       sources.set(array, source)
       return array
     },
   }
 }
+
+const INSPECT = Symbol.for('nodejs.util.inspect.custom')
+const SHOW_ELEMENTS = {
+  value(this: unknown[]): unknown[] {
+    return this.slice()
+  },
+}
+
+/** Node logs the target of a proxy without asking its handler, so an unfilled target would be shown as empty. */
+const newTarget = <Element>(): Element[] => Object.defineProperty([], INSPECT, SHOW_ELEMENTS)
 
 class DeferredArray<Source, Element> implements ProxyHandler<Element[]> {
   readonly #key: symbol
