@@ -2,6 +2,7 @@
 // gave.
 import { expect, test } from 'vitest'
 import { copyOfRange, MAX_KEY_BYTES } from '@coppice/protocol'
+import { AdapterStore } from '@coppice/vkv/adapter'
 import { type Codec, textKv } from '@coppice/vkv/core'
 import { bytes } from './machine-help.js'
 import { World } from './memory-clerk.js'
@@ -93,6 +94,30 @@ test('the timeout of a call bounds the whole call', async () => {
   const error = await world.run(kv.get('a', { timeout: 0 }).catch((e: unknown) => e))
   expect(error).toMatchObject({ code: 'TIMEOUT' })
   await expect(world.run(kv.put('a', 'b', { timeout: 'soon' }))).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+})
+
+test.each([1, 65, 1_024, 1_025])('the buffer of %d bytes that a program gets holds nothing else', async (length) => {
+  const { world, kv } = setUp()
+  const [key, value] = [new Uint8Array(Math.min(length, MAX_KEY_BYTES)).fill(107), new Uint8Array(length).fill(7)]
+  const written = await world.run(kv.bytes.put(key, value))
+  const [entry] = await world.run(kv.bytes.range().toArray())
+  const adapter = new AdapterStore(kv, 'adapter/')
+  await world.run(adapter.set('k', value))
+  const all = [
+    written.key,
+    written.value,
+    entry!.key,
+    entry!.value,
+    await world.run(kv.bytes.get(key)),
+    await world.run(adapter.get('k')),
+    ...(await world.run(kv.bytes.getMany([key, key]))),
+    ...(await world.run(adapter.getMany(['k', 'k']))),
+  ]
+  for (const each of all) {
+    const wanted = each === written.key || each === entry!.key ? key : value
+    const buffer = each!.buffer as ArrayBuffer
+    expect(new Uint8Array(structuredClone(buffer, { transfer: [buffer] }))).toEqual(wanted)
+  }
 })
 
 test('copies of a byte range are independent', () => {

@@ -1,11 +1,11 @@
 // A view of the KV store that accepts any key, any time to live and batches of any size. A key that the store would
 // reject is replaced by a hashed key. The value of a hashed key starts with a line that holds the original key as JSON,
 // so that listings and watches can report the original key.
-import { CoppiceError, copyOf, copyOfRange, MAX_VALUE_BYTES, type Index } from '@coppice/protocol'
+import { CoppiceError, MAX_VALUE_BYTES, type Index } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import type { Kv } from '../../client/kv/kv.js'
 import type { Watch } from '../../client/kv/watch.js'
-import type { PlaceCodec } from '../../client/values/codecs.js'
+import { bytesCodec } from '../../client/values/codecs.js'
 import { MAX_TXN_PARTS } from '../../core/wire/operations/txn-operations.js'
 import { isHashedKey, keptBeginning, storedKey } from './stored-key.js'
 import { hasExpired, storedTtl } from './stored-ttl.js'
@@ -37,8 +37,8 @@ interface Step {
 const STEP_OVERHEAD_BYTES = 32
 const MAX_READS_IN_FLIGHT = 1_000
 const NEWLINE = 10
-/** With `decodeAt`, a get takes the hot path. */
-const BYTES: PlaceCodec<Uint8Array> = { encode: (value) => value, decode: copyOf, decodeAt: copyOfRange, plain: true }
+/** Unlike `bytesCodec`, this never returns a Buffer, whose `slice` would share memory. */
+const BYTES = { ...bytesCodec, decode: (bytes: Uint8Array) => new Uint8Array(bytes) }
 
 /** A store of byte values under a key prefix. It hides the KV store's limits on keys, ttls and batch sizes. */
 export class AdapterStore {
