@@ -1,6 +1,6 @@
 // @coppice/keyv: a storage adapter for Keyv 5 and 6. Keyv serializes the values, and the store expires them.
 import { EventEmitter } from 'node:events'
-import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
+import { CoppiceError, openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
 import { AdapterStore, requireLibrary } from '@coppice/vkv/adapter'
 import Keyv from 'keyv'
 import { keyv5Layout, keyv6Layout } from './layout.js'
@@ -46,6 +46,13 @@ export class KeyvCoppice extends EventEmitter {
   #isKeyv6 = false
   #namespace: string | undefined
   #layout = keyv5Layout(undefined)
+  /**
+   * The number of `error` listeners once the first Keyv has the adapter. Each Keyv adds one before it sets its namespace.
+   * That tells a second Keyv from a first one that changes its namespace, as Cacheable makes it do.
+   */
+  #listenersWithFirstKeyv: number | undefined
+  /** Whether Keyvs with different namespaces use the adapter. */
+  #isShared = false
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `disconnect` leaves open. */
   constructor(source?: DbSource, { prefix = 'keyv/', ...options }: KeyvCoppiceOptions = {}) {
@@ -58,22 +65,21 @@ export class KeyvCoppice extends EventEmitter {
     this.opts = { dialect: 'etcd', prefix }
   }
 
-  /** Keyv sets this property, so an adapter can serve only one namespace. */
+  /** Keyv sets this property. With Keyv 6, a change fails with INVALID_ARGUMENT once a second Keyv has the adapter. */
   get namespace(): string | undefined {
     return this.#namespace
   }
 
   set namespace(namespace: string | undefined) {
-    const before = this.#namespace
+    const listeners = this.listenerCount('error')
+    if (listeners > 0) this.#listenersWithFirstKeyv ??= listeners
+    if (namespace !== this.#namespace && listeners > (this.#listenersWithFirstKeyv ?? 0)) {
+      // The keys of Keyv 5 name their namespace, and its test suite requires that an adapter can be shared.
+      if (this.#isKeyv6) throw sharedError(`the namespace ${JSON.stringify(namespace)} cannot be set`)
+      this.#isShared = true
+    }
     this.#namespace = namespace
     this.#layout = (this.#isKeyv6 ? keyv6Layout : keyv5Layout)(namespace)
-    if (before === undefined || before === namespace) return
-    process.emitWarning(
-      `the namespace of a KeyvCoppice has changed from ${JSON.stringify(before)} to ${JSON.stringify(namespace)}. ` +
-        'Keyvs that share one adapter also share its namespace, and clear() deletes the entries of all of them: ' +
-        'create one KeyvCoppice for each Keyv',
-      { code: 'COPPICE_KEYV_SHARED' },
-    )
   }
 
   /**
@@ -83,6 +89,8 @@ export class KeyvCoppice extends EventEmitter {
    */
   get capabilities(): ByVersion<unknown, Keyv['store'] extends { capabilities?: infer Declared } ? Declared : never> {
     this.#isKeyv6 = true
+    // Keyv 6 adds its listener next, and may never set a namespace.
+    this.#listenersWithFirstKeyv ??= this.listenerCount('error') + 1
     this.#layout = keyv6Layout(this.#namespace)
     return { compatible: true, store: 'keyvStorage', expires: true }
   }
@@ -137,8 +145,12 @@ export class KeyvCoppice extends EventEmitter {
     return this.#eachKey(keys, (stored) => this.#store.hasMany(stored))
   }
 
-  /** Deletes the keys of the namespace. Without a namespace it deletes all keys with the adapter's prefix. */
+  /**
+   * Deletes the keys of the namespace. Without a namespace it deletes all keys with the adapter's prefix. Fails with
+   * INVALID_ARGUMENT if Keyvs with different namespaces share the adapter.
+   */
   async clear(): Promise<void> {
+    if (this.#isShared) throw sharedError('clear cannot tell which namespace to delete')
     await this.#store.clear(this.#layout.prefix)
   }
 
@@ -180,6 +192,11 @@ export function createKeyv(source?: DbSource, options: KeyvCoppiceOptions & Crea
   const { namespace, ttl, throwOnErrors, ...own } = options
   const ofKeyv = Object.entries({ namespace, ttl, throwOnErrors }).filter(([, value]) => value !== undefined)
   return new Keyv({ store: new KeyvCoppice(source, own), ...Object.fromEntries(ofKeyv) })
+}
+
+function sharedError(problem: string): CoppiceError {
+  const message = `${problem}, because several Keyvs use this adapter. Create one KeyvCoppice for each Keyv`
+  return new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
 }
 
 function textOf(bytes: Uint8Array): string {

@@ -64,6 +64,39 @@ describe.each([5, 6] as const)('differential', (major) => {
     onTestFinished(async () => void (await Promise.all(all.map((keyv) => keyv.disconnect()))))
     return all
   }
+  test(`Keyv ${major}: a second namespace on one adapter cannot clear the first`, async () => {
+    for (const namespace of ['users', undefined]) {
+      const store = new KeyvCoppice(db, { prefix: fresh() })
+      const open = (options) => new Keyv({ store, throwOnErrors: true, ...options })
+      const [first] = [1, 2].map(() => open(namespace && { namespace }))
+      await first.clear()
+      await first.set('ada', 1)
+      const errors = []
+      try {
+        const second = open({ namespace: 'orders' }).on('error', (error) => errors.push(error))
+        await first.set('ada', 1)
+        await second.clear()
+      } catch (error) {
+        errors.push(error)
+      }
+      expect(await first.get('ada')).toBe(1)
+      expect(String(errors[0])).toContain('Create one KeyvCoppice for each Keyv')
+    }
+  })
+
+  test(`Keyv ${major}: the only Keyv of an adapter can change its namespace`, async () => {
+    for (const options of [{}, { namespace: 'first' }]) {
+      const prefix = fresh()
+      const store = new KeyvCoppice(db, { prefix }).on('error', () => undefined)
+      const keyv = new Keyv({ store, ...options })
+      keyv.namespace = 'users'
+      await keyv.set('ada', 1)
+      expect(await db.kv.has(`${prefix}users:ada`)).toBe(true)
+      await keyv.clear()
+      expect(await db.kv.count({ prefix })).toBe(0)
+    }
+  })
+
   function subjects(reference: () => unknown, options = {}) {
     const prefix = fresh()
     // Keyv 5 itself joins the namespace and the key with a colon, so only Keyv 6 can tell these two apart.

@@ -37,18 +37,6 @@ describe('@coppice/keyv', () => {
     expect(await db.kv.count({ prefix: 'many/' })).toBe(0)
   })
 
-  test('an adapter that two namespaces share gives a warning', () => {
-    const warn = vitest.vi.spyOn(process, 'emitWarning').mockReturnValue()
-    vitest.onTestFinished(() => warn.mockRestore())
-    const store = new KeyvCoppice(db)
-    const open = (namespace: string) => new Keyv({ store, namespace })
-    open('users')
-    open('users')
-    expect(warn).not.toHaveBeenCalled()
-    open('orders')
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining('"users" to "orders"'), { code: 'COPPICE_KEYV_SHARED' })
-  })
-
   test('disconnect closes only what the adapter has opened', async () => {
     await createKeyv(db).disconnect()
     await db.kv.put('still', 'open')
