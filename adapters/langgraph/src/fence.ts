@@ -5,6 +5,10 @@
 //
 // LangGraph gives each run a `metadata` object of its own, and passes it with the run's reads and writes. A read thus
 // allows a branch only for its own run. Callers without such an object are judged by the reads of all callers.
+//
+// A run is also overtaken by the pending writes of another, because a delta channel is rebuilt from those. Each write of a
+// run therefore records the run as the thread's writer, on the condition that no other run has done so since its read.
+import { randomUUID } from 'node:crypto'
 import type { Place } from './records.js'
 
 /** The size of each table. A run writes soon after it has read, so old entries can be dropped. */
@@ -17,6 +21,9 @@ interface Caller {
 
 /** The checkpoints that one run, or all callers together, have read. */
 class Reads {
+  readonly id = randomUUID()
+  /** For each thread, the version of its writer's key at the latest read. */
+  readonly writerVersions = new Map<string, number>()
   /** Checkpoints that were read as the start of a replay. */
   readonly replayed = new Map<string, true>()
   /** The checkpoints that a run has found to be the newest, or has written. */
@@ -59,6 +66,18 @@ export class Fence {
   foundHead({ metadata }: Caller, place: Place, id: string): void {
     const run = metadata && this.#byRun.get(metadata)
     if (run) remember(run.own, nameOf(place, id), true)
+  }
+
+  foundWriter({ metadata }: Caller, { thread, ns }: Place, version: number): void {
+    const run = metadata && this.#byRun.get(metadata)
+    if (run && ns === '') remember(run.writerVersions, thread, version)
+  }
+
+  /** The id of the caller's run, and the version of the writer's key that it has read, unless the caller may branch. */
+  writerOf({ metadata }: Caller, { thread, ns }: Place): { readonly id: string; readonly version: number } | undefined {
+    const run = metadata && this.#byRun.get(metadata)
+    const version = ns === '' && run?.replayed.size === 0 ? run.writerVersions.get(thread) : undefined
+    return run && version !== undefined ? { id: run.id, version } : undefined
   }
 
   /** Whether `head` shows that another run has overtaken the caller's, whose next checkpoint will be rejected. */

@@ -1,6 +1,7 @@
 // The keys and values of a thread. All keys start with the thread's id, so the thread can be deleted as one range:
 //
 //   THREAD/head/NS                   the id of the newest checkpoint
+//   THREAD/writer                    the random id of the run that wrote last
 //   THREAD/at/NS/CHECKPOINT          a checkpoint without its channel values
 //   THREAD/value/NS/CHECKPOINT/NAME  the value of a channel that this checkpoint changed
 //   THREAD/write/NS/CHECKPOINT/TASK/INDEX  a pending write
@@ -57,6 +58,7 @@ function threadPart(thread: string): string {
 export const keys = {
   thread: (thread: string): string => `${threadPart(thread)}/`,
   head: ({ thread, ns }: Place): string => `${threadPart(thread)}/head/${part(ns)}`,
+  writer: (thread: string): string => `${threadPart(thread)}/writer`,
   checkpoints: (thread: string, ns?: string): string =>
     `${threadPart(thread)}/at/${ns === undefined ? '' : `${part(ns)}/`}`,
   checkpoint: ({ thread, ns }: Place, id: string): string => `${threadPart(thread)}/at/${part(ns)}/${part(id)}`,

@@ -28,7 +28,7 @@ import {
   type Place,
   type Stored,
 } from './records.js'
-import { PendingWrites } from './writes.js'
+import { PendingWrites, type Guard } from './writes.js'
 
 type RunnableConfig = Parameters<BaseCheckpointSaver['getTuple']>[0]
 
@@ -44,6 +44,12 @@ export interface CoppiceSaverOptions extends DbOptions {
 interface CheckpointData {
   readonly checkpoint: Checkpoint
   readonly metadata: CheckpointMetadata
+}
+
+/** An id in the store, with the version of its key. */
+interface StoredId {
+  readonly id: string
+  readonly version: number
 }
 
 /** A placeholder that is longer than the id of a checkpoint, which is a UUID. */
@@ -78,7 +84,8 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     if (place === undefined) return undefined
     this.#fence.read(config, place)
     const asked = getCheckpointId(config)
-    const head = await this.#head(place)
+    const { head, writer } = await this.#latest(place)
+    this.#fence.foundWriter(config, place, writer?.version ?? 0)
     if (head !== undefined) this.#fence.foundHead(config, place, head.id)
     if (asked === '') {
       if (head === undefined) this.#fence.foundEmpty(config, place)
@@ -133,11 +140,11 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     // reply arrives here.
     this.#fence.wrote(config, place, id)
     for (;;) {
-      const head = await this.#head(place)
+      const { head, writer } = await this.#latest(place)
       const continues = head === undefined || head.id === parent || head.id === id
       // A fork is always allowed, because it is LangGraph's explicit way to branch.
       if (!continues && metadata.source !== 'fork' && !this.#fence.mayBranch(config, place, parent, head.id)) {
-        const conflict = overtaken(place, head.id, parent)
+        const conflict = overtaken(place, `checkpoint ${head.id}`, parent)
         this.#fence.rejected(place, conflict)
         throw conflict
       }
@@ -145,6 +152,7 @@ export class CoppiceSaver extends BaseCheckpointSaver {
       const newest = continues || id > head.id ? id : head.id
       const txn = store.kv.txn().dynamic()
       txn.check(store.key(keys.head(place)), head?.version ?? 0)
+      if (metadata.source !== 'fork') this.#guardOf(config, place, writer)(txn)
       for (const [key, value] of [[keys.head(place), newest] as const, ...records])
         txn.put(store.key(key), store.wrap(key, value))
       if (!(await txn.commit()).ok) continue
@@ -161,9 +169,11 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     const id = getCheckpointId(config)
     if (id === '') throw new Error('Missing "checkpoint_id" in "configurable"')
     // A delta channel is rebuilt from the writes of its ancestors, so those of a rejected run would join the thread.
-    const check = async (): Promise<void> => {
-      const head = await this.#head(place)
-      if (head !== undefined && this.#fence.isOvertaken(config, place, head.id)) throw overtaken(place, head.id, id)
+    const check = async (): Promise<Guard> => {
+      const { head, writer } = await this.#latest(place)
+      if (head !== undefined && this.#fence.isOvertaken(config, place, head.id))
+        throw overtaken(place, `checkpoint ${head.id}`, id)
+      return this.#guardOf(config, place, writer)
     }
     await this.#writes.put(place, id, { task: taskId, path: taskPath, writes }, check)
   }
@@ -177,10 +187,30 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     return this.#close()
   }
 
-  async #head(place: Place): Promise<{ readonly id: string; readonly version: number } | undefined> {
-    const key = this.#store.key(keys.head(place))
-    const entry = await this.#store.kv.getEntry(key)
-    return entry && { id: new TextDecoder().decode(this.#store.unwrap(key, entry.value).value), version: entry.version }
+  /** The ids of the newest checkpoint of the namespace, and of the run that has last written to the thread. */
+  async #latest(place: Place): Promise<{ readonly head: StoredId | undefined; readonly writer: StoredId | undefined }> {
+    const store = this.#store
+    const names = [keys.head(place), keys.writer(place.thread)].map((key) => store.key(key))
+    const [head, writer] = (await store.kv.getEntries(names)).map(
+      (entry, i) =>
+        entry && { id: new TextDecoder().decode(store.unwrap(names[i]!, entry.value).value), version: entry.version },
+    )
+    return { head, writer }
+  }
+
+  /** Makes the caller's run the thread's writer. The guard throws if another run has written since this one's read. */
+  #guardOf(config: RunnableConfig, place: Place, writer: StoredId | undefined): Guard {
+    const run = this.#fence.writerOf(config, place)
+    if (run === undefined) return () => undefined
+    const name = keys.writer(place.thread)
+    const [key, value] = [this.#store.key(name), this.#store.wrap(name, run.id)]
+    return (txn) => {
+      // Comparing the value lets the parallel tasks of one run write without retries.
+      if (writer?.id === run.id) txn.if(key, { value })
+      else if (writer === undefined || writer.version === run.version) txn.check(key, writer?.version ?? 0)
+      else throw overtaken(place, 'to the thread', getCheckpointId(config) || undefined)
+      txn.put(key, value)
+    }
   }
 
   async #record(key: string): Promise<Stored<AboutCheckpoint> | undefined> {
@@ -311,10 +341,10 @@ function configOf({ thread, ns }: Place, id: string): RunnableConfig {
   return { configurable: { thread_id: thread, checkpoint_ns: ns, checkpoint_id: id } }
 }
 
-function overtaken({ thread }: Place, head: string, parent: string | undefined): CoppiceError {
+function overtaken({ thread }: Place, written: string, parent: string | undefined): CoppiceError {
   const start = parent === undefined ? 'found the thread empty' : `is at checkpoint ${parent}`
   const message =
-    `thread ${JSON.stringify(thread)}: this run ${start}, but another run has written checkpoint ${head}. ` +
+    `thread ${JSON.stringify(thread)}: this run ${start}, but another run has written ${written}. ` +
     `This run's checkpoint was not saved. Run the graph again from the thread's current state.`
   return new CoppiceError(message, { code: 'CONFLICT', outcome: 'not-applied' })
 }

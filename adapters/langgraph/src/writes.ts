@@ -18,6 +18,9 @@ const MAX_UNPACKED_WRITES = 8_000
 
 type Write = readonly [index: number, channel: string, value: unknown]
 
+/** Adds conditions and steps to the transaction of a write. */
+export type Guard = (txn: ReturnType<ReturnType<AdapterStore['kv']['txn']>['dynamic']>) => void
+
 interface TaskWrites {
   readonly task: string
   readonly path: string
@@ -35,9 +38,9 @@ export class PendingWrites {
 
   /**
    * Stores all writes of a task or none, because LangGraph regards a task with any write as finished. `check` runs first,
-   * and rejects if the writes must not be stored.
+   * and rejects if the writes must not be stored. Its guard applies to results, and not to errors or interrupts.
    */
-  async put(place: Place, id: string, { task, path, writes }: TaskWrites, check: () => Promise<void>): Promise<void> {
+  async put(place: Place, id: string, { task, path, writes }: TaskWrites, check: () => Promise<Guard>): Promise<void> {
     const store = this.#store
     const record = async ([index, channel, value]: Write, more?: { isPacked: true }) => {
       const name = keys.write(place, id, task, index)
@@ -57,8 +60,9 @@ export class PendingWrites {
           ],
     )
     for (;;) {
-      const [present] = await Promise.all([store.kv.getMany(records.map(({ key }) => key)), check()])
+      const [present, guard] = await Promise.all([store.kv.getMany(records.map(({ key }) => key)), check()])
       const txn = store.kv.txn().dynamic()
+      if (ordinary.length > 0) guard(txn)
       for (const [i, { index, key, value }] of records.entries()) {
         // A special write replaces an earlier one. Of ordinary writes, the first one is kept.
         if (index >= 0) {

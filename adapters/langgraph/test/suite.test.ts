@@ -1,7 +1,7 @@
 // LangGraph's own suite for checkpointers, and our tests of concurrent workers with real graphs.
 import { AsyncResource } from 'node:async_hooks'
 import { deltaChannelHistoryTests, specTest } from '@langchain/langgraph-checkpoint-validation'
-import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from '@langchain/langgraph'
+import { Annotation, DeltaChannel, END, interrupt, Send, START, StateGraph } from '@langchain/langgraph'
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test } from 'vitest'
 import { CoppiceSaver } from '@coppice/langgraph'
@@ -35,6 +35,28 @@ function graphOf(checkpointer: CoppiceSaver, name: string, between = () => Promi
 }
 
 const thread = (id: string) => ({ configurable: { thread_id: id } })
+
+const deltaChannel = () => new DeltaChannel((state, writes) => [...(state ?? []), ...writes.flat()])
+
+/** A graph that stops before its only node, which adds `name` to a delta channel. */
+function deltaGraphOf(checkpointer: CoppiceSaver, name: string) {
+  return new StateGraph(Annotation.Root({ said: deltaChannel }))
+    .addNode('answer', () => ({ said: [name] }))
+    .addEdge(START, 'answer')
+    .compile({ checkpointer, interruptBefore: ['answer'] })
+}
+
+function latch() {
+  let open = () => {}
+  const opened = new Promise<void>((resolve) => (open = resolve))
+  return { open, opened }
+}
+
+/** Makes each call of the saver's method wait for `step`. */
+function before(saver: CoppiceSaver, method: 'put' | 'putWrites', step: () => Promise<unknown>) {
+  const call = saver[method].bind(saver)
+  saver[method] = (...args) => step().then(() => call(...args))
+}
 
 async function historyOf(graph, config) {
   const states: { id: string; parent: string }[] = []
@@ -91,6 +113,43 @@ describe('@coppice/langgraph', () => {
     const graph = builder.compile({ checkpointer: saverOf() })
     await expect(graph.invoke({ said: ['slow'] }, config)).rejects.toMatchObject({ code: 'CONFLICT' })
     expect((await graph.getState(config)).values.said).toEqual(['slow', 'fast', 'answer'])
+  })
+
+  test.each(['sync', 'async', 'exit'])('a refused run adds nothing to a delta channel (%s)', async (durability) => {
+    const config = { ...thread('t'), durability }
+    const [ada, ben] = ['ada', 'ben'].map((name) => deltaGraphOf(saverOf(`window-${durability}/`), name))
+    await ada.invoke({ said: ['hello'] }, config)
+
+    // Both runs resume the thread. Ada's stores its result first, but its checkpoint waits for the end of Ben's run.
+    const [benHasRead, adaHasWritten] = [latch(), latch()]
+    before(ben.checkpointer, 'putWrites', () => (benHasRead.open(), adaHasWritten.opened))
+    before(ada.checkpointer, 'put', () => (adaHasWritten.open(), ofBen.catch(() => undefined)))
+    const ofBen = ben.invoke(null, config)
+    await benHasRead.opened
+    const runs = await Promise.allSettled([ada.invoke(null, config), ofBen])
+
+    expect(runs.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: { code: 'CONFLICT' } }])
+    expect((await ada.getState(config)).values).toEqual(runs.find(({ status }) => status === 'fulfilled').value)
+  })
+
+  test('a run is accepted after another has died between its result and its checkpoint', async () => {
+    const [ada, ben] = ['ada', 'ben'].map((name) => deltaGraphOf(saverOf('died/'), name))
+    await ada.invoke({ said: ['hello'] }, thread('t'))
+    before(ada.checkpointer, 'put', () => Promise.reject(new Error('died')))
+    await expect(ada.invoke(null, thread('t'))).rejects.toThrow('died')
+    await ben.invoke(null, thread('t'))
+    expect((await ben.getState(thread('t'))).values.said).toEqual(['hello', 'ada'])
+  })
+
+  test('the parallel tasks of the only run are accepted', async () => {
+    const graph = new StateGraph(Annotation.Root({ said: deltaChannel }))
+      .addNode('say', ({ word }) => ({ said: [word] }))
+      .addConditionalEdges(START, () => Array.from({ length: 20 }, (_, word) => new Send('say', { word })))
+      .compile({ checkpointer: saverOf(), interruptBefore: ['say'] })
+    await graph.invoke({ said: [] }, thread('t'))
+    await graph.updateState(thread('t'), { said: ['edited'] })
+    await graph.invoke(null, thread('t'))
+    expect((await graph.getState(thread('t'))).values.said).toHaveLength(21)
   })
 
   test('the only run is accepted, whichever checkpoint it starts from', async () => {
