@@ -61,7 +61,8 @@ export interface Definition<
    * - Non-enumerable properties are not stored. Nor are the named properties of byte arrays, of regular expression
    *   matches, and of new arrays with more than 64 elements. A new frozen object is stored unfrozen.
    * - Maps, Sets and dates can be instances of subclasses. Copy them with `structuredClone` before you use
-   *   `util.isDeepStrictEqual` or `Map.prototype.get.call(map)`.
+   *   `util.isDeepStrictEqual` or `Map.prototype.get.call(map)`. Call their methods directly, because a write such as
+   *   `Map.prototype.set.call(map, …)` is not replicated.
    * - A query gets a copy of each byte array that it reads, and a property that holds one can be a getter.
    * - A query's write is ignored if it comes from an unbundled library outside strict mode. Only `simulate` reports it.
    */

@@ -129,7 +129,7 @@ function checked(path: string, name: string, content: string): string {
 function damaged(path: string): CopiesError {
   return new CopiesError(
     'DAMAGED',
-    `${path} is damaged: its checksum does not match. No edits from this file were sent. Restore the file from a backup, or remove it to discard its unsent edits`,
+    `${path} is damaged: its checksum does not match. No edits from this file were sent. Remove the file to discard its unsent edits`,
   )
 }
 
