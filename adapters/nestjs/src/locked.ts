@@ -16,7 +16,8 @@ type Method = (...args: never[]) => Promise<unknown>
 
 /**
  * Runs the method under a lock, so only one call runs at a time across all processes. `name` may be a function of the
- * call's arguments. The call fails with LOCK_BUSY if the lock does not become free within `wait`.
+ * call's arguments. The call fails with LOCK_BUSY if the lock does not become free within `wait`, and with LOCK_LOST
+ * if the lock is lost before the method returns.
  */
 export function Locked(name: string | ((...args: never[]) => string | number), options: LockedOptions = {}) {
   return <M extends Method>(target: object, _method: string | symbol, descriptor: TypedPropertyDescriptor<M>): void => {

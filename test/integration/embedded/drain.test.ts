@@ -190,7 +190,7 @@ test('a drain ends in an outage, and its timeout cuts work short', async () => {
   const begun = latch()
   const endless = other.withLock('a', ({ signal }) => (begun.open(), once(signal, 'abort')))
   await begun.opened
-  await Promise.all([other.drain({ timeout: 50 }), endless])
+  await Promise.all([other.drain({ timeout: 50 }), expect(endless).rejects.toMatchObject({ code: 'LOCK_LOST' })])
 
   await cluster.crash('r1')
   const standing = db.campaign('jobs').next()

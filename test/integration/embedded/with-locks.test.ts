@@ -15,12 +15,13 @@ test('callers that name the same locks in opposite orders neither deadlock nor o
 
 test('the loss of one lock fences the writes, aborts the signal, and marks all locks as incomplete', async () => {
   const { db, other } = await start()
-  await db.withLocks(['a', 'b'], async ({ kv, signal, locks }) => {
+  const work = db.withLocks(['a', 'b'], async ({ kv, signal, locks }) => {
     await other.releaseLock('b')
     await expect(kv.put('k', 'v')).rejects.toMatchObject({ code: 'FENCED' })
     await expect(locks[1]!.extend()).rejects.toMatchObject({ code: 'LOCK_LOST' })
     expect(signal.reason).toMatchObject({ code: 'LOCK_LOST' })
   })
+  await expect(work).rejects.toMatchObject({ code: 'LOCK_LOST' })
   expect((await other.lock('a', { wait: 0 })).taken).toBe('expired')
 })
 

@@ -242,6 +242,50 @@ test('withLock releases the lock and rethrows when its function throws', async (
   expect(world.driven.machine.counts.locks).toBe(0)
 })
 
+type Work = (lock: HeldLock) => Promise<string>
+const SCOPES: [string, (db: Db, work: Work) => Promise<string>][] = [
+  ['withLock', (db, work) => db.withLock('l', work)],
+  ['withLocks', (db, work) => db.withLocks(['k', 'l'], ({ locks }) => work(locks[1]!))],
+  ['withPermit', (db, work) => db.semaphore('s', { limit: 1 }).withPermit(work)],
+]
+
+test.each(SCOPES)('%s fails if the lock is lost before its function returns', async (_, scope) => {
+  const world = new World(6)
+  world.driven.machine.use('vkv/12')
+  const clerk = world.client()
+  const [db, operator] = [new Db(clerk, world.ports), new Db(world.client(), world.ports)]
+  const losses: ((lock: HeldLock) => Promise<unknown>)[] = [
+    // The holder has had no renewal that would tell it of this loss.
+    (lock) => operator.releaseLock(lock.name),
+    (lock) => {
+      clerk.submit = () => new Promise(() => undefined)
+      return new Promise((resolve) => lock.onState(resolve))
+    },
+  ]
+  for (const lose of losses) {
+    const call = scope(db, (lock) => lose(lock).then(() => 'done'))
+    expect(await world.run(failed(call))).toMatchObject({ code: 'LOCK_LOST', outcome: 'unknown' })
+  }
+})
+
+test.each(SCOPES)('%s succeeds if its function gives the lock up, or if only the release is late', async (_, scope) => {
+  const world = new World(6)
+  world.driven.machine.use('vkv/12')
+  const clerk = world.client()
+  const db = new Db(clerk, world.ports)
+  const submit = clerk.submit.bind(clerk)
+  const endings: ((lock: HeldLock) => unknown)[] = [
+    (lock) => lock.release(),
+    (lock) => void lock.release(),
+    (lock) => lock.abandon(),
+    () => {
+      clerk.submit = (...request) =>
+        new Promise<void>((resolve) => clerk.clock.after(15_000, resolve)).then(() => submit(...request))
+    },
+  ]
+  for (const end of endings) expect(await world.run(scope(db, async (lock) => (await end(lock), 'done')))).toBe('done')
+})
+
 test.each([
   [{ ttl: 'ten' }, /ttl: "ten" is not a valid duration/],
   [{ ttl: '10ms' }, /ttl of 10 ms/],

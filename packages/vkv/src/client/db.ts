@@ -90,6 +90,10 @@ export class Db {
     return this.#call('lock', name, () => acquireLock(this.clerk, this.ports, name, options))
   }
 
+  /**
+   * Runs `work` while holding a lock, and releases it whatever happens. Fails with LOCK_LOST if the lock was lost before
+   * `work` returned.
+   */
   withLock<T>(name: string | Uint8Array, work: (lock: HeldLock) => Promise<T> | T): Promise<T>
   withLock<T>(name: string | Uint8Array, options: LockOptions, work: (lock: HeldLock) => Promise<T> | T): Promise<T>
   withLock<T>(
@@ -103,7 +107,8 @@ export class Db {
 
   /**
    * Runs `work` while holding up to 16 locks, and releases them whatever happens. They are taken in sorted order within
-   * one `wait`, so callers cannot deadlock. After an error, none of them is held.
+   * one `wait`, so callers cannot deadlock. After an error, none of them is held. Fails with LOCK_LOST if one of them was
+   * lost before `work` returned.
    */
   withLocks<T>(names: readonly (string | Uint8Array)[], work: (held: HeldLocks) => Promise<T> | T): Promise<T>
   withLocks<T>(

@@ -146,7 +146,7 @@ export const IMMEDIATE: Record<string, string> = {
   kv: 'json with prefix typed guarded txn',
   txn: 'in dynamic check if unchanged put putEntry delete increment enqueue cancel changeJob completing get else',
   mirror: 'get has keys values entries forEach onChange onConnection close',
-  lock: 'onState handOut occupy keep interrupt interruptOnDrain',
+  lock: 'onState handOut occupy keep checkNotLost interrupt interruptOnDrain',
   lead: 'onState',
   session: 'onState handOut kept lose fail',
   workspace: 'open txn',

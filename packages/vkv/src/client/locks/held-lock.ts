@@ -76,6 +76,9 @@ export class HeldLock {
   #detached = false
   /** Whether `release` was called while the lock was held. A failed release can then be retried. */
   #releasedInTime = false
+  #abandonedInTime = false
+  /** Whether the release has shown that the store had ended the lock before its deadline, as `releaseLock` does. */
+  #wasTakenAway = false
   /**
    * Whether the lock was lost through a permanent connection error. In that case no further request can be sent to the
    * store.
@@ -164,6 +167,12 @@ export class HeldLock {
   /** @internal Declares that the caller will release the lock, whatever its signal says. */
   keep(): void {
     this.#isKept = true
+  }
+
+  /** @internal Throws LOCK_LOST unless the lock was held until the program gave it up. Call it after the release. */
+  checkNotLost(): void {
+    const isGivenUp = this.#releasedInTime || this.#abandonedInTime || this.#detached
+    if (!isGivenUp || this.#wasTakenAway) throw lost(this.#holding.what, 'it was lost before its function returned')
   }
 
   /** @internal A leader's work has no end of its own, so a drain aborts its signal instead of waiting for a release. */
@@ -295,6 +304,7 @@ export class HeldLock {
     // Do not release a detached lock. Another process now holds it with the same token, so the request would release
     // that process's lock.
     if (this.#detached || this.#failed) return
+    const isFirst = !this.#releasedInTime
     this.#releasedInTime ||= this.valid
     // A lock that this process considers lost may still be held in the store. Abandon the lock instead of releasing it.
     // That tells the next holder that the work may be incomplete, because the aborted signal may have interrupted it.
@@ -302,14 +312,16 @@ export class HeldLock {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
     const end = (): void => this.#end(() => withoutStackTrace(() => lost(what, 'it was released')))
-    await this.#hold.giveUp(end, budget, what, (call) =>
-      observed(
+    await this.#hold.giveUp(end, budget, what, async (call) => {
+      const reply = await observed(
         this.#clerk,
         'release',
         () => this.#ports.text.decode(lock),
         () => this.#clerk.submit(encodeRelease(lock, owner, this.token), call),
-      ),
-    )
+      )
+      // A repeated or late release also finds the lock gone, which says nothing about the time before it.
+      if (isFirst && !decodeDone(reply)) this.#wasTakenAway = latestOf(this.#clerk.clock) < this.#hold.until
+    })
   }
 
   /** Like `release`, but never fails: a lock that could not be released expires. */
@@ -322,6 +334,7 @@ export class HeldLock {
    * This has no effect after `detach`.
    */
   abandon(options?: Options): Promise<void> {
+    this.#abandonedInTime ||= this.valid
     return this.#abandon('it was abandoned', options)
   }
 

@@ -304,7 +304,7 @@ class Attempt {
 export const lockBusy = (message: string): CoppiceError =>
   new CoppiceError(message, { code: 'LOCK_BUSY', outcome: 'not-applied', retryable: true })
 
-/** Runs `work` while holding the lock, and releases it whatever happens. */
+/** Runs `work` while holding the lock, and releases it whatever happens. Fails if the lock was lost meanwhile. */
 export async function withLock<T>(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -322,8 +322,9 @@ export async function withLock<T>(
   lock.keep()
   const { signalState } = lock
   let wasInterrupted = false
+  let result: T
   try {
-    return await drainOf(clerk).run(() => work(lock))
+    result = await drainOf(clerk).run(() => work(lock))
   } catch (error) {
     // The lock may have resumed after a suspension that left the work incomplete.
     wasInterrupted = lock.valid && signalState.isAborted
@@ -333,4 +334,6 @@ export async function withLock<T>(
     // ttl.
     await (wasInterrupted ? lock.abandon() : lock.release()).catch(() => undefined)
   }
+  lock.checkNotLost()
+  return result
 }

@@ -90,7 +90,7 @@ async function takeFree(
   return locks
 }
 
-/** Runs `work` while holding all the locks, and releases them whatever happens. */
+/** Runs `work` while holding all the locks, and releases them whatever happens. Fails if one was lost meanwhile. */
 export async function withLocks<T>(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -117,8 +117,9 @@ export async function withLocks<T>(
     return all
   })
   const kv = textKv(clerk, ports).guarded(distinct.map(({ guard }) => guard))
+  let result: T
   try {
-    return await drainOf(clerk).run(() =>
+    result = await drainOf(clerk).run(() =>
       work({
         get signal() {
           return abort.signal
@@ -132,4 +133,6 @@ export async function withLocks<T>(
     const isIntact = distinct.every(({ valid }) => valid)
     await Promise.allSettled(distinct.map((lock) => (isIntact ? lock.release() : lock.abandon())))
   }
+  for (const lock of distinct) lock.checkNotLost()
+  return result
 }
