@@ -1,9 +1,10 @@
 // Queues on real servers: their promise through faults, and coppice queue with the metrics.
 import { connect } from '@coppice/vkv'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
+import { until } from '../../kit/index.mjs'
 import { expectExactBalance } from '../support/queue-load.js'
 
 const ONE_SERVER = ['--replicas', '1', '--config-servers', '1', '--spares', '0']
@@ -64,13 +65,19 @@ test('a backup has the jobs, with the payloads that are in the value files', { t
   expect(matches).toEqual(payloads.map(() => true))
 })
 
-test('under a hold at the last release, producers and workers get an error that names the hold', async () => {
+test('under a hold at the last release, producers get an error that names the hold, and workers wait for its end', async () => {
   const dev = new Dev()
   onTestFinished(() => dev.remove())
   await dev.start(ONE_SERVER, { COPPICE_HOLD_VERSION: '0.10.0' })
   await using db = await connect(dev.url, { timeout: '2m' })
   const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('hold') as string }
   await expect(db.queue('mail').enqueue(1)).rejects.toMatchObject(refusal)
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
   const worker = db.queue('mail').work(() => undefined)
-  await expect.poll(() => worker.error, { timeout: 60_000 }).toMatchObject(refusal)
+  await expect.poll(() => warn.mock.calls.join(), { timeout: 60_000 }).toMatch(/work "mail" will try again: .*hold/)
+  await dev.signal('SIGTERM')
+  await dev.start(ONE_SERVER)
+  await until('a job', () => db.queue('mail').enqueue(1))
+  await worker.idle()
 })

@@ -42,8 +42,8 @@ export interface AttemptRules {
   readonly handler: JobHandler<unknown>
   readonly timeoutMs: Millis
   backoffMs(attempt: number): Millis
-  /** Aborted when a closing worker has given up on reaching the store. */
-  readonly abandoned: AbortSignalLike
+  /** Returns the signal for a new call. It is aborted when a closing worker gives up on reaching the store. */
+  readonly abandoned: () => AbortSignalLike
 }
 
 /** Called once, when the attempt has ended. There is no report if the store has already ended the claim. */
@@ -149,7 +149,7 @@ export class Attempt {
     } as const
     const completion = txn
       .completing(part.clerk, step)
-      .commit({ timeout: Infinity, failFast: false, signal: abandoned })
+      .commit({ timeout: Infinity, failFast: false, signal: abandoned() })
     this.#completion = completion
     try {
       const result = await completion

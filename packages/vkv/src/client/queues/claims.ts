@@ -117,7 +117,7 @@ export class Claims {
         policy: isInDoubt ? policy : undefined,
         reports,
       })
-      const options = { timeoutMs: Infinity, failFast: false, ordered: false, signal: rules.abandoned }
+      const options = { timeoutMs: Infinity, failFast: false, ordered: false, signal: rules.abandoned() }
       const reply = decodeWorkReply(await clerk.submit(operation, options), reports.length)
       if (reply === undefined) this.#onSessionEnd()
       else if (!this.session.ended.aborted) this.#watch ??= this.#openWatch(reply.index + 1)
@@ -209,7 +209,7 @@ export class Claims {
     const { part, abandoned } = this.#owner.rules
     const query = encodeQueueQuery(QUERY_PAYLOAD, jobName(part.name, id))
     const found = decodeGetReply(
-      await part.clerk.read(query, { timeoutMs: Infinity, failFast: false, signal: abandoned }),
+      await part.clerk.read(query, { timeoutMs: Infinity, failFast: false, signal: abandoned() }),
     )
     return found?.version === version ? found.value : undefined
   }

@@ -46,7 +46,7 @@ export class Worker {
   readonly #owner: ClaimsOwner
   readonly #ttlMs: Millis
   readonly #closing = plainAbort()
-  readonly #abandoned = plainAbort()
+  #abandoned = plainAbort()
   readonly #closed: Promise<void>
   #claims: Claims | undefined
   #error: Error | undefined
@@ -77,7 +77,7 @@ export class Worker {
     this.#queue = queue
     this.#ttlMs = sessionTtlMs(options.ttl)
     this.#owner = {
-      rules: { part, ports, handler, timeoutMs, backoffMs, abandoned: this.#abandoned.signal },
+      rules: { part, ports, handler, timeoutMs, backoffMs, abandoned: () => this.#abandoned.signal },
       policy: { attempts, backoffsMs },
       attempts: new Set(),
       concurrency,
@@ -122,15 +122,19 @@ export class Worker {
     const { clerk } = this.#queue.part
     const { signal } = this.#closing
     const skips = new TimeSkips(clerk.clock)
+    let hasWarned = false
     for (let failures = 0; !signal.aborted && !heldResourcesOf(clerk).closing;) {
       try {
         // A session that is opened while a test skips time would lose its jobs to the rest of that skip.
         if (skips.isSkipping) await skips.end()
-        await this.#serve(await this.#openSession())
+        const session = await this.#openSession()
+        hasWarned = false
+        await this.#serve(session)
         failures = 0
       } catch (error) {
-        if (failures === 0) this.#onTrouble(error)
-        if (isFinal(error)) this.#fail(error)
+        // A group that has no queues yet refuses the session as invalid, until its upgrade is complete.
+        hasWarned ||= this.#onTrouble(error)
+        if (isPermanent(error)) this.#fail(error)
         // The pause fails only if the worker is being closed.
         else await backOff(clerk, failures++, signal).catch(() => undefined)
       }
@@ -170,10 +174,12 @@ export class Worker {
     this.#closing.abort(undefined)
   }
 
-  #onTrouble(error: unknown): void {
-    if (isFinal(error) || (error instanceof CoppiceError && OUTAGE_CODES.includes(error.code))) return
+  /** Returns whether the error is worth a warning. */
+  #onTrouble(error: unknown): boolean {
+    if (isPermanent(error) || (error instanceof CoppiceError && OUTAGE_CODES.includes(error.code))) return false
     const { part, name } = this.#queue
     part.clerk.diagnostics?.warn(`${callName('work', name)} will try again: ${messageOf(error)}`)
+    return true
   }
 
   #onProgress(): void {
@@ -183,13 +189,10 @@ export class Worker {
     // A closing worker waits for the store only as long as its claims are certain to last.
     const isCutOff = claims?.session.valid !== true
     if (isCutOff) this.#abandoned.abort(undefined)
+    // A session that has resumed still holds its jobs, which must be given back.
+    else if (this.#abandoned.signal.aborted) this.#abandoned = plainAbort()
     if (this.#owner.attempts.size === 0 && (isCutOff || claims.isReported)) this.#onFinished()
   }
-}
-
-/** Whether an error ends the worker. A group that has no queues refuses its session as invalid. */
-function isFinal(error: unknown): error is CoppiceError {
-  return isPermanent(error) || (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT')
 }
 
 /** Follows the skips of an embedded cluster. A skip moves the clients' clock when it begins, and reports a jump at its end. */
