@@ -23,6 +23,13 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     'isClaimed(job) && job.session === session && job.token === token',
     'true',
   ),
+  ofQueues(
+    'a claim in the failure branch completes its job',
+    'Q3',
+    'vkv/dist/core/native/apply-txn.js',
+    'txn.completesJob &&',
+    'txn.claimAt !== 0 &&',
+  ),
   ofQueues('a cancelled job is not revoked', 'Q3', JOBS, 'this.#revoke(name, job);', ''),
   ofQueues('a job has one attempt too many', 'Q4', JOBS, 'job.attempt >= attempts', 'job.attempt > attempts'),
   ofQueues('a released job has used an attempt', 'Q4', JOBS, 'job.attempt - 1', 'job.attempt'),

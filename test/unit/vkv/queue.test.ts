@@ -1,12 +1,12 @@
 // The queue's client and core together, in virtual time.
 import { CompactedError, CoppiceError } from '@coppice/protocol'
 import { Db, type Job } from '@coppice/vkv/core'
-import { workDone } from '@coppice/vkv/internal'
+import { encodeTxn, OP_TXN, OP_WORK, STEP_CANCEL, workDone } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
 import * as z from 'zod'
 import { World } from './memory-clerk.js'
 
-const OP_WORK = 92
+const CANCEL_A = { kind: STEP_CANCEL, key: Buffer.from('mail\0a') } as const
 
 function setUp(seed = 1) {
   const world = new World(seed, [])
@@ -194,6 +194,29 @@ test.each(['cancelled', 'replaced'])('a running job that is %s is aborted, and c
   expect([job.signal.aborted, await run(db.kv.has('k')), await run(queue.counts())]).toEqual([true, false, NONE])
 })
 
+test.each(['a value', 'a range'])('the else branch runs only while the job is held, if %s fails', async (what) => {
+  const { world, db, clerk, run } = setUp()
+  // The client evaluates the conditions of a view with a schema.
+  const kv = db.kv.typed(z.string())
+  const queue = db.queue('mail')
+  let job!: Job
+  queue.work((running) => untilAborted((job = running)))
+  await run(kv.txn().put('order', 'paid').enqueue(queue, 1, { id: 'a' }).commit())
+  await world.pass(500)
+  const txn = kv.txn().else((t) => t.increment('refunds'))
+  if (what === 'a value') txn.if('order', { value: 'placed' })
+  else txn.if('order', { value: 'paid' }).unchanged({ prefix: 'order' }, 0, 0)
+  expect(await run(job.complete(txn))).toMatchObject({ ok: false, results: [{ value: 1 }] })
+  expect(await run(queue.get('a'))).toMatchObject({ state: 'running' })
+
+  // The job is cancelled right before the else branch arrives.
+  let requests = what === 'a value' ? 1 : 2
+  const cancel = { guards: [], comparisons: [], success: [CANCEL_A], failure: [] }
+  clerk.onSubmit = ([kind]) => void (kind === OP_TXN && --requests === 0 && world.driven.apply(encodeTxn(cancel)))
+  await expect(run(job.complete(txn))).rejects.toMatchObject({ code: 'FENCED' })
+  expect(await run(db.kv.get('refunds'))).toBe('1')
+})
+
 test('each request of a worker with a backlog of quick jobs fills all its free places', async () => {
   const { db, clerk, run } = setUp()
   const queue = db.queue('mail')
@@ -236,6 +259,34 @@ test('a drain takes no new job, and waits for the running ones', async () => {
   expect(ended).toEqual([[undefined, 'running', false]])
   expect([await run(queue.counts()), await run(queue.get('a'))]).toMatchObject([{ ...NONE, ready: 1 }, { attempt: 0 }])
   expect(await run(all(db.sessions()))).toEqual([])
+})
+
+test('a drain ends, and gives back its job, if the session was suspended meanwhile', async () => {
+  const { world, db, clerk, run, sleep } = setUp()
+  const queue = db.queue('mail')
+  const worker = queue.work(() => sleep(60_000))
+  await run(queue.enqueue(1, { id: 'a' }))
+  await world.pass(500)
+  let isClosed = false
+  void worker.close().then(() => (isClosed = true))
+  // The store gets the renewals, but the worker gets no reply.
+  clerk.onSubmit = () => new CoppiceError('lost', { code: 'TIMEOUT', outcome: 'unknown' })
+  await world.pass(15_000)
+  clerk.onSubmit = undefined
+  await world.pass(60_000)
+  expect([isClosed, await run(queue.get('a'))]).toMatchObject([true, { state: 'ready', attempt: 0 }])
+})
+
+test('a worker that starts before its group has queues runs the jobs once it has them', async () => {
+  const { world, db, clerk, run } = setUp()
+  clerk.onSubmit = () => new CoppiceError('unknown operation', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+  const queue = db.queue('mail')
+  const worker = queue.work(() => undefined)
+  await world.pass(60_000)
+  clerk.onSubmit = undefined
+  await run(queue.enqueue(1))
+  await world.pass(10_000)
+  expect([worker.error, await run(queue.counts())]).toEqual([undefined, NONE])
 })
 
 test('idle workers send only the keep-alives of their sessions', async () => {

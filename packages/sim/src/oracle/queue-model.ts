@@ -77,11 +77,14 @@ export class QueueModel {
     const { txn } = this.#op
     const answer = wire.decodeTxnReply(reply)
     let completed: Job | undefined
-    for (const steps = txn.stepsOf('success'); steps.nextOfAny(b);) {
-      if (steps.kind !== wire.STEP_COMPLETE) continue
-      const [queue, id] = this.#nameOf(b, steps.keyStart, steps.keyEnd)
-      completed = this.#held(queue, id, readU53(b, steps.keyEnd), readU53(b, steps.keyEnd + 8))
-      this.#expect(`the completion of ${id} is refused`, answer.kind === 'jobLost', completed === undefined)
+    for (const branch of ['success', 'failure'] as const) {
+      for (const steps = txn.stepsOf(branch); steps.nextOfAny(b);) {
+        if (steps.kind !== wire.STEP_COMPLETE) continue
+        const [queue, id] = this.#nameOf(b, steps.keyStart, steps.keyEnd)
+        const held = this.#held(queue, id, readU53(b, steps.keyEnd), readU53(b, steps.keyEnd + 8))
+        this.#expect(`the claim on ${id} is refused`, answer.kind === 'jobLost', held === undefined)
+        if (branch === 'success') completed = held
+      }
     }
     if (answer.kind !== 'success' && answer.kind !== 'failure') return
     if (answer.kind === 'success') this.#remove(completed)

@@ -13,6 +13,7 @@ const QUEUES = ['mail', 'mail/urgent']
 const WORKERS = 4
 const TTL_MS = 1_000
 const OPTIONS = { attempts: 3, backoff: (attempt: number): number => 40 * (attempt - 1) }
+const ANY_VALUE = { parse: (value: unknown): unknown => value }
 
 interface Data {
   readonly number: number
@@ -146,6 +147,11 @@ export class QueueClients {
     // An attempt that has lost its job may well return early.
     if (job.signal.aborted && host.random.chance(0.5)) return
     if (host.random.chance(0.25)) throw new Error('the handler has failed')
+    if (number % 4 === 0) {
+      // The client evaluates this condition, which fails, so the job must keep running.
+      const txn = db.kv.typed(ANY_VALUE).txn().if('missing', { value: 1 })
+      await job.complete(txn.else((t) => t.increment('failed')))
+    }
     const { results } = await job.complete(db.kv.txn().increment(`done/${number}`))
     check(results[0]?.value === 1, 'queue', () => `job ${number} was completed ${results[0]?.value} times`)
     this.completed++

@@ -8,7 +8,7 @@
 import type { Asker } from '@coppice/replica'
 import { shown } from './access/denials.js'
 import { MAX_DIGITS } from './native/apply-increment.js'
-import { completedJob, isSmallCompletion, mayGrow } from './native/job-steps.js'
+import { claimedJob, isSmallCompletion, mayGrow } from './native/job-steps.js'
 import type { KeyStore } from './store/key-store.js'
 import { beginsWith } from './table/compare-bytes.js'
 import type { Table } from './table/table.js'
@@ -42,7 +42,7 @@ export function quotaRefusal(
 ): string | undefined {
   const isTxn = op.kind === OP_TXN || op.kind === OP_TXN_TIMED
   const writes = isTxn ? writesOfTxn(store, op, b) : writesOf(store.keys, op, b)
-  const completed = isTxn && isSmallCompletion(op.txn, b) ? completedJob(op.txn, b) : undefined
+  const completed = isTxn && isSmallCompletion(op.txn, b) ? claimedJob(op.txn, b) : undefined
   const passed = new Set<ListedQuota>()
   const refuses = (quota: ListedQuota): boolean => {
     if (!passed.has(quota) && !passes(quota, writes, completed)) return true
@@ -83,7 +83,7 @@ function writesOfTxn({ keys, jobs }: KeyStore, { txn }: ParsedOperation, b: Uint
   for (const branch of ['success', 'failure'] as const) {
     for (const steps = txn.stepsOf(branch); steps.nextOfAny(b);) {
       const { kind } = steps
-      if (kind === STEP_GET || kind === STEP_RETRY) continue
+      if (kind === STEP_GET || kind === STEP_RETRY || (kind === STEP_COMPLETE && branch === 'failure')) continue
       const valueBytes = steps.by === undefined ? steps.valueEnd - steps.valueStart : MAX_DIGITS
       writes.push({
         table: kind < STEP_ENQUEUE ? keys : jobs.payloads,

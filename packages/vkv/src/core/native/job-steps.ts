@@ -20,16 +20,16 @@ import { generatedId, jobName, queueOf } from '../wire/queues/job-names.js'
 /** The size up to which a transaction that completes a job is accepted however full the store is. */
 const SMALL_COMPLETION_BYTES = 1_024
 
-/** Returns the name of the job that the transaction completes. There must be one. */
-export function completedJob({ completionAt: at }: ParsedTxn, b: Uint8Array): Uint8Array {
+/** Returns the name of the job on which the transaction has a claim. There must be one. */
+export function claimedJob({ claimAt: at }: ParsedTxn, b: Uint8Array): Uint8Array {
   return b.subarray(at + 2, at + 2 + readU16(b, at))
 }
 
-/** Whether the transaction completes a job on which its claim has ended. */
+/** Whether the transaction has a claim that has ended. */
 export function hasLostJob(txn: ParsedTxn, b: Uint8Array, jobs: Jobs): boolean {
-  if (txn.completionAt === 0) return false
-  const name = completedJob(txn, b)
-  const at = txn.completionAt + 2 + name.length
+  if (txn.claimAt === 0) return false
+  const name = claimedJob(txn, b)
+  const at = txn.claimAt + 2 + name.length
   return jobs.held(name, readU53(b, at), readU53(b, at + 8)) === undefined
 }
 
@@ -38,7 +38,7 @@ export function hasLostJob(txn: ParsedTxn, b: Uint8Array, jobs: Jobs): boolean {
  * add only a bounded amount for each job that exists, and a queue must be able to empty.
  */
 export function isSmallCompletion(txn: ParsedTxn, b: Uint8Array): boolean {
-  if (txn.completionAt === 0 || txn.bytes > SMALL_COMPLETION_BYTES || mayGrow(txn.stepsOf('failure'), b)) return false
+  if (!txn.completesJob || txn.bytes > SMALL_COMPLETION_BYTES || mayGrow(txn.stepsOf('failure'), b)) return false
   for (const steps = txn.stepsOf('success'); steps.nextOfAny(b);) if (steps.kind === STEP_ENQUEUE) return false
   return true
 }

@@ -9,7 +9,9 @@
 //                    u8 6 · u16 n · key · u53 ttlMs · u8 negative · u53 amount                an increment
 //                    u8 7 · u16 n · job name · u53 delayMs · u32 n · payload                  enqueue; the store may choose the id
 //                    u8 8, 9 · u16 n · job name                                               cancel, retry
-//                    u8 10 · u16 n · job name · u53 session · u53 token                       complete; once, if all comparisons hold
+//                    u8 10 · u16 n · job name · u53 session · u53 token                       complete; at most once
+//
+// The claim in a step 10 must be valid whichever branch runs. In the failure branch, that step only requires the claim.
 //
 // A transaction with a TTL or a delay has its own kind, so that the first byte shows whether it depends on the log time.
 //
@@ -229,8 +231,8 @@ export class ParsedTxn {
   comparesJson = false
   hasIncrements = false
   hasJobs = false
-  /** The offset of the length of the job's name in the step that completes a job, or 0. */
-  completionAt = 0
+  /** The offset of the length of the job's name in the step that has a claim, or 0. */
+  claimAt = 0
   /** The encoded size of the transaction. */
   bytes = 0
   /** The oldest state machine version that can apply the transaction. */
@@ -250,7 +252,7 @@ export class ParsedTxn {
     this.comparesJson = false
     this.hasIncrements = false
     this.hasJobs = false
-    this.completionAt = 0
+    this.claimAt = 0
     this.bytes = end - start
     this.since = SINCE_FIRST
     this.guards = b[start + 1]!
@@ -296,8 +298,12 @@ export class ParsedTxn {
     if (this.comparesJson) this.since = SINCE_JSON
     if (this.hasIncrements) this.since = SINCE_INCREMENT_STEPS
     if (this.hasJobs) this.since = SINCE_QUEUES
-    if (this.completionAt > this.failureAt) return 'txn: only the success branch can complete a job'
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
+  }
+
+  /** Whether the success branch completes the claimed job. */
+  get completesJob(): boolean {
+    return this.claimAt !== 0 && this.claimAt < this.failureAt
   }
 
   /** Returns a cursor before the first step of a branch. The default cursor is shared, so it allows one walk at a time. */
@@ -358,8 +364,8 @@ export class ParsedTxn {
     if (problem !== undefined) return `txn: ${problem}`
     if (kind === STEP_ENQUEUE) return ttlProblem(b, at, end, timed) ?? valueEnd(b, at + 8, end)
     if (kind !== STEP_COMPLETE) return at
-    if (this.completionAt !== 0) return 'txn: a transaction can complete only one job'
-    this.completionAt = start + 1
+    if (this.claimAt !== 0) return 'txn: a transaction can complete only one job'
+    this.claimAt = start + 1
     return wholeNumber(b, at, end) < 1 || wholeNumber(b, at + 8, end) < 1
       ? 'txn: a claim is not valid'
       : at + CLAIM_BYTES
