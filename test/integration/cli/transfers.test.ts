@@ -124,6 +124,19 @@ test('an export needs no history from before its start', async () => {
   expect(await source.kv('export', '-', '--prefix', 'a')).toMatchObject({ code: 0, out: '{"key":"a","value":"1"}\n' })
 })
 
+test('an export lists the queues under its prefix as left out', async () => {
+  const queue = source.db.queue('orders/unpaid')
+  await source.db.kv.txn().put('orders/7', 'placed').enqueue(queue, 7, { id: '7' }).commit()
+  onTestFinished(async () => void (await queue.cancel('7')))
+  for (const from of [[], ['--from-backup', await backupOf(source)]]) {
+    for (const path of [newPath('.jsonl'), newPath()]) {
+      const { code, out } = await source.kv('export', path, '--prefix', 'orders/', '-o', 'json', ...from)
+      expect([code, JSON.parse(out).leftOut]).toEqual([8, [{ path: 'orders/unpaid', reason: expect.any(String) }]])
+    }
+    expect(await source.kv('export', '-', '--prefix', 'orders/7', ...from)).toMatchObject({ code: 0 })
+  }
+})
+
 test('a large value comes back from the store and from a backup', async () => {
   const value = Buffer.alloc(3 * 1024 * 1024, 0xfe)
   await source.db.kv.bytes.put('large', value)

@@ -69,7 +69,7 @@ test('an export writes each page before it reads the next, and its digest is tha
     }
   }
   const out = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-  const code = await prepareExport({ path: dir, prefix: 'pre/', json: true })(pages())
+  const code = await prepareExport({ path: dir, prefix: 'pre/', json: true })(pages(), [])
   const reported = JSON.parse(String(out.mock.calls[0]?.[0])) as object
   out.mockRestore()
   expect({ code, ...reported }).toMatchObject({ code: 0, files: 200, digest: digest.hex() })

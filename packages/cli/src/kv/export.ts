@@ -22,6 +22,9 @@ export interface ExportOptions {
 /** The keys to export, in byte order. */
 export type Pages = AsyncIterable<readonly KeyRecord[]>
 
+/** Fills the destination, and resolves with the exit code. `queues` are those under the prefix, which it cannot hold. */
+export type Export = (pages: Pages, queues: readonly Uint8Array[]) => Promise<number>
+
 const SLASH = 0x2f
 
 /**
@@ -30,14 +33,18 @@ const SLASH = 0x2f
  */
 const TURN_MS = 20
 
-/** Checks the destination, and changes nothing. Returns the function that fills it and resolves with the exit code. */
-export function prepareExport(options: ExportOptions): (pages: Pages) => Promise<number> {
+/** Checks the destination, and changes nothing. */
+export function prepareExport(options: ExportOptions): Export {
   const { path } = options
   const isLines = path === '-' || /\.(jsonl|ndjson|json)$/i.test(path)
   const taken = path === '-' ? undefined : problemOfDestination(path, isLines)
   if (taken !== undefined)
     throw new ExitError(EXIT.conditionNotMet, `${path} ${taken}; choose another name, or remove it`)
-  return (pages) => (isLines ? exportLines(pages, options) : exportTree(pages, options))
+  return (pages, queues) => {
+    const transfer = new Transfer(isLines ? 'keys' : 'files')
+    for (const name of queues) transfer.leave(name, 'a queue; only a backup holds its jobs')
+    return (isLines ? exportLines : exportTree)(pages, transfer, options)
+  }
 }
 
 function problemOfDestination(path: string, isLines: boolean): string | undefined {
@@ -51,9 +58,9 @@ function problemOfDestination(path: string, isLines: boolean): string | undefine
 }
 
 /** The file gets its name only when it is complete, because a list of keys does not show where it was cut off. */
-async function exportLines(pages: Pages, { path, json }: ExportOptions): Promise<number> {
+async function exportLines(pages: Pages, transfer: Transfer, { path, json }: ExportOptions): Promise<number> {
   const { targetAt } = await import('@coppice/server/internal/backup')
-  const [transfer, progress, isPiped] = [new Transfer('keys'), new Progress('export'), path === '-']
+  const [progress, isPiped] = [new Progress('export'), path === '-']
   if (isPiped) endWithReader()
   async function* parts(signal: AbortSignal): AsyncGenerator<Uint8Array> {
     for await (const page of pages) {
@@ -69,7 +76,11 @@ async function exportLines(pages: Pages, { path, json }: ExportOptions): Promise
   return transfer.report(json, 'exported', { isPiped })
 }
 
-async function exportTree(pages: Pages, { path: dir, prefix, json }: ExportOptions): Promise<number> {
+async function exportTree(
+  pages: Pages,
+  transfer: Transfer,
+  { path: dir, prefix, json }: ExportOptions,
+): Promise<number> {
   const { makeDirectory } = await import('@coppice/runtime')
   try {
     makeDirectory(dir, 0o700)
@@ -77,17 +88,18 @@ async function exportTree(pages: Pages, { path: dir, prefix, json }: ExportOptio
     throw new ExitError(EXIT.error, `${dir} cannot be created: ${messageOf(error)}`)
   }
   const folders = new Folders(dir)
-  const transfer = new Transfer('files')
   const digest = new TreeDigest()
   const progress = new Progress('export')
   const prefixBytes = Buffer.byteLength(prefix)
   let begun = performance.now()
+  let lacksKeys = false
   try {
     for await (const page of pages)
       for (const record of page) {
         const { key, value } = record
         const path = Buffer.from(key.buffer, key.byteOffset, key.byteLength).subarray(prefixBytes)
         const problem = lossInFile(record) ?? pathProblem(path) ?? folders.write(path, value)
+        lacksKeys ||= problem !== undefined
         if (problem === undefined) {
           transfer.count++
           transfer.bytes += value.length
@@ -103,7 +115,7 @@ async function exportTree(pages: Pages, { path: dir, prefix, json }: ExportOptio
     progress.clear()
   }
   const code = transfer.report(json, 'exported', { digest: digest.hex() })
-  if (code !== EXIT.ok && !json) note('an export to FILE.jsonl holds every key')
+  if (lacksKeys && !json) note('an export to FILE.jsonl holds every key')
   return code
 }
 

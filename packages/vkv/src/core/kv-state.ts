@@ -180,6 +180,11 @@ export abstract class KvState extends KvRules {
   }
 
   /** @internal */
+  queueNames(prefix: Uint8Array): Uint8Array[] {
+    return [...queueNames(this.store.jobs, prefix)]
+  }
+
+  /** @internal */
   queuesAt(elapsedMs: Millis): QueueStats[] {
     const { jobs } = this.store
     const now = Math.max(this.store.elapsedMs, Math.floor(elapsedMs))

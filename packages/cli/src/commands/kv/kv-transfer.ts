@@ -1,11 +1,12 @@
 // coppice kv import and kv export: copy keys between the store and files.
-import { CompactedError } from '@coppice/protocol'
+import { CompactedError, CoppiceError } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { Db } from '@coppice/vkv'
 import { Option, type Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import type { Settings } from '../../base/settings.js'
-import type { Pages } from '../../kv/export.js'
+import type { Export } from '../../kv/export.js'
 
 /** The timeout of a call that is one of many, which is long enough to continue through a failover. */
 export const TRANSFER_TIMEOUT_MS = 60_000
@@ -60,7 +61,8 @@ export function addExport(kv: Command): void {
       'after',
       `
 JSON lines hold any key and value, with its ttl and mergeable type. A directory holds neither, nor a key that is no
-path or lies below another key. Such keys are left out and listed, and the exit code is 8. Only you can read the files.
+path or lies below another key. Such keys are left out and listed, and the exit code is 8. So are the queues with the
+prefix, in both forms. Only you can read the files.
 
 Examples:
   coppice kv export ./restored --prefix photos/
@@ -76,15 +78,25 @@ Examples:
     })
 }
 
-async function fromCluster(settings: Settings, prefix: string, write: (pages: Pages) => Promise<number>) {
+async function fromCluster(settings: Settings, prefix: string, write: Export) {
   const { recordsUnder } = await import('@coppice/vkv/internal')
-  return withDb(settings, TRANSFER_TIMEOUT_MS, (db) => write(recordsUnder(db, Buffer.from(prefix)))).catch(
-    (error: unknown) => {
-      if (!(error instanceof CompactedError)) throw error
-      throw new ExitError(
-        EXIT.error,
-        'the export is incomplete, because the key history does not reach back to its start. Take a backup, and export with --from-backup',
-      )
-    },
-  )
+  const run = async (db: Db) => write(recordsUnder(db, Buffer.from(prefix)), await queuesUnder(db, prefix))
+  return withDb(settings, TRANSFER_TIMEOUT_MS, run).catch((error: unknown) => {
+    if (!(error instanceof CompactedError)) throw error
+    throw new ExitError(
+      EXIT.error,
+      'the export is incomplete, because the key history does not reach back to its start. Take a backup, and export with --from-backup',
+    )
+  })
+}
+
+async function queuesUnder(db: Db, prefix: string): Promise<Uint8Array[]> {
+  const names: Uint8Array[] = []
+  try {
+    for await (const { name } of db.queues({ prefix })) names.push(Buffer.from(name))
+  } catch (error) {
+    // The servers have no queues, or no queue can have this prefix.
+    if (!(error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT')) throw error
+  }
+  return names
 }

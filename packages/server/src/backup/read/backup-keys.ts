@@ -9,12 +9,16 @@ import { KvMachine, type Mergeable } from '@coppice/vkv/core'
 import type { KeyRecord } from '@coppice/vkv/internal'
 import { missingInState, type MissingItem } from './missing-keys.js'
 
-/** `work` receives the keys with the prefix in byte order, and what the backup lacks of them. */
+/** `work` receives the keys with the prefix in byte order, the queues with it, and what the backup lacks of them. */
 export async function withKeysOfBackup<T>(
   { head, bytes }: GroupSection,
   prefix: Buffer,
   mergeables: readonly Mergeable[] | undefined,
-  work: (pages: AsyncIterable<readonly KeyRecord[]>, lost: readonly MissingItem[]) => Promise<T>,
+  work: (
+    pages: AsyncIterable<readonly KeyRecord[]>,
+    queues: readonly Uint8Array[],
+    lost: readonly MissingItem[],
+  ) => Promise<T>,
 ): Promise<T> {
   const hasPrefix = (key: Uint8Array): boolean => prefix.equals(key.subarray(0, prefix.length))
   const machine = new KvMachine(nodeBytes, mergeables)
@@ -39,7 +43,7 @@ export async function withKeysOfBackup<T>(
   try {
     const { loss, close } = await loadChanges({ backup: () => bytes }, machine, Infinity, scratch)
     const lost = missingInState(head.group, { ...loss, keys: loss.keys.filter(hasPrefix) })
-    return await work(pages(), lost).finally(close)
+    return await work(pages(), machine.queueNames(prefix), lost).finally(close)
   } finally {
     await rm(scratch, { recursive: true, force: true })
   }

@@ -13,7 +13,7 @@ export async function exportFromBackup(
   settings: ReadSettings & { readonly groupGiven?: boolean; readonly mergeables?: string | undefined },
   path: string,
   prefix: string,
-  write: (pages: AsyncIterable<readonly KeyRecord[]>) => Promise<number>,
+  write: (pages: AsyncIterable<readonly KeyRecord[]>, queues: readonly Uint8Array[]) => Promise<number>,
 ): Promise<number> {
   const mergeables = await loadMergeables(settings.mergeables)
   return withBackupToExamine(settings, path, async (file) => {
@@ -22,8 +22,8 @@ export async function exportFromBackup(
       if (section.head.group !== group) continue
       if (codeInUse(section.settings.code, section.head.version) !== undefined)
         throw new ExitError(EXIT.usage, `group ${group} has a user-defined state machine, and no keys`)
-      return withKeysOfBackup(section, Buffer.from(prefix), mergeables, async (pages, lost) => {
-        const code = await write(pages)
+      return withKeysOfBackup(section, Buffer.from(prefix), mergeables, async (pages, queues, lost) => {
+        const code = await write(pages, queues)
         reportMissing(lost)
         return lost.length === 0 ? code : EXIT.incomplete
       })
