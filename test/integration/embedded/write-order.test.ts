@@ -33,6 +33,8 @@ const WRITES: Record<string, Write> = {
   txn: (kv, key) => kv.txn().put(key, '1').commit(),
   txnUnchanged: (kv, key) => kv.txn().unchanged({ prefix: 'nothing/' }, 1, 0).put(key, '1').commit(),
   increment: (kv, key) => kv.increment(key),
+  txnIncrement: (kv, key) => kv.txn().increment(key).commit(),
+  expire: (kv, key) => kv.expire(key, '1h'),
   deleteRange: (kv, key) => kv.deleteRange({ start: key, through: key }),
   putAboveBulk: sized(BULK_OPERATION_BYTES + 1),
   putAboveFragment: sized(FRAGMENT_BYTES + 1),

@@ -5,6 +5,7 @@ import { decodeWriteReply, encodeDelete, encodeOnce, encodePut, type WriteReply 
 import {
   decodeTxnReply,
   encodeEndSession,
+  encodeExpire,
   encodeKeepAlive,
   encodeOpenSession,
   encodeTxn,
@@ -13,6 +14,7 @@ import {
   MISSING,
   STEP_DELETE,
   STEP_GET,
+  STEP_INCREMENT,
   STEP_PUT,
   STEP_PUT_LASTING,
   type Step,
@@ -23,6 +25,7 @@ import { bytes, text } from './machine-help.js'
 export type Command =
   | { kind: 'put'; key: string; value: string; ttlMs: number; session: number; once: string }
   | { kind: 'delete'; key: string; once: string }
+  | { kind: 'expire'; key: string; ttlMs: number; once: string }
   | { kind: 'txn'; key: string; exists: boolean; success: Part[]; failure: Part[]; once: string }
   | { kind: 'open'; ttlMs: number }
   | { kind: 'keepAlive'; sessions: number[] }
@@ -31,7 +34,9 @@ export type Command =
 
 /** A step of a transaction. */
 type Part =
-  { do: 'put'; key: string; value: string; ttlMs: number; session: number } | { do: 'delete' | 'get'; key: string }
+  | { do: 'put'; key: string; value: string; ttlMs: number; session: number }
+  | { do: 'increment'; key: string; ttlMs: number }
+  | { do: 'delete' | 'get'; key: string }
 
 const KEYS = ['a', 'b', 'c', 'dd']
 const key = fc.constantFrom(...KEYS)
@@ -39,7 +44,7 @@ const once = fc.constantFrom('', '', '', 'i1', 'i2')
 /** Sessions are named by how many were opened before; 9 is one that never was. */
 const session = fc.constantFrom(0, 1, 2, 9)
 
-const value = fc.constantFrom('x', 'y')
+const value = fc.constantFrom('1', '7')
 const ttlMs = fc.constantFrom(0, 0, 5, 30, 200)
 const owner = fc.constantFrom(0, 0, 1, 2, 3, 9)
 const parts = fc
@@ -49,6 +54,7 @@ const parts = fc
       ...keys.map((k) =>
         fc.oneof(
           fc.record({ do: fc.constant('put' as const), key: fc.constant(k), value, ttlMs, session: owner }),
+          fc.record({ do: fc.constant('increment' as const), key: fc.constant(k), ttlMs }),
           fc.record({ do: fc.constantFrom('delete' as const, 'get' as const), key: fc.constant(k) }),
         ),
       ),
@@ -74,6 +80,7 @@ const any = fc.array(
       once,
     }),
     fc.record({ kind: fc.constant('delete' as const), key, once }),
+    fc.record({ kind: fc.constant('expire' as const), key, ttlMs: fc.constantFrom(5, 200), once }),
     fc.record({ kind: fc.constant('open' as const), ttlMs: fc.constantFrom(40, 100) }),
     fc.record({ kind: fc.constant('keepAlive' as const), sessions: fc.array(session, { maxLength: 3 }) }),
     fc.record({ kind: fc.constant('end' as const), session }),
@@ -152,6 +159,13 @@ export class Model {
     this.keys.set(part.key, { value: part.value, version: index, expiry, session: this.idOf(part.session) })
   }
 
+  /** A key that exists keeps its ttl and its session. */
+  #incremented(part: Extract<Part, { do: 'increment' }>, index: number, now: number): Key {
+    const expiry = part.ttlMs === 0 ? Infinity : now + part.ttlMs + 1
+    const before = this.keys.get(part.key) ?? { value: '0', expiry, session: 0 }
+    return { ...before, value: String(Number(before.value) + 1), version: index }
+  }
+
   /** The session that the put names and that is not there; 0: all is well. */
   #endedOf(part: { session: number }): number {
     const id = this.idOf(part.session)
@@ -167,7 +181,8 @@ export class Model {
       const session = this.#endedOf(c)
       if (session !== 0) return { kind: 'sessionEnded', session }
       this.#put({ ...c, do: 'put' }, index, now)
-    } else this.keys.delete(c.key)
+    } else if (c.kind === 'delete') this.keys.delete(c.key)
+    else if (before !== undefined) this.keys.set(c.key, { ...before, version: index, expiry: now + c.ttlMs + 1 })
     const reply: WriteReply = { kind: 'ok', version: index, existed: before !== undefined }
     this.#remember(c, reply, now)
     return reply
@@ -182,11 +197,21 @@ export class Model {
     }
     const results = branch.map((part) => {
       const before = this.keys.get(part.key)
+      if (part.do === 'increment') {
+        const { value: sum, expiry } = this.#incremented(part, index, now)
+        return {
+          kind: part.do,
+          existed: before !== undefined,
+          value: Number(sum),
+          ttlMs: expiry < Infinity ? Math.max(1, expiry - now - 1) : undefined,
+        }
+      }
       if (part.do !== 'get') return { kind: part.do, existed: before !== undefined }
       return { kind: 'get' as const, found: before && { version: before.version, value: bytes(before.value) } }
     })
     for (const part of branch) {
       if (part.do === 'put') this.#put(part, index, now)
+      else if (part.do === 'increment') this.keys.set(part.key, this.#incremented(part, index, now))
       else if (part.do === 'delete') this.keys.delete(part.key)
     }
     const reply: TxnReply = holds
@@ -215,6 +240,8 @@ export function encode(c: Exclude<Command, { kind: 'pass' }>, model: Model): Uin
     }
     case 'delete':
       return under(c.once, encodeDelete(bytes(c.key)))
+    case 'expire':
+      return under(c.once, encodeExpire(bytes(c.key), c.ttlMs))
     case 'txn': {
       const comparisons = [{ key: bytes(c.key), relation: c.exists ? EXISTS : MISSING }] as const
       const steps = (list: Part[]): Step[] => list.map((part) => stepOf(part, model))
@@ -232,6 +259,7 @@ export function encode(c: Exclude<Command, { kind: 'pass' }>, model: Model): Uin
 
 function stepOf(part: Part, model: Model): Step {
   const name = bytes(part.key)
+  if (part.do === 'increment') return { kind: STEP_INCREMENT, key: name, by: 1, ttlMs: part.ttlMs }
   if (part.do !== 'put') return { kind: part.do === 'get' ? STEP_GET : STEP_DELETE, key: name }
   const [value, session] = [bytes(part.value), model.idOf(part.session)]
   if (part.ttlMs === 0 && session === 0) return { kind: STEP_PUT, key: name, value }

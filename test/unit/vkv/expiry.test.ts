@@ -54,6 +54,7 @@ function both(c: Command, m: DrivenMachine, model: Model): void {
   switch (c.kind) {
     case 'put':
     case 'delete':
+    case 'expire':
     case 'txn': {
       const expected = model.write(c, m.index + 1, m.now)
       expect(replyOf(c, m.apply(operation))).toEqual(expected)
@@ -96,7 +97,7 @@ function agree(m: DrivenMachine, model: Model): void {
 test('expiry agrees with the model under random commands', () => {
   fc.assert(
     fc.property(commands, (list) => {
-      const m = new DrivenMachine()
+      const m = new DrivenMachine([])
       const model = new Model()
       for (const c of list) {
         both(c, m, model)
@@ -114,11 +115,11 @@ test('expiry agrees with the model under random commands', () => {
 test('a capture during expiries has the state of its start, and continues identically', () => {
   fc.assert(
     fc.property(commands, commands, fc.constantFrom(1, 60, 100_000), (before, after, pieceBytes) => {
-      const m = new DrivenMachine()
+      const m = new DrivenMachine([])
       const model = new Model()
       for (const c of before) both(c, m, model)
       const hash = m.machine.hash()
-      const other = Object.assign(new DrivenMachine(), { index: m.index, now: m.now })
+      const other = Object.assign(new DrivenMachine([]), { index: m.index, now: m.now })
       const capture = m.machine.getState()
       const loader = other.machine.setState()
       const twin = new Model()

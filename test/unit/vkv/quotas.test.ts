@@ -1,6 +1,14 @@
 // Quotas in the state machine, compared with a model that keeps the limits in a map and adds up the keys that exist.
 import type { Allowed } from '@coppice/replica'
-import { decodeRangeReply, encodeCondPut, encodeDelete, encodePut, encodeRange, TABLE_KEYS } from '@coppice/vkv/core'
+import {
+  decodeGetReply,
+  decodeRangeReply,
+  encodeCondPut,
+  encodeDelete,
+  encodePut,
+  encodeRange,
+  TABLE_KEYS,
+} from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import * as wire from '@coppice/vkv/internal'
 import { Writer } from '@coppice/protocol'
@@ -20,7 +28,14 @@ function listed(m: DrivenMachine): { prefix: string; limit: number; used: number
   return quotas.decodeQuotas(reply).map((quota) => ({ ...quota, prefix: text(quota.prefix)! }))
 }
 
-/** The usage of a prefix, from a plain list of its keys. */
+const JOBS = ['a/\0x', 'a/b/\0x', 'c\0x']
+
+function usageOfJob(m: DrivenMachine, name: string): number {
+  const found = decodeGetReply(m.read(wire.encodeQueueQuery(wire.QUERY_PAYLOAD, bytes(name))).reply)
+  return found === undefined ? 0 : name.length + found.value.length + 100
+}
+
+/** The usage of a prefix, from a plain list of its keys and jobs. */
 function usageOf(m: DrivenMachine, prefix: string): number {
   let used = 0
   for (let after: Uint8Array | undefined, more = true; more;) {
@@ -30,10 +45,12 @@ function usageOf(m: DrivenMachine, prefix: string): number {
     after = page.entries.at(-1)?.key
     more = page.more
   }
+  for (const name of JOBS) if (name.startsWith(prefix)) used += usageOfJob(m, name)
   return used
 }
 
 function existingKey(m: DrivenMachine, name: string): string | undefined {
+  if (JOBS.includes(name)) return usageOfJob(m, name) > 0 ? name : undefined
   const start = name.replace('*', '')
   const query = encodeRange({
     table: TABLE_KEYS,
@@ -78,6 +95,9 @@ const etcdStepsOf = (all: Writes, lease: bigint): etcd.RequestOp[] =>
     return { requestPut: { ...common, value: next, lease, ignoreValue: false, ignoreLease: false } }
   })
 
+const txnOf = (step: wire.Step) => wire.encodeTxn({ guards: [], comparisons: [], success: [step], failure: [] })
+const job = fc.constantFrom(...JOBS)
+
 let keyedWrites = 0
 const anyRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.tuple(key, value).map(([k, v]) => request([k], () => encodePut(bytes(k), v))),
@@ -90,6 +110,12 @@ const anyRequest: fc.Arbitrary<Request> = fc.oneof(
     ),
   key.map((k) => request([], () => encodeDelete(bytes(k)))),
   key.map((k) => request([k], () => wire.encodeIncrement(bytes(k), 999))),
+  key.map((k) => request([k], () => txnOf({ kind: wire.STEP_INCREMENT, key: bytes(k), by: 999, ttlMs: 0 }))),
+  key.map((k) => request([], () => wire.encodeExpire(bytes(k), 500))),
+  fc
+    .tuple(job, value)
+    .map(([j, v]) => request([j], () => txnOf({ kind: wire.STEP_ENQUEUE, key: bytes(j), delayMs: 0, value: v }))),
+  job.map((j) => request([], () => txnOf({ kind: wire.STEP_CANCEL, key: bytes(j) }))),
   fc.tuple(key, value).map(([k, v]) => request([k], () => encodeCondPut(bytes(k), undefined, v))),
   fc.tuple(key, value).map(([k, v]) => request([], () => encodeCondPut(bytes(k), v, undefined))),
   key.map((k) => request([], () => wire.encodeDeleteRange({ prefix: bytes(k) }, 0))),

@@ -26,10 +26,15 @@ import {
   OP_TXN,
   OP_TXN_TIMED,
   type Step,
+  STEP_CANCEL,
+  STEP_COMPLETE,
   STEP_DELETE,
+  STEP_ENQUEUE,
   STEP_GET,
+  STEP_INCREMENT,
   STEP_PUT,
   STEP_PUT_LASTING,
+  STEP_RETRY,
   type TxnOperation,
   VALUE_EQUAL,
   VALUE_NOT_EQUAL,
@@ -160,11 +165,24 @@ function ownBytes(result: object): unknown {
   return { ...result, found: { version: found.version, value: Uint8Array.from(found.value) } }
 }
 
-/** Some of its puts name a session, which nobody has opened. */
-const bound: fc.Arbitrary<TxnOperation> = fc.tuple(txn, fc.constantFrom(0, 3, 2 ** 52)).map(([operation, session]) => {
-  const bind = (step: Step): Step => (step.kind === STEP_PUT_LASTING ? { ...step, session } : step)
-  return { ...operation, success: operation.success.map(bind), failure: operation.failure.map(bind) }
-})
+const job = bytes('mail\0a')
+const unmodelled = fc.subarray<Step>([
+  { kind: STEP_INCREMENT, key: bytes('n'), by: -3, ttlMs: 9 },
+  { kind: STEP_ENQUEUE, key: job, delayMs: 9, value: bytes('1') },
+  { kind: STEP_ENQUEUE, key: bytes('mail\0'), delayMs: 0, value: bytes('1') },
+  { kind: STEP_CANCEL, key: job },
+  { kind: STEP_RETRY, key: job },
+  { kind: STEP_COMPLETE, key: job, session: 3, token: 4 },
+])
+
+/** Some of its puts name a session, which nobody has opened. One branch also has steps that the model lacks. */
+const bound: fc.Arbitrary<TxnOperation> = fc
+  .tuple(txn, fc.constantFrom(0, 3, 2 ** 52), unmodelled, fc.constantFrom('success', 'failure'))
+  .map(([given, session, more, branch]) => {
+    const operation = { ...given, [branch]: [...given[branch], ...more] }
+    const bind = (step: Step): Step => (step.kind === STEP_PUT_LASTING ? { ...step, session } : step)
+    return { ...operation, success: operation.success.map(bind), failure: operation.failure.map(bind) }
+  })
 
 const machine = new KvMachine(nodeBytes)
 machine.use(machine.versions.at(-1)!)
@@ -193,7 +211,7 @@ test('a truncated or overlong transaction is refused with a reason', () => {
 })
 
 test('parsing damaged transactions never throws, and those that pass can be applied', () => {
-  const m = new DrivenMachine()
+  const m = new DrivenMachine([])
   fc.assert(
     fc.property(bound, fc.nat(), fc.nat(255), fc.uint8Array({ maxLength: 60 }), (operation, at, byte, noise) => {
       const changed = encodeTxn(operation)
