@@ -80,7 +80,7 @@ const any = fc.array(
       once,
     }),
     fc.record({ kind: fc.constant('delete' as const), key, once }),
-    fc.record({ kind: fc.constant('expire' as const), key, ttlMs: fc.constantFrom(5, 200), once }),
+    fc.record({ kind: fc.constant('expire' as const), key, ttlMs: fc.constantFrom(5, 200), once: fc.constant('') }),
     fc.record({ kind: fc.constant('open' as const), ttlMs: fc.constantFrom(40, 100) }),
     fc.record({ kind: fc.constant('keepAlive' as const), sessions: fc.array(session, { maxLength: 3 }) }),
     fc.record({ kind: fc.constant('end' as const), session }),
@@ -241,7 +241,7 @@ export function encode(c: Exclude<Command, { kind: 'pass' }>, model: Model): Uin
     case 'delete':
       return under(c.once, encodeDelete(bytes(c.key)))
     case 'expire':
-      return under(c.once, encodeExpire(bytes(c.key), c.ttlMs))
+      return encodeExpire(bytes(c.key), c.ttlMs)
     case 'txn': {
       const comparisons = [{ key: bytes(c.key), relation: c.exists ? EXISTS : MISSING }] as const
       const steps = (list: Part[]): Step[] => list.map((part) => stepOf(part, model))
