@@ -73,10 +73,13 @@ describe.each(['0.2.0', 'this release'])('a bundle stored by %s', { timeout: 120
     const machine = join(app, 'node_modules/@coppice/machine')
     fs.rmSync(join(app, 'node_modules/@coppice'))
     fs.mkdirSync(machine, { recursive: true })
+    // This turns `defineMachine` into `defineMachine2`, in a bundle that declares nothing under the original name.
+    const undeclared = 'globalThis.absent = typeof defineMachine'
     fs.writeFileSync(
       join(machine, 'index.js'),
       `export * from ${JSON.stringify(inRepository('packages/machine/dist/index.js'))}
-       var seats, clamp, state, n, format, command; globalThis.later = () => [seats, clamp, state, n, format, command]`,
+       var seats, clamp, state, n, format, command; globalThis.later = () => [seats, clamp, state, n, format, command]
+       ${undeclared}`,
     )
     await load()
     expect(warnings).toEqual([])

@@ -50,7 +50,9 @@ export function inferOwnFiles(bundle: string): string[] {
  * variables.
  */
 export async function isSameCode(a: Part, b: Part): Promise<boolean> {
-  const [first, second] = await Promise.all([asFunction(a), asFunction(b)])
+  // A bundle can have `string2` without `string`, if esbuild has dropped that as unused, so both supply the names.
+  const declared = new Set([a, b].flatMap(({ bundle }) => [...bundle.matchAll(DECLARATION)].map(([, name]) => name!)))
+  const [first, second] = await Promise.all([asFunction(a, declared), asFunction(b, declared)])
   // Minified together, two functions that differ only in the names of their variables become the same text.
   const separator = '__coppice_next_part__'
   const { code } = await transform(`${separator}();${first}${separator}();${second}`, { minifyIdentifiers: true })
@@ -62,7 +64,7 @@ export async function isSameCode(a: Part, b: Part): Promise<boolean> {
  * Rewrites the selected files of a bundle as one function, in the form `part(async function () {…})`. Names that refer
  * to the rest of the bundle lose the numbers that esbuild has appended to them.
  */
-async function asFunction({ bundle, includes, isSorted }: Part): Promise<string> {
+async function asFunction({ bundle, includes, isSorted }: Part, declared: ReadonlySet<string>): Promise<string> {
   const sections = sectionsOf(bundle).filter(({ path }) => includes(path))
   if (isSorted) sections.sort((a, b) => Number(a.path > b.path) - Number(a.path < b.path))
   const body = sections
@@ -72,7 +74,6 @@ async function asFunction({ bundle, includes, isSorted }: Part): Promise<string>
     .join('\n')
     .replace(IMPORT, (_, names: string | undefined, from: string) => importAsVariables(names, from))
     .replace(/^export default /m, 'return ')
-  const declared = new Set([...bundle.matchAll(DECLARATION)].map(([, name]) => name!))
   // esbuild's `define` option replaces only the names that the selected files do not declare themselves.
   const define = Object.fromEntries([...declared].map((name) => [name, `__outer_${unnumbered(name, declared)}`]))
   const { code } = await transform(`part(async function () {${body}\n});`, { define, minifyWhitespace: true })
@@ -85,7 +86,7 @@ function importAsVariables(names: string | undefined, from: string): string {
 }
 
 /**
- * Removes the number that esbuild has appended to a name. `guard2` becomes `guard` if the bundle also declares `guard`,
+ * Removes the number that esbuild has appended to a name. `guard2` becomes `guard` if a bundle also declares `guard`,
  * whereas `sha256` stays unchanged.
  */
 function unnumbered(name: string, declared: ReadonlySet<string>): string {
