@@ -99,9 +99,17 @@ export class Fixture {
       model.writes.push({ key, value, version })
     }
 
+    async function enqueue(queue, key) {
+      const value = valueOf(key, lengthOf(key))
+      const { version } = await db.kv.txn().enqueue(db.queue(queue), JSON.parse(value), { id: key }).commit()
+      model.jobs.set(key, { queue, value })
+      model.writes.push({ key, value, version })
+    }
+
     await put('merge/first')
     for (const [n, megabytes] of LAYOUTS[layout].garbage.entries()) {
-      for (const name of NAMES.all) await put(keysOf(name)[n])
+      for (const name of NAMES.all)
+        await (NAMES.jobs.includes(name) ? enqueue(`${name}/`, keysOf(name)[n]) : put(keysOf(name)[n]))
       for (let i = 0; i < megabytes; i++) await db.kv.put('garbage', 'g'.repeat(MB))
       await db.kv.delete('garbage')
       await this.#snapshot(db)

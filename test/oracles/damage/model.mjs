@@ -21,6 +21,8 @@ export function assertSame(actual, expected) {
 export class Model {
   /** @type {Map<string, string>} */
   current = new Map()
+  /** @type {Map<string, { queue: string, value: string }>} By id, which is the key in `writes`. */
+  jobs = new Map()
   /** @type {{ key: string, value: string, version: number }[]} The writes of the fixture, oldest first. */
   writes = []
   /** The store must have the history after this version. */
@@ -29,7 +31,7 @@ export class Model {
   beforeOverwrites = 0
 
   clone() {
-    return Object.assign(new Model(), this, { current: new Map(this.current) })
+    return Object.assign(new Model(), this, { current: new Map(this.current), jobs: new Map(this.jobs) })
   }
 
   firstWriteOf(key) {

@@ -70,6 +70,15 @@ const COMPARISONS = {
     assertSame((await txn.put(`equal/${prefix}`, 'yes').commit()).ok, true)
     model.current.set(`equal/${prefix}`, 'yes')
   },
+  async transact({ kv, model, prefix, keys, values }) {
+    const read = await kv.transact(async (t) => {
+      t.put(`read/${prefix}`, 'yes')
+      // The later reads are reads of the first one's index.
+      return [await t.get(keys[0]), ...(await t.getMany(keys.slice(1)))]
+    })
+    model.current.set(`read/${prefix}`, 'yes')
+    assertSame(read, values)
+  },
   /** The bytes differ, so the store parses each value. */
   async jsonCondition({ kv, model, prefix, keys }) {
     const txn = keys.reduce((all, key) => all.if(key, { valueNot: ['another'] }), kv.json().txn())
@@ -120,6 +129,14 @@ const OTHER_WRITES = {
   async increment({ kv, keys }) {
     for (const key of keys) await assert.rejects(kv.increment(key), { code: 'CONFLICT' })
   },
+  async txnIncrement({ kv, keys }) {
+    for (const key of keys) await assert.rejects(kv.txn().increment(key).commit(), { code: 'CONFLICT' })
+  },
+  /** The value is written again. */
+  async expire({ kv, keys, values }) {
+    for (const key of keys) assertSame((await kv.expire(key, '1d')).existed, true)
+    assertSame(await kv.getMany(keys), values)
+  },
   async merge({ kv, model, keys, values }) {
     for (const [i, key] of keys.entries()) {
       const [element] = JSON.parse(values[i])
@@ -150,6 +167,25 @@ const OTHER_WRITES = {
     const reply = await etcd('deleterange', { ...spanOf(prefix), prev_kv: true })
     for (const key of keys) model.current.delete(key)
     assertSame(valuesOf(reply.prev_kvs), values)
+  },
+}
+
+/** These have jobs instead of keys, in a queue that is named like their prefix. */
+const JOBS = {
+  async getJob({ db, prefix, keys, firstValues }) {
+    const jobs = await Promise.all(keys.map((id) => db.queue(prefix).get(id)))
+    assertSame(
+      jobs.map(({ data }) => JSON.stringify(data)),
+      firstValues,
+    )
+  },
+  /** The worker reads the first payload, and gets the others with its claims. */
+  async work({ db, model, prefix, keys, firstValues }) {
+    const seen = []
+    const worker = db.queue(prefix, { attempts: 1 }).work(({ data }) => seen.push(JSON.stringify(data)), { ttl: '1m' })
+    await worker.idle().finally(() => worker.close())
+    for (const id of keys) model.jobs.delete(id)
+    assertSame(seen, firstValues)
   },
 }
 
@@ -229,11 +265,12 @@ const COPIES = {
   },
 }
 
-export const OPERATIONS = { ...READS, ...COMPARISONS, ...OTHER_WRITES, ...HISTORY, ...COPIES }
+export const OPERATIONS = { ...READS, ...COMPARISONS, ...OTHER_WRITES, ...JOBS, ...HISTORY, ...COPIES }
 export const NAMES = {
   all: Object.keys(OPERATIONS),
   reads: Object.keys(READS),
   comparisons: Object.keys(COMPARISONS),
+  jobs: Object.keys(JOBS),
   history: Object.keys(HISTORY),
   copies: Object.keys(COPIES),
 }

@@ -76,8 +76,9 @@ export class Trial {
     await this.cluster.whole(ids)
   }
 
-  /** Compares the primary's keys, and all values that are not lost. */
-  async checkState({ kv } = this.#db) {
+  /** Compares the primary's keys, all values that are not lost, and the jobs. */
+  async checkState(db = this.#db) {
+    const { kv } = db
     const keys = [...this.model.current.keys()].sort()
     assertSame(await collect(kv.keys({ from: 'primary' })), keys)
     const readable = keys.filter((key) => !this.#lost.includes(key))
@@ -85,6 +86,10 @@ export class Trial {
       await kv.getMany(readable, { from: 'primary' }),
       readable.map((key) => this.model.current.get(key)),
     )
+    for (const [id, { queue }] of this.#fixture.model.jobs) {
+      const job = await db.queue(queue).get(id)
+      assertSame([id, JSON.stringify(job?.data)], [id, this.model.jobs.get(id)?.value])
+    }
   }
 
   async replaceIfStopped() {
@@ -192,6 +197,7 @@ export class Trial {
     const gateway = this.#pick(this.replicas.filter((replica) => replica.isRunning && replica !== this.#mayStop))
     return OPERATIONS[name]({
       trial: this,
+      db: this.#db,
       kv: this.#db.kv,
       quotas: this.#db.quotas,
       etcd: (path, body) => callEtcd(gateway, path, body),
@@ -270,7 +276,7 @@ export class Trial {
     )
     await this.#step('find every value in the files of every member', () =>
       until('repair', () => {
-        const live = model.writes.filter(({ key, value }) => model.current.get(key) === value)
+        const live = model.writes.filter(({ key, value }) => model.current.get(key) === value || model.jobs.has(key))
         for (const replica of replicas)
           assertSame([replica.id, ...missingAt(replica, live).map(({ key }) => key)], [replica.id])
         return true
