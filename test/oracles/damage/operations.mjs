@@ -237,7 +237,10 @@ const COPIES = {
   },
   async export({ trial, model }) {
     const { code, out, err } = await trial.coppice('kv', 'export', '-')
-    assert.equal(code, 0, err)
+    // The export leaves out the queues, and nothing else.
+    assert.equal(code, 8, err)
+    const queues = new Set([...model.jobs.values()].map(({ queue }) => queue))
+    assertSame(err.match(/(?<=^left out )\S+/gm), [...queues].sort())
     const lines = out
       .trimEnd()
       .split('\n')
