@@ -21,6 +21,12 @@ const grow = (db: Db, model: ValueModel, mib: number) =>
     upTo(mib * PER_MIB).map((n) => model.current.size + n),
   )
 
+const isRefused = (write: Promise<unknown>) =>
+  write.then(
+    () => false,
+    ({ code }: { code: string }) => code === 'NO_SPACE',
+  )
+
 async function deleteMost(db: Db, model: ValueModel, keepEvery = 10) {
   const deleted = [...model.current.keys()].filter((_, i) => i % keepEvery !== 0)
   for (const key of deleted) model.current.delete(key)
@@ -125,6 +131,25 @@ test.runIf(canMount)('the log of a small store keeps taking deletes on a full di
   await deleteAbsent(db, 200)
   await deleteMost(db, model)
   await model.check(db)
+})
+
+test.runIf(canMount)('a full disk refuses new jobs, and lets a queue empty', { timeout: 600_000 }, async () => {
+  const { parent, fill } = mountDisk(400)
+  const cluster = await Cluster.start({ ...ONE, parent })
+  onTestFinished(() => cluster.stop())
+  const db = await cluster.connect()
+  const queue = db.queue('mail', { attempts: 1 })
+  await Promise.all(upTo(100).map(() => queue.enqueue('x'.repeat(VALUE_BYTES))))
+  await db.kv.put('old', 'value')
+  await until('the ballast', () => mibOf(cluster.replicas[0]!, 'log/reserve') > 0)
+  await fill(0)
+  await until('a refusal', () => isRefused(db.kv.put('new', 'value')))
+  const growing = [queue.enqueue(1), db.kv.txn().increment('sent').commit(), db.kv.expire('old', '1d')]
+  expect(await Promise.all(growing.map(isRefused))).toEqual([true, true, true])
+  const worker = queue.work((job) => job.complete(db.kv.txn().increment('sent')), { concurrency: 8, ttl: '1m' })
+  await worker.idle({ timeout: '1m' })
+  await db.kv.transact(async (t) => (await t.get('old')) && t.delete('old'))
+  expect(await db.kv.getMany(['sent', 'old'])).toEqual(['100', undefined])
 })
 
 test.runIf(canMount)(

@@ -18,6 +18,8 @@ import { unpackPackages } from '../../released/archive.mjs'
 export const PROCEDURES = ['size1', 'size3', 'size5', 'replace', 'rotate', 'users', 'restore'] as const
 export type Procedure = (typeof PROCEDURES)[number] | 'upgrade' | 'hold' | 'downgrade'
 
+const DAY_MS = 86_400_000
+
 export interface Identity {
   readonly chain: string
   readonly key: string
@@ -162,7 +164,11 @@ export class Site {
     })
     try {
       const queue = db.queue<string>('steps', { attempts: 1 })
-      await db.kv.txn().enqueue(queue, 'waits', { id, delay: '1d' }).enqueue(queue, 'fails').commit()
+      await db.kv.json<number>().transact(async (t) => {
+        await t.update('steps/begun', (begun = 0) => begun + 1)
+        t.enqueue(queue, 'waits', { id, delay: '1d' })
+        t.enqueue(queue, 'fails')
+      })
       const worker = queue.work(({ data, complete }) =>
         data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed')),
       )
@@ -172,6 +178,10 @@ export class Site {
       const steps = ++this.#queueSteps
       expect(await queue.counts()).toEqual({ ready: 1, delayed: steps, running: 0, dead: steps })
       expect(Number((await db.kv.get('steps/completed')) ?? 0)).toBe(steps - 1)
+      // The key has kept the ttl of the step before, which was one day for each step.
+      const { value, ttlMs = 0 } = (await db.kv.getEntry('steps/begun'))!
+      expect([Number(value), Math.round(ttlMs / DAY_MS)]).toEqual([steps, steps - 1])
+      await db.kv.expire('steps/begun', steps * DAY_MS)
     } finally {
       await db.close()
     }
