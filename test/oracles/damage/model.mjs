@@ -31,7 +31,7 @@ export class Model {
   beforeOverwrites = 0
 
   clone() {
-    return Object.assign(new Model(), this, { current: new Map(this.current), jobs: new Map(this.jobs) })
+    return Object.assign(new Model(), this, { current: new Map(this.current) })
   }
 
   firstWriteOf(key) {

@@ -179,12 +179,18 @@ const JOBS = {
       firstValues,
     )
   },
-  /** The worker reads the first payload, and gets the others with its claims. */
-  async work({ db, model, prefix, keys, firstValues }) {
+  /**
+   * The worker reads the first payload, and gets the others with its claims. The jobs fail, so that they stay. No member
+   * keeps the payload of a completed job, so a snapshot that names one needs a repair, which `each` postpones.
+   */
+  async work({ db, prefix, firstValues }) {
     const seen = []
-    const worker = db.queue(prefix, { attempts: 1 }).work(({ data }) => seen.push(JSON.stringify(data)), { ttl: '1m' })
+    function fail({ data }) {
+      seen.push(JSON.stringify(data))
+      throw new Error('failed')
+    }
+    const worker = db.queue(prefix, { attempts: 1 }).work(fail, { ttl: '1m' })
     await worker.idle().finally(() => worker.close())
-    for (const id of keys) model.jobs.delete(id)
     assertSame(seen, firstValues)
   },
 }

@@ -86,9 +86,9 @@ export class Trial {
       await kv.getMany(readable, { from: 'primary' }),
       readable.map((key) => this.model.current.get(key)),
     )
-    for (const [id, { queue }] of this.#fixture.model.jobs) {
+    for (const [id, { queue, value }] of this.model.jobs) {
       const job = await db.queue(queue).get(id)
-      assertSame([id, JSON.stringify(job?.data)], [id, this.model.jobs.get(id)?.value])
+      assertSame([id, JSON.stringify(job?.data)], [id, value])
     }
   }
 
