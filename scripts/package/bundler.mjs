@@ -85,10 +85,9 @@ function withOwnUrl(code, source) {
 /** Defines the URL of dist in the code of the output `file`. `ownUrl` is an expression for the URL of that file. */
 export function withDistUrl(code, file, ownUrl) {
   if (!code.includes(DIST_URL)) return code
-  // A user's bundler would take a literal path in `new URL` for that of an asset. If it writes CommonJS, the file
-  // has no URL.
-  const path = `const pathOfDist = '${specifierOf(file, DIST)}/';`
-  return `${path}\nconst ${DIST_URL} = ${ownUrl} && new URL(pathOfDist, ${ownUrl});\n${code}`
+  // A user's bundler would take `new URL(path, import.meta.url)` for an asset. Turbopack even follows variables, but
+  // not the call of `String`. If the bundler writes CommonJS, the file has no URL.
+  return `const ${DIST_URL} = ${ownUrl} && new URL('${specifierOf(file, DIST)}/', String(${ownUrl}));\n${code}`
 }
 
 /** Converts an output to CommonJS. esbuild makes shared chunks only of ECMAScript modules. */

@@ -74,6 +74,11 @@ test('a client loads no server code', () => {
   expect([hasServer(own), hasServer(loadedBy('coppice/embedded', '.js').own)]).toEqual([false, true])
 })
 
+test('no file names an asset, which the build of a Next.js application would fail to find', () => {
+  const asset = /new URL\([^()]*,\s*import\.meta\.url\s*\)/
+  expect(filesIn(join(installed, 'dist')).filter((file) => asset.test(read(file)))).toEqual([])
+})
+
 test('the client for browsers is small', async () => {
   const stdin = { contents: "export * from 'coppice'", resolveDir: project.dir }
   const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false })
