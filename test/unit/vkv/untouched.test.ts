@@ -104,6 +104,11 @@ describe('kv.json()', () => {
     await expect(json.putMany([{ key: 'k', value }])).rejects.toMatchObject(refusal)
   })
 
+  test('refuses a schema, which it would not apply', () => {
+    const { kv } = setUp()
+    expect(() => Reflect.apply(kv.json, kv, [z.number()])).toThrow('use typed(schema)')
+  })
+
   test('stores dates, toJSON, instances and undefined fields as JSON does', async () => {
     const { world, kv } = setUp()
     const instance = new (class {
