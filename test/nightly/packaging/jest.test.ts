@@ -23,7 +23,7 @@ describe('a project', () => {
     project.write('babel/package.json', '{}')
     project.write('babel/babel.config.json', JSON.stringify({ presets: PRESETS }))
     project.write('babel/all.test.js', withImports(BROAD_TEST))
-    await expectPasses(project, 2, [JEST, '--config=babel/package.json'])
+    await expectPasses(project, 3, [JEST, '--config=babel/package.json'])
   })
 
   test.for(['commonjs', 'nodenext'])('with ts-jest and the module setting %s passes', SLOW, async (module) => {
@@ -38,7 +38,7 @@ describe('a project', () => {
     project.write('esm/package.json', '{ "type": "module" }')
     project.write('esm/all.test.js', `import { jest } from '@jest/globals'\n${withImports(BROAD_TEST)}`)
     const [, ...args] = commandsOf('docs/testing.md', 'jest').trim().split(' ')
-    await expectPasses(project, 2, [...args, '--config=esm/package.json'])
+    await expectPasses(project, 3, [...args, '--config=esm/package.json'])
   })
 
   test('that transforms the package, as the manual of 0.9.0 advised, passes', SLOW, async () => {

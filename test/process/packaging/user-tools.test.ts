@@ -31,7 +31,7 @@ afterAll(() => project.remove())
 test('Jest needs no configuration', { timeout: INSTALL_MS }, async () => {
   project.write('manual.test.js', MANUAL_TEST)
   project.write('broad.test.js', BROAD_TEST)
-  await expectPasses(project, 3, [join(await installedFromNpm('jest', JEST_VERSION), 'jest/bin/jest.js')])
+  await expectPasses(project, 4, [join(await installedFromNpm('jest', JEST_VERSION), 'jest/bin/jest.js')])
 })
 
 test('Node 22.12 requires the ECMAScript modules without a warning', { timeout: INSTALL_MS }, async ({ skip }) => {

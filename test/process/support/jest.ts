@@ -16,6 +16,7 @@ export const BROAD_TEST = `const { mkdtempSync } = require('node:fs')
 const { connect, CoppiceError } = require('coppice')
 const { startEmbedded } = require('coppice/embedded')
 const { command, defineMachine, MachineError } = require('coppice/machine')
+const { edit, latest } = require('coppice/mergeable')
 
 test('a cluster with files and sockets fails over, and opens its data again', async () => {
   const storage = mkdtempSync('data-')
@@ -48,6 +49,33 @@ test('a state machine runs under fake timers', async () => {
   await expect(seats.add()).rejects.toBeInstanceOf(MachineError)
   await cluster.close()
   jest.useRealTimers()
+})
+
+test('the values that Node creates are data too', async () => {
+  const order = { lines: [{ sku: 'a' }], stock: new Map([['a', new Set([1])]]), at: new Date(5) }
+  const anything = { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } }
+  const keep = command(anything, (state, input) => {
+    state.current = input
+    state.history.push(structuredClone(state.current))
+    return state.history
+  })
+  const initial = () => structuredClone({ history: [] })
+  const machine = defineMachine({ name: 'orders', version: 1, initial, commands: { keep } })
+  const cluster = await startEmbedded({ replicas: 1, groups: { orders: machine } })
+  const orders = (await cluster.connect({ group: 'orders' })).machine(machine)
+  expect(await orders.keep(order)).toStrictEqual([order])
+  expect(await orders.keep({ fetched: structuredClone(order) })).toStrictEqual([order, { fetched: order }])
+
+  const { kv } = await cluster.connect()
+  await kv.putMany(await Response.json([{ key: 'a', value: '1' }]).json())
+  expect(await kv.deleteMany(structuredClone(['a']))).toMatchObject({ deleted: 1 })
+  await expect(kv.json().put('b', structuredClone(new Date(NaN)))).rejects.toThrow('an invalid Date')
+  await cluster.close()
+
+  const type = latest()
+  const stamps = { by: 'ada', fresh: () => 'ada:1' }
+  const edited = edit(type, type.empty, stamps, (draft) => draft.set(structuredClone(order.lines)))
+  expect(type.view(edited)).toEqual(order.lines)
 })
 `
 

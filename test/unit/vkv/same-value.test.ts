@@ -1,5 +1,6 @@
 // Values are equal when they mean the same to the view that compares them, not when their text is
 // the same.
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { textKv } from '@coppice/vkv/core'
@@ -28,6 +29,7 @@ test('the comparison of values agrees with a table of examples', () => {
       [2, 1],
     ],
     [[], {}],
+    [runInNewContext('new Date(1)'), new Date(2)],
     [{}, []],
     [null, {}],
     ['1', 1],

@@ -1,10 +1,11 @@
 // `structuredClone` for user code. The built-in function cannot read proxies, so views are copied to plain data first.
 import { isObject, isPlain, putOwn } from '../core/data/data.js'
+import { inThisRealm } from '../core/data/realm.js'
 
 const nativeClone = structuredClone
 
 export const cloneState = ((value, options) =>
-  nativeClone(toPlain(value, new Map()), options)) as typeof structuredClone
+  inThisRealm(nativeClone(toPlain(value, new Map()), options))) as typeof structuredClone
 
 /**
  * Copies a value, replacing views of the state by ordinary objects. `copies` maps each visited object to its copy,

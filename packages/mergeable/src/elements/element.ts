@@ -40,7 +40,8 @@ export function elementOf(value: unknown): Element {
 function compoundOf(value: object): Element {
   if (Array.isArray(value)) return value.map((each, i) => within(i, () => elementOf(each)))
   const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype !== Object.prototype && prototype !== null) throw invalid('only plain objects can be stored')
+  // The prototype may be the `Object.prototype` of another realm, as under Jest.
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) throw invalid('only plain objects can be stored')
   const entries = Object.entries(value).filter(([, each]) => each !== undefined)
   return Object.fromEntries(
     entries.map(([key, each]) => [elementOf(key) as string, within(key, () => elementOf(each))]),

@@ -5,7 +5,7 @@ import { jsonTextOf } from '../../core/native/json/json-text.js'
 import { invalid, kindOf, type PlaceCodec } from './codecs.js'
 import { ValueProblem } from './invalid-value.js'
 import { editedJson } from './json-edit.js'
-import { differenceOf } from './same-value.js'
+import { differenceOf, isDate } from './same-value.js'
 
 export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
   const decode = (bytes: Uint8Array): T => readJson(jsonTextOf(bytes, text)) as T
@@ -51,7 +51,7 @@ function lossIn(value: unknown): Loss | undefined {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : { what: String(value), path: [] }
   if (typeof (value as { toJSON?: unknown } | undefined)?.toJSON === 'function')
-    return value instanceof Date && Number.isNaN(value.getTime()) ? { what: 'an invalid Date', path: [] } : undefined
+    return isDate(value) && Number.isNaN(value.getTime()) ? { what: 'an invalid Date', path: [] } : undefined
   if (typeof value !== 'object') return { what: value === undefined ? 'undefined' : `a ${typeof value}`, path: [] }
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {

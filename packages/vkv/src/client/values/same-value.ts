@@ -31,7 +31,7 @@ export function differencesOf(a: unknown, b: unknown, tolerated: Tolerated = {})
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return WHOLE
   if (Array.isArray(a) && Array.isArray(b)) return elementDifferences(a, b, tolerated)
   if (isPlain(a) && isPlain(b)) return fieldDifferences(a, b, tolerated)
-  if (a instanceof Date && b instanceof Date) return Object.is(a.getTime(), b.getTime()) ? NONE : WHOLE
+  if (isDate(a) && isDate(b)) return Object.is(a.getTime(), b.getTime()) ? NONE : WHOLE
   if (Object.prototype.toString.call(a) !== Object.prototype.toString.call(b)) return WHOLE
   if (Symbol.iterator in a && Symbol.iterator in b)
     return elementDifferences([...(a as Iterable<unknown>)], [...(b as Iterable<unknown>)], tolerated)
@@ -44,6 +44,10 @@ export function differencesOf(a: unknown, b: unknown, tolerated: Tolerated = {})
   }
   return fieldDifferences(a, b, tolerated)
 }
+
+/** Unlike `instanceof`, this recognizes a date of another realm, as Node's functions return it under Jest. */
+export const isDate = (value: unknown): value is Date =>
+  value instanceof Date || Object.prototype.toString.call(value) === '[object Date]'
 
 /** Whether an object has all its state in its fields. */
 const isPlain = (value: object): boolean =>

@@ -27,7 +27,7 @@ export async function putMany<K, V>(
   options: Options & OnceOptions,
 ): Promise<WrittenMany> {
   for (const entry of listOf(entries, 'putMany: a list of { key, value }')) {
-    if (!(entry instanceof Object) || !('key' in entry && 'value' in entry))
+    if (typeof entry !== 'object' || entry === null || !('key' in entry && 'value' in entry))
       throw invalid(`putMany: each entry must be { key, value }, not ${kindOf(entry)}`)
     // Reject unknown options, because ignoring a misspelt `ttl` would create a permanent key.
     checkOptions(entry, KNOWN.entry, 'putMany')
@@ -59,7 +59,7 @@ export async function deleteMany<K, V>(
 
 /** Rejects a single string, which would be iterated as its characters. */
 function listOf<T>(items: Iterable<T>, wanted: string): Iterable<T> {
-  const isList = items instanceof Object && typeof items[Symbol.iterator] === 'function'
+  const isList = typeof items === 'object' && typeof items?.[Symbol.iterator] === 'function'
   if (isList && !(items instanceof Uint8Array)) return items
   throw invalid(`${wanted} is required, not ${kindOf(items)}`)
 }
