@@ -163,28 +163,30 @@ function run<T>(scope: GuardScope, task: () => T): T {
   guardClocks()
   const { Date: hostDate, Intl: hostIntl, structuredClone: hostClone } = globalThis
   const host = readGlobals()
-  running.scope = scope
-  writeGlobals(RESTRICTED)
-  globalThis.Date = fixedDate(hostDate)
-  if (scope.rules.hasStrictGuard) {
-    globalThis.Intl = fixedIntl
-    globalThis.structuredClone = cloneState
-  }
-  // Libraries such as date-fns create dates with `new date.constructor(text)`.
   const { constructor: hostConstructor } = hostDate.prototype
-  if (scope.runsTasks === true && scope.rules.hasWallClock) hostDate.prototype.constructor = globalThis.Date
-  const stopWatchingPromises = promiseHooks.onInit(onPromise)
+  let stopWatchingPromises: ReturnType<typeof promiseHooks.onInit> | undefined
+  running.scope = scope
   try {
+    // Writing a global can fail in a Jest sandbox that has ended. The clocks, which later sandboxes share, must work again.
+    writeGlobals(RESTRICTED)
+    globalThis.Date = fixedDate(hostDate)
+    if (scope.rules.hasStrictGuard) {
+      globalThis.Intl = fixedIntl
+      globalThis.structuredClone = cloneState
+    }
+    // Libraries such as date-fns create dates with `new date.constructor(text)`.
+    if (scope.runsTasks === true && scope.rules.hasWallClock) hostDate.prototype.constructor = globalThis.Date
+    stopWatchingPromises = promiseHooks.onInit(onPromise)
     return task()
   } finally {
-    stopWatchingPromises()
+    stopWatchingPromises?.()
+    running.scope = undefined
     leaveCallerZone()
     hostDate.prototype.constructor = hostConstructor
+    writeGlobals(host)
     globalThis.Date = hostDate
     globalThis.Intl = hostIntl
     globalThis.structuredClone = hostClone
-    writeGlobals(host)
-    running.scope = undefined
     // Ignore rejections of the promises that user code created. Creating one has already failed the call, and an
     // unhandled rejection would end the process.
     while (promises.length > 0) void Promise.prototype.then.call(promises.pop(), undefined, () => undefined)
