@@ -5,6 +5,8 @@ import { guard } from '../../../packages/machine/src/shell/guard.js'
 
 test('the clocks work again if a global cannot be replaced, as in a sandbox that has ended', () => {
   const scope = { name: 'add', rules: { records: 'outcomes', hasStrictGuard: true }, hasCreatedPromise: false }
+  // The first call wraps the clocks for good.
+  guard(scope as never, () => undefined)
   const { now } = performance
   Object.defineProperty(globalThis, 'queueMicrotask', { writable: false })
   try {
