@@ -47,3 +47,13 @@ test('db.time names invalid options', async () => {
   const db = await (await started()).connect()
   await expect(db.time({ timout: 5 } as never)).rejects.toThrow('timout')
 })
+
+test('a client that only asks for the time finds the new primary although the old one still runs', async () => {
+  const cluster = await started({ replicas: 3 })
+  const db = await cluster.connect()
+  await db.kv.put('k', 'v')
+  for (const primary of ['r2', 'r3']) {
+    await cluster.handover(primary)
+    expect((await db.time({ timeout: '20s' })).earliest).toBeGreaterThan(0)
+  }
+})

@@ -61,9 +61,9 @@ export class Outage {
   tick(now: Millis, tickMs: Millis, lateMs: Millis): void {
     if (!this.isWanted) return
     const { routing, hasCalls, hasWrites } = this.#ports
-    if ([...routing.members.all()].some(({ arrivingAt }) => now - arrivingAt <= tickMs + lateMs)) return
     const isWaiting = hasWrites() || hasCalls()
     if (isWaiting) {
+      if ([...routing.members.all()].some(({ arrivingAt }) => now - arrivingAt <= tickMs + lateMs)) return
       // A stall of this process is no sign of an outage.
       const waitedMs = tickMs + Math.min(lateMs, tickMs)
       this.#primaryMs += waitedMs
