@@ -7,12 +7,12 @@ import { SIMULATED } from './test/runner/tiers.mjs'
 type Options = NonNullable<TestProjectInlineConfiguration['test']>
 
 // Transformed modules are kept on disk, under the hash of their source.
-const experimental = { fsModuleCache: true }
+const fsModuleCache = true
 
 const timeouts = (minutes: number): Options => ({ testTimeout: minutes * 60_000, hookTimeout: minutes * 60_000 })
 
 const common: Options = {
-  experimental,
+  fsModuleCache,
   ...timeouts(1),
   env: WITHOUT_AWS,
   // A busy host can delay anything that a test waits for.
@@ -46,7 +46,7 @@ const simulatedShards = `nightly/{${SIMULATED.join()}}`
 
 export default defineConfig({
   test: {
-    experimental,
+    fsModuleCache,
     // One for each of two cores: by default vitest leaves one idle. A project's own value would override --maxWorkers.
     maxWorkers: 2,
     projects: [

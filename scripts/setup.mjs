@@ -49,21 +49,10 @@ export async function installTools({ onlyToPack = false } = {}) {
   await install(root, '--ignore-scripts', ...(isPartial ? [ONLY_WORKSPACES, '--legacy-peer-deps'] : []))
 }
 
-/** Returns the reason why the linter and the test runner cannot use this version of Node, if there is one. */
-export function toolsProblem(version) {
-  const [major, minor] = version.split('.').map(Number)
-  if ((major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22) return undefined
-  return `The linter and the test runner need Node 20.19, 22.12 or 24, or a later release of those; this is Node ${version}.`
-}
-
-/**
- * Identifies an install with the further arguments `more`. On a Node that is too old for the tools, npm leaves out their
- * native parts, so a newer Node must install again.
- */
+/** Identifies an install with the further arguments `more`. */
 function lockHash({ lock }, more) {
   const hash = createHash('sha256').update(readFileSync(lock)).digest('hex')
-  if (more.includes(ONLY_WORKSPACES)) return `${hash} only workspaces`
-  return toolsProblem(process.versions.node) === undefined ? hash : `${hash} without tools`
+  return more.includes(ONLY_WORKSPACES) ? `${hash} only workspaces` : hash
 }
 
 function needsInstall(files, more) {

@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests create network namespaces and mount small file systems, and orphaned processes must be reaped.
       options: --privileged --init
     steps:

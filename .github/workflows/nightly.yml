@@ -11,7 +11,7 @@ permissions:
 jobs:
   list:
     runs-on: ubuntu-24.04
-    container: node:20-bookworm
+    container: node:26-bookworm
     outputs:
       shards: ${{ steps.list.outputs.shards }}
     steps:
@@ -31,7 +31,7 @@ jobs:
       matrix:
         shard: ${{ fromJSON(needs.list.outputs.shards) }}
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests create network namespaces and mount small file systems, and orphaned processes must be reaped.
       options: --privileged --init
     steps:
@@ -56,7 +56,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - run: npm test
       - run: npm run demo:bank
 

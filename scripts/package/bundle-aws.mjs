@@ -1,5 +1,5 @@
 // Bundles the AWS SDK into one file, which all other bundles load when they first use S3. As a dependency, the SDK would
-// add 23 MB to every install, and its own dependencies, which it does not pin, will come to require a newer Node.
+// add 23 MB to every install, with dependencies that it does not pin.
 import { AWS_SDK, bundle, COMPACT, placeOf } from './bundler.mjs'
 
 export function bundleAwsSdk() {

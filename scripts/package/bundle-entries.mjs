@@ -3,7 +3,7 @@
 //
 //   NAME.js         for `import`
 //   NAME.sync.cjs   for a `require` that can load ECMAScript modules; it uses the chunks of NAME.js
-//   NAME.cjs        for all others, such as that of Jest, and of Node before 20.19 and 22.12
+//   NAME.cjs        for all others, such as that of Jest
 import { basename, join } from 'node:path'
 import { asCommonJs, bundle, COMPACT, placeOf, withDistUrl } from './bundler.mjs'
 import { root, specifierOf } from './files.mjs'
@@ -84,7 +84,6 @@ export async function bundleEntries(entries) {
   return files
 }
 
-/** Node 22.12 warns about the `require` of an ECMAScript module, unless the caller is in node_modules. */
 const requiring = (file) => `module.exports = require('./${basename(file)}.js')\n`
 
 function withCommonJsChunks(code) {

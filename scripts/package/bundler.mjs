@@ -42,7 +42,7 @@ export async function bundle({ inputs, libraries, edit = (code) => code, define,
     bundle: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     conditions: ['coppice-source'],
     legalComments: 'inline',
     write: false,
@@ -97,7 +97,7 @@ export async function asCommonJs(module, file) {
     ...COMPACT,
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     legalComments: 'inline',
   })
   return `'use strict';\n${code}`

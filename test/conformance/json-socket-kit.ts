@@ -14,6 +14,6 @@ export async function openJsonSocket(url: string, options: ClientOptions = {}, p
     socket,
     closed,
     send: (request: object) => socket.send(JSON.stringify(request)),
-    next: async () => JSON.parse(String((await messages.next()).value[0])),
+    next: async () => JSON.parse(String((await messages.next()).value![0])),
   }
 }

@@ -20,7 +20,7 @@ async function thinProxy(address: string) {
       server.write(held.subarray(0, step))
       held = held.subarray(step)
     }, 50)
-    client.on('data', (bytes) => (held = Buffer.concat([held, bytes])))
+    client.on('data', (bytes: Buffer) => (held = Buffer.concat([held, bytes])))
     server.pipe(client)
     const end = (): void => {
       clearInterval(timer)

@@ -39,9 +39,8 @@ async function install(home, specs) {
   return join(home, 'bin')
 }
 
-/** The path of this major version of Node, or undefined if it would need micromamba and that is missing. */
-export async function nodeOf(major) {
-  if (process.versions.node.startsWith(`${major}.`)) return process.execPath
-  const bin = await condaPrograms('node', major, ['nodejs'])
+/** The path of conda-forge's Node of this version, or undefined if there is no micromamba to install it. */
+export async function nodeOf(version) {
+  const bin = await condaPrograms('node', version, ['nodejs'])
   return bin && join(bin, 'node')
 }

@@ -2,12 +2,10 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setup, toolsProblem } from '../../scripts/setup.mjs'
+import { setup } from '../../scripts/setup.mjs'
 
 /** Installs and builds. TEST_RUN_DIR then names a directory for what the test files share, such as the tarball. */
 export async function prepareRun() {
-  const problem = toolsProblem(process.versions.node)
-  if (problem !== undefined) throw new Error(problem)
   await setup()
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-run-')))
   process.env.TEST_RUN_DIR = dir

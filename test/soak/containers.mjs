@@ -5,7 +5,7 @@
 //   node test/soak/containers.mjs [ENGINE [OPTION...]]          (default: docker)
 //
 // Requires "ENGINE compose" or "ENGINE-compose". The options are passed to each build, for example "--build-arg
-// NODE=localhost/node:22" for another Node image.
+// NODE=localhost/node:26" for another Node image.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

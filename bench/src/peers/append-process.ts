@@ -19,4 +19,4 @@ for (let i = 0; i < Number(count); i++) {
   took.push(performance.now() - begun)
 }
 process.send!(took)
-process.disconnect()
+process.disconnect!()

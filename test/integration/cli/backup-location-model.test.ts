@@ -61,8 +61,8 @@ class World {
   readonly #random: number[]
   readonly #seen: Set<string>
 
-  constructor(seed: number, seen: Set<string>) {
-    this.#random = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 12 * STEPS })
+  constructor(random: number[], seen: Set<string>) {
+    this.#random = random
     this.#seen = seen
   }
 
@@ -247,7 +247,7 @@ test(
     vi.spyOn(Date, 'now').mockImplementation(() => world.nowMs)
     vi.spyOn(process.stderr, 'write').mockImplementation((text) => ((world.printed += String(text)), true))
     for (let seed = 1; seed <= rounds(10, 1_000); seed++) {
-      world = new World(seed, seen)
+      world = new World(await fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 12 * STEPS }), seen)
       try {
         world.start('first', 'first', 'production:7101', 1, seed % 3 !== 0)
         while (world.step < STEPS) await world.next()

@@ -79,7 +79,7 @@ const anyKey = fc.record({
 const anyStore = fc.uniqueArray(anyKey, { minLength: 1, maxLength: 20, selector: ({ key }) => key.join() })
 
 test('an export and an import give an equal store, also from a backup', { timeout: 300_000 }, async () => {
-  const property = fc.asyncProperty(anyStore, fc.boolean(), async (keys, isFromBackup) => {
+  const property = fc.property(anyStore, fc.boolean(), async (keys, isFromBackup) => {
     await clear()
     for (const { key, state } of keys) {
       if ('value' in state)

@@ -31,7 +31,8 @@ const PIECES = [
   ...['\nFORGED', '\r', '\t', '\u001b[31m', '\u001b]0;title\u0007', '\u007f', '\u009b2J', '\u202e', '\u2028'],
 ]
 const hostile = fc.array(fc.constantFrom(...PIECES), { minLength: 1, maxLength: 6 }).map((pieces) => pieces.join(''))
-const texts = (count: number): string[] => [PIECES.join(''), ...fc.sample(hostile, count)]
+const SAMPLES = await fc.sample(hostile, { numRuns: 300 })
+const texts = (count: number): string[] => [PIECES.join(''), ...SAMPLES.slice(0, count)]
 const CONTROL = /[^\P{Cc}\n\t]|[\u202e\u2028]/u
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-text-'))
@@ -70,8 +71,8 @@ test('a table, as of tokens or audit entries, has one line for each row', () => 
   expect(table(['name', 'prefix'], rows).split('\n')).toHaveLength(rows.length + 1)
 })
 
-test('JSON output keeps every text, and has no control characters', () => {
-  fc.assert(
+test('JSON output keeps every text, and has no control characters', async () => {
+  await fc.assert(
     fc.property(fc.oneof(hostile, fc.string({ unit: 'binary' })), (text) => {
       const printed = forTerminal(jsonText({ [text]: text }, 2))
       expect(printed).not.toMatch(CONTROL)

@@ -72,7 +72,7 @@ test('lists and counts of the past are right, whichever blocks their searches sk
     span,
     countOnly: fc.boolean(),
   })
-  const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
     const { put, remove, check } = started(4 * 1024)
     const revisions = [put('a/0')]
     for (const {

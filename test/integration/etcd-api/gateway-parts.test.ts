@@ -18,8 +18,8 @@ const key = fc
   .array(fc.constantFrom(0, 1, 2, 254, 255), { minLength: 1, maxLength: 4 })
   .map((of) => Uint8Array.from(of))
 
-test('the common prefix of a range begins every key in it', () => {
-  fc.assert(
+test('the common prefix of a range begins every key in it', async () => {
+  await fc.assert(
     fc.property(key, key, key, (start, rangeEnd, other) => {
       const range = { key: start, rangeEnd }
       if (!spanContains(spanOf(range), other)) return
@@ -47,9 +47,9 @@ test('long integers in a JSON body keep every digit, and strings stay as they ar
   ])
 })
 
-test('gRPC messages are decoded as they were encoded, wherever they are cut', () => {
+test('gRPC messages are decoded as they were encoded, wherever they are cut', async () => {
   const put = fc.record({ key: fc.uint8Array(), lease: fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(put), fc.integer({ min: 1, max: 40 }), (puts, size) => {
       const bytes = Buffer.concat(puts.map((each) => encodeFrame(PutRequest, each)))
       const reader = new FrameReader(1_000)
@@ -70,8 +70,8 @@ test('the error of a binary request names the field', () => {
   expect(() => TxnRequest.decode(request)).toThrow('success.request_range.sort_order: must be one of NONE, ASCEND')
 })
 
-test('arbitrary bytes are decoded, or are an invalid argument', () => {
-  fc.assert(
+test('arbitrary bytes are decoded, or are an invalid argument', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ max: 40, maxLength: 30 }), (bytes) => {
       try {
         expect(TxnRequest.decode(Buffer.from(bytes))).toHaveProperty('compare')

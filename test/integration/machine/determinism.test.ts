@@ -113,8 +113,6 @@ test.each<[string, () => unknown]>([
 })
 
 test("Temporal.Now gives a command the context's time in UTC", () => {
-  // Node 20 has Temporal behind this flag.
-  const flags = 'Temporal' in globalThis ? [] : ['--harmony-temporal']
   const program = `
     import { startEmbedded } from '@coppice/embedded'
     import { command, defineMachine } from '@coppice/machine'
@@ -131,7 +129,7 @@ test("Temporal.Now gives a command the context's time in UTC", () => {
     console.log(JSON.stringify(await calls.read()))
     await cluster.close()`
   const env = { ...process.env, TZ: 'America/St_Johns' }
-  const printed = execFileSync(process.execPath, [...flags, '--input-type=module', '-e', program], { env })
+  const printed = execFileSync(process.execPath, ['--input-type=module', '-e', program], { env })
   expect(JSON.parse(String(printed))).toEqual([0, 0, 0])
 })
 

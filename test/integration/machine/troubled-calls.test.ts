@@ -64,7 +64,7 @@ test.each([
 ] as const)('a call with %s gets a reply', async (_, list: Any, all) => {
   const { cluster, calls } = await shopAndBank()
   await calls.call(list)
-  await expect.poll(calls.answers).toHaveLength(list.length)
+  await expect.poll(() => calls.answers()).toHaveLength(list.length)
   if (all !== undefined) expect(new Set(await calls.answers())).toEqual(new Set([all]))
   await cluster.close()
 })
@@ -84,7 +84,7 @@ test('calls of a group to itself run once each while a failed continuation is re
   await calls.calm()
   const many = Array.from({ length: 150 }, (_, n) => ['main', 'note', n])
   await Promise.all([calls.call(many), shop.retryDeadEffects(db), calls.call(many)])
-  await expect.poll(calls.notes).toBe(300)
-  await expect.poll(calls.answers).toHaveLength(301)
+  await expect.poll(() => calls.notes()).toBe(300)
+  await expect.poll(() => calls.answers()).toHaveLength(301)
   await cluster.close()
 })

@@ -198,7 +198,7 @@ test('an interrupted restore cannot be opened until it is repeated', async () =>
   expect(readdirSync(dataDir)).not.toContain('restoring')
 })
 
-test('the first index of a restore exceeds all earlier indexes, whichever backup it restores', () => {
+test('the first index of a restore exceeds all earlier indexes, whichever backup it restores', async () => {
   const step = fc.record({ backup: fc.nat(), ms: fc.integer({ min: 10, max: 2e10 }), perMs: fc.nat(1_000) })
   // The first cluster may have been restored by an older release.
   const property = fc.property(fc.nat(63), fc.array(step, { maxLength: 30 }), (life, steps) => {
@@ -211,7 +211,7 @@ test('the first index of a restore exceeds all earlier indexes, whichever backup
       now += ms
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('with a clock that is behind, the first index of a recovery is above the log of the cluster that it replaces', () => {

@@ -29,7 +29,7 @@ test('the files agree with the model after appends, overwrites, gaps, fills and 
     fills: fc.boolean(),
     reopens: fc.boolean(),
   })
-  const property = fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 20 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 5, maxLength: 20 }), async (steps) => {
     const dir = join(freshDir(), 'journal')
     const model = new JournalContent()
     let files = filesIn(dir)

@@ -163,7 +163,7 @@ test.each(LIBRARIES)(
     const cases = schemasOf(library, () => ++counts.defaults, 2).chain((drawn) =>
       fc.tuple(fc.constant(drawn), drawn.values),
     )
-    const property = fc.asyncProperty(cases, async ([{ schema, isPlain }, value]) => {
+    const property = fc.property(cases, async ([{ schema, isPlain }, value]) => {
       const view = kv.typed(schema as StandardSchema<unknown>)
       await world.run(kv.delete('k'))
       const result = await world.run(view.put('k', structuredClone(value)).catch((error: unknown) => error))

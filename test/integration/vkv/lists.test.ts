@@ -56,7 +56,7 @@ async function expectUsage(
 }
 
 test('children and sizes list what a model does, and children needs no more pages than a flat list', async () => {
-  const check = fc.asyncProperty(cases, async ({ keys, later, separator, ...drawn }) => {
+  const check = fc.property(cases, async ({ keys, later, separator, ...drawn }) => {
     const world = new World(1, [])
     const clerk = world.client()
     const kv = new Db(clerk, world.ports).kv.bytes

@@ -83,7 +83,7 @@ test.each([
 ])('%s', async (_title, leaves, refuses) => {
   const { world, kv } = setUp()
   let [keys, refused] = [0, 0]
-  const property = fc.asyncProperty(samples(leaves), async ({ schema, value }) => {
+  const property = fc.property(samples(leaves), async ({ schema, value }) => {
     const [typed, key] = [kv.typed(schema), `k${keys++}`]
     const error = await world.run(
       typed.put(key, value).then(

@@ -84,7 +84,7 @@ test.each([13, 12])(
     vi.resetModules()
     const fresh = await import('@coppice/vkv/core')
 
-    const check = fc.asyncProperty(cases, async (drawn) => {
+    const check = fc.property(cases, async (drawn) => {
       const world = new World(1)
       world.driven.machine.use(`vkv/${version}`)
       const [kv, freshKv] = [Db, fresh.Db].map((Client) => new Client(world.client(), world.ports).kv) as [Kv, Kv]

@@ -15,7 +15,7 @@ const project = new ForeignProject()
 
 /** Loads itself again once. */
 const PAGE = `<!doctype html><script type="importmap">
-{ "imports": { "coppice/mergeable": "/coppice/dist/packages/mergeable/dist/browser.js", "node-diff3": "/node-diff3/index.mjs" } }
+{ "imports": { "coppice/mergeable": "/coppice/dist/packages/mergeable/dist/browser.js", "node-diff3": "/node-diff3/dist/js/diff3.mjs" } }
 </script><script type="module">
 import { openWorkspace, set } from 'coppice/mergeable'
 const tell = (seen) => fetch('/seen', { method: 'POST', body: JSON.stringify(seen) })

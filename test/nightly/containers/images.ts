@@ -7,7 +7,8 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { endOf, type Ran, withoutSettings } from '../../kit/command.mjs'
 import { madeOnce } from '../../process/support/made-once.js'
-import { CACHE, nodeOf } from '../../process/support/runtimes.js'
+import { nodeOf } from '../../kit/conda.mjs'
+import { CACHE } from '../../process/support/runtimes.js'
 
 /** The type of an overlay file system, which cannot hold another one. */
 const OVERLAY = 0x794c7630
@@ -39,14 +40,14 @@ export class ImageStore {
     return execute('buildah', ...this.options, ...args)
   }
 
-  /** Makes the image `localhost/node`, which stands for node:22-bookworm-slim, and has this host's npm registry. */
+  /** Makes the image `localhost/node`, which stands for node:26-bookworm-slim, and has this host's npm registry. */
   async makeBase(): Promise<void> {
     const debian = join(CACHE, 'debian-12-minbase')
     await madeOnce(debian, async () => void (await execute('mmdebstrap', '--variant=minbase', 'bookworm', debian)))
     const base = await this.buildah('from', 'scratch')
     const root = await this.buildah('mount', base)
     await execute('cp', '-a', `${debian}/.`, root)
-    await execute('cp', '-a', `${dirname(dirname((await nodeOf(22))!))}/.`, join(root, 'usr/local'))
+    await execute('cp', '-a', `${dirname(dirname((await nodeOf(26))!))}/.`, join(root, 'usr/local'))
     const env = [
       'PATH=/usr/local/bin:/usr/sbin:/usr/bin',
       // This Node would look for the file where it was installed.

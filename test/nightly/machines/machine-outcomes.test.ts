@@ -10,7 +10,7 @@ import { COMMAND } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { newGroup } from '../../process/support/machine-group.js'
-import { nodeOf } from '../../process/support/runtimes.js'
+import { nodeOf } from '../../kit/conda.mjs'
 
 const source = (version: number, step: string): string => `import { randomBytes } from 'node:crypto'
 import { command, defineMachine, query } from '@coppice/machine'
@@ -39,7 +39,7 @@ test(
     writeFileSync(module, source(1, ''))
     const { dice } = await import(/* @vite-ignore */ pathToFileURL(module).href)
     const group = await newGroup(2, module)
-    const otherNode = await nodeOf(process.version.startsWith('v24.') ? 20 : 24)
+    const otherNode = await nodeOf('26.1')
     if (otherNode === undefined) return skip('micromamba is not installed')
     const deploy = (version: number, step: string, ...replicas: number[]) => {
       writeFileSync(module, source(version, step))

@@ -1,17 +1,16 @@
 // Each program of an adapter's page, in a project that has installed what the page says, in the newest versions that npm
 // offers today. It runs on the newest Node as an ECMAScript module, as CommonJS and as a bundle of webpack.
 import { cpSync, readFileSync } from 'node:fs'
-import { basename, delimiter, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
 import { transformSync } from 'esbuild'
 import { expect, onTestFinished, test } from 'vitest'
 import { adapterDirs } from '../../../scripts/package/entries.mjs'
 import { ForeignProject } from '../../process/support/foreign-project.js'
 import { adapterPage, examplesOf, relocated, type Example } from '../../process/support/readme.js'
-import { installedFromNpm, nodeOf } from '../../process/support/runtimes.js'
+import { installedFromNpm } from '../../process/support/runtimes.js'
 import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
 
-const NEWEST_NODE = 26
 const WEBPACK_VERSION = '5.114.6'
 const IMPORT = /^import [^']*'([^']+)'\n/gm
 
@@ -50,32 +49,25 @@ const programs = adapterDirs().flatMap((dir: string) => {
   return examplesOf(file, basename(dir)).map((example) => ({ ...example, install: installLineOf(page, example) }))
 })
 
-test.for(programs)(
-  '$where runs after $install',
-  { timeout: INSTALL_MS },
-  async ({ code, prints, install }, { skip }) => {
-    const node = await nodeOf(NEWEST_NODE)
-    if (node === undefined) return skip('needs micromamba')
-    const [project, elsewhere] = [new ForeignProject(), new ForeignProject()]
-    onTestFinished(() => [project, elsewhere].forEach((each) => each.remove()), INSTALL_MS)
-    project.write('package.json', '{}')
-    const env = { PATH: [dirname(node), process.env['PATH']].join(delimiter), npm_config_prefer_offline: 'false' }
-    await runScript(project, `${install} --ignore-scripts '${(await packed()).tarball}'`, env)
-    project.write('bundle.cjs', bundler(join(await installedFromNpm('webpack', WEBPACK_VERSION), 'webpack')))
+test.for(programs)('$where runs after $install', { timeout: INSTALL_MS }, async ({ code, prints, install }) => {
+  const [project, elsewhere] = [new ForeignProject(), new ForeignProject()]
+  onTestFinished(() => [project, elsewhere].forEach((each) => each.remove()), INSTALL_MS)
+  project.write('package.json', '{}')
+  const env = { npm_config_prefer_offline: 'false' }
+  await runScript(project, `${install} --ignore-scripts '${(await packed()).tarball}'`, env)
+  project.write('bundle.cjs', bundler(join(await installedFromNpm('webpack', WEBPACK_VERSION), 'webpack')))
 
-    for (const form of ['module', 'commonjs', 'webpack']) {
-      // The programs expect an empty store.
-      await using cluster = await startEmbedded({ listen: true, replicas: 1 })
-      const file = form === 'commonjs' ? 'program.cjs' : 'program.mjs'
-      const program = await relocated(code, cluster.url.replace('coppice://', '').split(','))
-      project.write(file, compiled(program, form === 'commonjs' ? 'cjs' : 'esm'))
-      if (form === 'webpack') {
-        expect(await project.run(['bundle.cjs'], { command: node })).toEqual({ code: 0, out: '', err: '' })
-        cpSync(join(project.dir, 'dist'), elsewhere.dir, { recursive: true })
-      }
-      const ran =
-        form === 'webpack' ? elsewhere.run(['main.js'], { command: node }) : project.run([file], { command: node })
-      expect(await ran, form).toEqual({ code: 0, out: prints.map((line) => `${line}\n`).join(''), err: '' })
+  for (const form of ['module', 'commonjs', 'webpack']) {
+    // The programs expect an empty store.
+    await using cluster = await startEmbedded({ listen: true, replicas: 1 })
+    const file = form === 'commonjs' ? 'program.cjs' : 'program.mjs'
+    const program = await relocated(code, cluster.url.replace('coppice://', '').split(','))
+    project.write(file, compiled(program, form === 'commonjs' ? 'cjs' : 'esm'))
+    if (form === 'webpack') {
+      expect(await project.run(['bundle.cjs'])).toEqual({ code: 0, out: '', err: '' })
+      cpSync(join(project.dir, 'dist'), elsewhere.dir, { recursive: true })
     }
-  },
-)
+    const ran = form === 'webpack' ? elsewhere.run(['main.js']) : project.run([file])
+    expect(await ran, form).toEqual({ code: 0, out: prints.map((line) => `${line}\n`).join(''), err: '' })
+  }
+})

@@ -10,7 +10,7 @@ import { freeAddress, isSoak } from '../../kit/index.mjs'
 import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
 import { Host } from '../../process/support/host.js'
 import { adapterPage, examplesOf, relocated } from '../../process/support/readme.js'
-import { nodeOf, toolOf } from '../../process/support/runtimes.js'
+import { toolOf } from '../../process/support/runtimes.js'
 import { commandsOf, follow, INSTALL_MS, packed, runScript, type Packed } from '../../process/support/tarball.js'
 
 const SLOW = { timeout: INSTALL_MS }
@@ -160,19 +160,15 @@ describe("the adapters' programs", () => {
   const names = [...imported.map(([, name]) => name!), 'rxjs', '@langchain/core', '@langchain/langgraph-checkpoint']
   const libraries = [...new Set(names)].filter((name) => name !== 'coppice')
 
-  const all = [20, 24].flatMap((major) =>
-    ['npm', 'pnpm'].flatMap((manager) => ['git', 'tarball'].map((source) => [manager, source, major] as const)),
-  )
-  const chosen = isSoak ? all : [['pnpm', 'tarball', 24] as const]
+  const all = ['npm', 'pnpm'].flatMap((manager) => ['git', 'tarball'].map((source) => [manager, source] as const))
+  const chosen = isSoak ? all : [['pnpm', 'tarball'] as const]
 
-  test.for(chosen)('run after %s installs from %s on Node %i', SLOW, async ([manager, source, major], { skip }) => {
-    const node = await nodeOf(major)
-    if (node === undefined) return skip('needs micromamba')
+  test.for(chosen)('run after %s installs from %s', SLOW, async ([manager, source]) => {
     const project = emptyProject()
     project.write('package.json', '{}')
-    const version = (name: string) => tested[name === 'keyv' && major > 20 ? 'keyv-6' : name].replace('npm:keyv@', '')
+    const version = (name: string) => tested[name === 'keyv' ? 'keyv-6' : name].replace('npm:keyv@', '')
     const specs = libraries.map((name) => `${name}@${version(name)}`).join(' ')
-    const env = pathWith(dirname(node), dirname(await toolOf('pnpm')))
+    const env = pathWith(dirname(await toolOf('pnpm')))
     if (manager === 'pnpm') {
       const [, denied] = /```yaml\n([^`]*)```/.exec(readFileSync(join(REPOSITORY, PACKAGES_PAGE), 'utf8'))!
       const commit = (await project.run(['-C', shared.clone, 'rev-parse', 'HEAD'], { command: 'git' })).out.trim()
@@ -196,7 +192,7 @@ describe("the adapters' programs", () => {
     expect(await project.run([TSC])).toMatchObject({ code: 0, out: '' })
     for (const [i, { where, prints }] of examples.entries()) {
       const printed = { code: 0, out: prints.map((line) => `${line}\n`).join(''), err: '' }
-      expect(await project.run([`p${i}.mjs`], { command: node }), where).toEqual(printed)
+      expect(await project.run([`p${i}.mjs`]), where).toEqual(printed)
     }
   })
 })

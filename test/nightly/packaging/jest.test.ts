@@ -1,9 +1,9 @@
 // Jest in each setup that the manual names, with the package installed from its tarball. CI runs Jest's defaults.
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { afterAll, beforeAll, describe, onTestFinished, test } from 'vitest'
 import { ForeignProject } from '../../process/support/foreign-project.js'
 import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST, withImports } from '../../process/support/jest.js'
-import { installedFromNpm, nodeOf } from '../../process/support/runtimes.js'
+import { installedFromNpm } from '../../process/support/runtimes.js'
 import { commandsOf, INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
 
 const SLOW = { timeout: INSTALL_MS }
@@ -70,21 +70,17 @@ test('a module injects the client', async () => {
 })
 `
 
-// NestJS 12 consists of ECMAScript modules, which Jest can require from Node 24 on.
 test.for([
-  ['11.0.24', 20, ''],
-  ['12.1.0', 24, '--type cjs --skip-skills --no-interactive'],
-] as const)('a new project of the NestJS CLI %s passes on Node %i', SLOW, async ([version, major, flags], { skip }) => {
-  const node = await nodeOf(major)
-  if (node === undefined) return skip('needs micromamba')
+  ['11.0.24', ''],
+  ['12.1.0', '--type cjs --skip-skills --no-interactive'],
+] as const)('a new project of the NestJS CLI %s passes', SLOW, async ([version, flags]) => {
   const project = new ForeignProject()
   onTestFinished(() => project.remove(), INSTALL_MS)
-  const env = { PATH: [dirname(node), process.env['PATH']].join(delimiter) }
   const nest = join(await installedFromNpm('@nestjs/cli', version), '.bin/nest')
-  await runScript(project, `'${nest}' new app --directory . --skip-git --skip-install -p npm ${flags}`, env)
-  await runScript(project, `npm install --ignore-scripts node-cron@4 '${(await packed()).tarball}'`, env)
+  await runScript(project, `'${nest}' new app --directory . --skip-git --skip-install -p npm ${flags}`)
+  await runScript(project, `npm install --ignore-scripts node-cron@4 '${(await packed()).tarball}'`)
   project.write('src/manual.spec.ts', withImports(MANUAL_TEST))
   project.write('src/module.spec.ts', NEST_TEST)
   // The project has one test of its own.
-  await expectPasses(project, 3, ['test', '--'], { command: 'npm', env })
+  await expectPasses(project, 3, ['test', '--'], { command: 'npm' })
 })

@@ -1,13 +1,13 @@
-// Smoke tests on other runtimes: servers on Node 22 and 24, and the package coppice-client on those, Bun and Deno.
+// Smoke tests on other runtimes: the package coppice-client on Node, Bun and Deno.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { buildSync } from 'esbuild'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, type TestContext } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
 import { ForeignProject, HUNG_INSTALL_MS } from '../../process/support/foreign-project.js'
 import { Host } from '../../process/support/host.js'
-import { nodeOf, toolOf } from '../../process/support/runtimes.js'
+import { toolOf } from '../../process/support/runtimes.js'
 import { INSTALL_MS, packed } from '../../process/support/tarball.js'
 
 const project = new ForeignProject()
@@ -24,20 +24,18 @@ console.log((await db.kv.get('large')) === large)
 await db.close()`
 const WORKS = { code: 0, out: 'true\n' }
 
-/** The command line of each runtime, or undefined if it cannot be installed here. */
-const RUNTIMES: Readonly<Record<string, () => Promise<readonly (string | undefined)[]>>> = {
-  node22: async () => [await nodeOf(22)],
-  node24: async () => [await nodeOf(24)],
+/** The command line of each runtime. */
+const RUNTIMES: Readonly<Record<string, () => Promise<readonly string[]>>> = {
+  node: async () => [process.execPath],
   bun: async () => [await toolOf('bun'), '--no-install'],
   deno: async () => [await toolOf('deno'), 'run', '--allow-net', '--allow-env', '--allow-read', '--allow-sys'],
 }
 
-async function runClient(runtime: string, url: string, token: string, { skip }: TestContext) {
+async function runClient(runtime: string, url: string, token: string) {
   const [command, ...args] = await RUNTIMES[runtime]!()
-  if (command === undefined) return skip(`${runtime} needs micromamba`)
   const quiet = { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' }
-  return project.run([...(args as string[]), 'client.mjs'], {
-    command,
+  return project.run([...args, 'client.mjs'], {
+    command: command!,
     env: { COPPICE_URL: url, COPPICE_TOKEN: token, ...quiet },
   })
 }
@@ -86,25 +84,6 @@ test('the client package has no native code, no install scripts and no server', 
   console.log(`coppice-client: installed ${all} KiB, of which ${own} KiB are its own; bundled ${bundled}`)
 })
 
-test.for([22, 24])(
-  'servers on Node %i keep their data across a restart',
-  { timeout: INSTALL_MS },
-  async (major, context) => {
-    const node = await nodeOf(major)
-    if (node === undefined) return context.skip('needs micromamba')
-    // The shell drops the path of this process's Node, which Host puts first.
-    const host = new Host(['sh', '-c', 'shift; exec "$0" "$@"', node])
-    onTestFinished(() => host.remove())
-    const { url, token } = await init(host)
-    expect(await runClient(`node${major}`, url, token, context)).toMatchObject({ ...WORKS, err: '' })
-    expect(await host.coppice(['kv', 'put', 'greeting', 'hello'])).toMatchObject({ code: 0 })
-    expect(await host.stop()).toBe(0)
-    await host.start(['run', '-o', 'json'])
-    // The servers listen now, but have yet to elect a leader and start an epoch.
-    expect(await host.coppice(['kv', 'get', 'greeting', '--timeout', '60s'])).toMatchObject({ code: 0, out: 'hello' })
-  },
-)
-
 describe('while the CA is replaced', () => {
   const host = new Host([])
   let [oldUrl, newUrl, token] = ['', '', '']
@@ -112,17 +91,17 @@ describe('while the CA is replaced', () => {
   afterAll(() => host.remove())
   const options = { timeout: INSTALL_MS }
 
-  test.for(['bun', 'deno'])('a client on %s works over TLS', options, async (runtime, context) => {
-    expect(await runClient(runtime, oldUrl, token, context)).toMatchObject(WORKS)
+  test.for(['bun', 'deno'])('a client on %s works over TLS', options, async (runtime) => {
+    expect(await runClient(runtime, oldUrl, token)).toMatchObject(WORKS)
   })
 
   const runtimes = Object.keys(RUNTIMES)
-  test.for(runtimes)('a client on %s accepts the old and the new URL', options, async (runtime, context) => {
+  test.for(runtimes)('a client on %s accepts the old and the new URL', options, async (runtime) => {
     newUrl ||= (await host.coppice(['certs', 'rotate-ca'])).out.trim()
     expect(newUrl).toMatch(/^coppice:/)
     // Bun hides the new CA's own certificate until the old one is dropped, so its new URL must name both CAs.
     const withBoth = `${oldUrl},${newUrl.slice(newUrl.indexOf('sha256:'))}`
     for (const url of [oldUrl, runtime === 'bun' ? withBoth : newUrl])
-      expect(await runClient(runtime, url, token, context), url).toMatchObject(WORKS)
+      expect(await runClient(runtime, url, token), url).toMatchObject(WORKS)
   })
 })

@@ -8,8 +8,8 @@ async function verdictsOn(node: string): Promise<{ readonly wrong: unknown[] }> 
   return JSON.parse((await promisify(execFile)(node, ['test/oracles/json-verdicts.mjs', '2', '50000'])).stdout)
 }
 
-const NODES = ['The oldest Node 20', 'The oldest Node 22', 'Node 24', 'Node 26']
-/** Merges two maps. After the first, `JSON.parse` of Node 24 reads the last name of the second as a backslash. */
+const NODES = ['The oldest Node 26', 'The Node of conda-forge']
+/** Merges two maps. After the first, `JSON.parse` of Node 24 and 26 reads the last name of the second as a backslash. */
 const MERGES = String.raw`
   import { startEmbedded } from '@coppice/embedded'
   const cluster = await startEmbedded({ replicas: 1 })

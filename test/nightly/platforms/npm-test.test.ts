@@ -1,4 +1,4 @@
-// `npm test` on a reader's machine: on the newest Node without root in an unusual clone, and on one that is too old.
+// `npm test` on a reader's machine: without root in an unusual clone, and on one that is too old.
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -19,19 +19,17 @@ beforeAll(async () => {
 }, INSTALL_MS)
 afterAll(() => home.remove(), INSTALL_MS)
 
-test('on Node 20.18, npm test names the versions that it needs before it installs anything', async ({ skip }) => {
-  const bin = await condaPrograms('node', '20.18', ['nodejs'])
+test('on Node 24, npm test names the version that it needs before it installs anything', async ({ skip }) => {
+  const bin = await condaPrograms('node', '24', ['nodejs'])
   if (bin === undefined) return skip('needs micromamba')
   const env = { PATH: `${bin}:${process.env['PATH']}` }
   const ran = await home.run(['--prefix', clone, 'test'], { command: 'npm', env })
-  expect(ran).toMatchObject({ code: 1, out: expect.stringMatching(/need Node 20\.19.*this is Node 20\.18/) })
+  expect(ran).toMatchObject({ code: 1, out: expect.stringMatching(/needs Node 26.*this is Node 24/) })
   expect(existsSync(join(clone, 'node_modules'))).toBe(false)
 }, 600_000)
 
-test('npm test passes on Node 26 without root, with core.autocrlf, in a path with a space and "server"', async ({
-  skip,
-}) => {
-  const platform = platformNamed('Node 26')
+test('npm test passes without root, with core.autocrlf, in a path with a space and "server"', async ({ skip }) => {
+  const platform = platformNamed('The Node of conda-forge')
   const [node] = (await platform.install(platform)) ?? skip('needs micromamba')
   const readme = readFileSync(join(clone, 'README.md'), 'utf8')
   expect(readme).not.toContain('\r')

@@ -83,11 +83,9 @@ test('a primary that was stopped for three seconds serves no stale read when it 
   done = true
   await Promise.all([raised, reading])
   const stale: string[] = []
-  let answered = 0
   for (const { least, answer } of reads) {
     const result = await answer
     if (result.kind === 'none') continue
-    answered++
     if (Number(result.value) < least) stale.push(`${result.value} after ${least} was acknowledged`)
   }
   reader.close()

@@ -38,7 +38,7 @@ test.skipIf(!canStartSite)(
     const before = await readsAtMember()
     for (let i = 0; i < 50; i++) expect(await get()).toBe('current')
     expect(await readsAtMember()).toBeLessThan(before + 25)
-    await expect.poll(passing).toEqual(PROBES.slice(0, 3))
+    await expect.poll(() => passing()).toEqual(PROBES.slice(0, 3))
     expect(await passing(site.member)).toEqual(PROBES)
     expect((await far.call('status', {})).errors).toBeUndefined()
 
@@ -47,7 +47,7 @@ test.skipIf(!canStartSite)(
     expect(await get()).toBe('unseen')
     await putAndSee('full')
     expect(await runEtcd3Calls(site, 1)).toEqual([])
-    await expect.poll(passing).toEqual(PROBES.slice(0, 2))
+    await expect.poll(() => passing()).toEqual(PROBES.slice(0, 2))
     const [ofMember, ofStandby] = [await near.call('status', {}), await far.call('status', {})]
     expect(ofStandby.errors).toEqual([expect.stringMatching(/^the standby is \d+ s behind, and cannot follow the log/)])
     expect(Number(ofStandby.raftAppliedIndex)).toBeLessThan(Number(ofMember.raftAppliedIndex))
@@ -60,6 +60,6 @@ test.skipIf(!canStartSite)(
     await site.repair()
     await putAndSee('repaired')
     expect(events()).toEqual(['current', 'unseen', 'full', 'cut off', 'repaired'])
-    await expect.poll(passing).toEqual(PROBES.slice(0, 3))
+    await expect.poll(() => passing()).toEqual(PROBES.slice(0, 3))
   },
 )

@@ -85,7 +85,7 @@ test('a bundled client runs without installed packages', async () => {
   const vite = join(REPOSITORY, 'node_modules/vite/bin/vite.js')
   project.write(
     'vite.config.mjs',
-    `export default { build: { ssr: 'client.mjs', outDir: 'vite', target: 'node20' }, ssr: { noExternal: true } }`,
+    `export default { build: { ssr: 'client.mjs', outDir: 'vite', target: 'node26' }, ssr: { noExternal: true } }`,
   )
   const common = ['client.mjs', '--bundle', '--platform=node', '--log-level=warning']
   const done = { code: 0, err: '' }

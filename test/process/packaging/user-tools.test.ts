@@ -7,7 +7,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { entryPoints } from '../../../scripts/package/entries.mjs'
 import { ForeignProject } from '../support/foreign-project.js'
 import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST } from '../support/jest.js'
-import { platformNamed } from '../support/platforms.js'
 import { unexportedTypes } from '../support/public-types.js'
 import { installedFromNpm } from '../support/runtimes.js'
 import { INSTALL_MS } from '../support/tarball.js'
@@ -19,8 +18,8 @@ const dist = join(project.dir, 'node_modules/coppice/dist')
 const WITH_INTERNAL_PARTS = 'AdminClient Clerk ClerkLike ConfigNode ListenOptions RunOptions StartReplicaOptions'.split(
   ' ',
 )
-/** As on Node before 20.19 and 22.12. */
-const AS_OLDER_NODE = '--no-experimental-require-module'
+/** Makes `require` choose the CommonJS build, as Jest's does. */
+const ONLY_COMMONJS = '--no-experimental-require-module'
 
 beforeAll(async () => {
   await unpackTodaysPackage(project.dir)
@@ -34,15 +33,12 @@ test('Jest needs no configuration', { timeout: INSTALL_MS }, async () => {
   await expectPasses(project, 4, [join(await installedFromNpm('jest', JEST_VERSION), 'jest/bin/jest.js')])
 })
 
-test('Node 22.12 requires the ECMAScript modules without a warning', { timeout: INSTALL_MS }, async ({ skip }) => {
-  const platform = platformNamed('Node 22.12')
-  const [command] = (await platform.install(platform)) ?? []
-  if (command === undefined) return skip('needs micromamba')
+test('require loads the ECMAScript modules without a warning', async () => {
   project.write(
     'one.cjs',
     `const { open } = require('coppice')\nimport('coppice').then((all) => console.log(all.open === open))`,
   )
-  expect(await project.run(['one.cjs'], { command })).toEqual({ code: 0, out: 'true\n', err: '' })
+  expect(await project.run(['one.cjs'])).toEqual({ code: 0, out: 'true\n', err: '' })
 })
 
 test('the CommonJS build has the exports of the other, and each recognizes the errors of the other', async () => {
@@ -70,7 +66,7 @@ test('the CommonJS build has the exports of the other, and each recognizes the e
       console.log(recognized.size > 10)
     })()`,
   )
-  const { code, out, err } = await project.run([AS_OLDER_NODE, 'copies.cjs'])
+  const { code, out, err } = await project.run([ONLY_COMMONJS, 'copies.cjs'])
   expect({ code, out, err }).toEqual({ code: 0, out: 'true,true,false\ntrue\n', err: '' })
 })
 
@@ -86,7 +82,7 @@ test('the chunks that the CommonJS build loads late need no ECMAScript module ei
     'late.cjs',
     late.map(([, file]) => `require(${JSON.stringify(join(dist, 'chunks', file!))})`).join('\n'),
   )
-  expect(await project.run([AS_OLDER_NODE, 'late.cjs'])).toEqual({ code: 0, out: '', err: '' })
+  expect(await project.run([ONLY_COMMONJS, 'late.cjs'])).toEqual({ code: 0, out: '', err: '' })
 })
 
 test('a required adapter uses the CommonJS build of its library, and the client that the program requires', async () => {
@@ -104,7 +100,7 @@ test('a required adapter uses the CommonJS build of its library, and the client 
       console.log(error.constructor === require('coppice').CoppiceError)
     }`,
   )
-  for (const flags of [[], [AS_OLDER_NODE]])
+  for (const flags of [[], [ONLY_COMMONJS]])
     expect(await project.run([...flags, 'adapter/main.cjs'])).toEqual({ code: 0, out: 'true\n', err: '' })
 })
 
@@ -136,7 +132,7 @@ test('a required cluster and client work with an imported state machine and impo
       await cluster.close()
     })()`,
   )
-  expect(await project.run([AS_OLDER_NODE, 'mixed.cjs'])).toEqual({ code: 0, out: '1\n2\n', err: '' })
+  expect(await project.run([ONLY_COMMONJS, 'mixed.cjs'])).toEqual({ code: 0, out: '1\n2\n', err: '' })
 })
 
 test('an embedded cluster leaves nothing open under node --test, in a module and in CommonJS', async () => {

@@ -103,7 +103,7 @@ const DRIVERS: Readonly<Record<string, (file: string) => Promise<void>>> = {
   async 'service/service.ts'(file) {
     const dev = await sharedCluster()
     const compiled = file.replace(/ts$/, 'mjs')
-    writeFileSync(compiled, transformSync(readFileSync(file), { loader: 'ts', target: 'node20' }).code)
+    writeFileSync(compiled, transformSync(readFileSync(file), { loader: 'ts', target: 'node26' }).code)
     const service = start([compiled], { COPPICE_URL: dev.url })
     const [, address] = await service.prints(/listening on (\S+)\n/)
     const report = async () => (await fetch(`http://${address}`)).json()

@@ -74,7 +74,7 @@ export async function wrongExamples(
   for (const { language, code: source, prints, where } of examples) {
     const cwd = mkdtempSync(join(projectDir, 'example-'))
     const file = join(cwd, language === 'cjs' ? 'example.cjs' : 'example.mjs')
-    writeFileSync(file, transformSync(await relocated(source, configServers), { loader: 'ts', target: 'node20' }).code)
+    writeFileSync(file, transformSync(await relocated(source, configServers), { loader: 'ts', target: 'node26' }).code)
     const { code, out, err } = await runNode([file], { cwd, env: { COPPICE_CONFIG: configServers.join() } })
     const isAsStated = prints.length === 0 || out === `${prints.join('\n')}\n`
     if (code !== 0 || !isAsStated || err !== '')

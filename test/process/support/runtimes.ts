@@ -1,13 +1,11 @@
-// Other runtimes and package managers for smoke tests. Each is installed on first use and kept for later runs: Node from
-// conda-forge, and the others from their makers' npm packages.
+// Other runtimes and package managers for smoke tests. Each is installed on first use from its makers' npm package,
+// and kept for later runs.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { madeOnce } from './made-once.js'
-
-export { nodeOf } from '../../kit/conda.mjs'
 
 export const CACHE = process.env['RUNTIMES_CACHE'] ?? join(tmpdir(), 'coppice-runtimes')
 /** The version of each tool, the scope of its packages for each platform, and the program in those. */
@@ -23,12 +21,12 @@ async function install(command: string, args: readonly string[], cwd: string): P
 }
 
 /** Installs a package, and returns the node_modules that holds it. */
-export async function installedFromNpm(name: string, version: string): Promise<string> {
+export async function installedFromNpm(name: string, version: string, flags: readonly string[] = []): Promise<string> {
   const dir = join(CACHE, `${name}-${version}`)
   await madeOnce(dir, async () => {
     mkdirSync(dir)
     writeFileSync(join(dir, 'package.json'), '{}')
-    await install('npm', ['install', '--ignore-scripts', '--prefer-offline', `${name}@${version}`], dir)
+    await install('npm', ['install', '--ignore-scripts', '--prefer-offline', ...flags, `${name}@${version}`], dir)
   })
   return join(dir, 'node_modules')
 }

@@ -227,7 +227,7 @@ test.each([
   ['has value files and drops its oldest blocks', 2_000, true],
 ])(
   'a journal that %s agrees with the model through snapshots, crashes and conversions',
-  (_, historyBytes, hasValueFiles) => {
+  async (_, historyBytes, hasValueFiles) => {
     let reads = 0
     const check = (steps: (readonly Write[] | string)[], limit: number): void => {
       const [m, model] = run(steps, historyBytes, hasValueFiles)
@@ -270,7 +270,7 @@ test.each([
       reads += m.reads
     }
     const steps = fc.array(step, { minLength: 30, maxLength: 70 })
-    fc.assert(fc.property(steps, fc.integer({ min: 1, max: 6 }), check), {
+    await fc.assert(fc.property(steps, fc.integer({ min: 1, max: 6 }), check), {
       numRuns: rounds(12, 1_000),
       endOnFailure: true,
     })

@@ -61,8 +61,8 @@ function encode(c: Command, versionOf: (key: string) => number): Uint8Array {
   }
 }
 
-test('random operations agree with a Map', () => {
-  fc.assert(
+test('random operations agree with a Map', async () => {
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 120 }), (commands) => {
       const m = new DrivenMachine()
       const model = new Map<string, { value: string; version: number }>()
@@ -111,9 +111,9 @@ test('random operations agree with a Map', () => {
   )
 })
 
-test('a read gives the same answer at the index that it depends on', () => {
+test('a read gives the same answer at the index that it depends on', async () => {
   // The definition of "depends on": replaying the log only up to the version gives the same answer.
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { minLength: 1, maxLength: 40 }), keyNames, (commands, key) => {
       const m = new DrivenMachine()
       const operations = commands.map((c) => {
@@ -180,8 +180,8 @@ test('a deleted key differs from one with an empty value', () => {
   expect(m.read(encodeGet(bytes('k'))).version).toBe(2)
 })
 
-test('a capture during writes has the state of its start', () => {
-  fc.assert(
+test('a capture during writes has the state of its start', async () => {
+  await fc.assert(
     fc.property(
       fc.array(command, { maxLength: 60 }),
       fc.array(fc.tuple(command, fc.boolean()), { maxLength: 60 }),

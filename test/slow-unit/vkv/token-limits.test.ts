@@ -138,7 +138,7 @@ function countsOf({ machine }: DrivenMachine): number[][] {
   ]
 }
 
-test('a replica that loads a snapshot has the same counts as one that has applied every entry', () => {
+test('a replica that loads a snapshot has the same counts as one that has applied every entry', async () => {
   const anyStep = fc.record({
     kind: fc.nat(OPERATIONS.length + 1),
     asker: fc.constantFrom(A, A, B, undefined),
@@ -165,6 +165,6 @@ test('a replica that loads a snapshot has the same counts as one that has applie
         .filter((count) => count !== 0 && count < MAX_SESSIONS),
     ).toEqual([])
   })
-  fc.assert(property, { numRuns: rounds(30, 3_000) })
+  await fc.assert(property, { numRuns: rounds(30, 3_000) })
   expect(seen.size).toBe(countsOf(machineAt('vkv/12')).length)
 })

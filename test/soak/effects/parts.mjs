@@ -44,7 +44,7 @@ export class Parts {
       bundle: true,
       format: 'esm',
       platform: 'node',
-      target: 'node20',
+      target: 'node26',
       external: ['lmdb'],
       banner: { js: WITH_REQUIRE },
     })

@@ -30,7 +30,7 @@ test('a new line gets the most common line end', () => {
   expect(saved('a\r\nb\nc\r\n', (text) => `new\n${text}last\n`)).toBe('new\r\na\r\nb\nc\r\nlast\r\n')
 })
 
-test('untouched lines keep their ends, wherever lines are added, changed or removed', () => {
+test('untouched lines keep their ends, wherever lines are added, changed or removed', async () => {
   const line = fc.record({
     end: fc.constantFrom('\n', '\r\n', '\r'),
     edit: fc.constantFrom('keep', 'add', 'change', 'remove'),
@@ -43,7 +43,7 @@ test('untouched lines keep their ends, wherever lines are added, changed or remo
     expect(result.replace(/\r\n?/g, '\n')).toBe(edited)
     for (const [, i, end] of result.matchAll(/<(\d+)>(\r\n?|\n)/g)) expect(end).toBe(lines[Number(i)]!.end)
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test('JSON and bytes are checked, and text is not', () => {

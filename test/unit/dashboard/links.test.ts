@@ -4,12 +4,12 @@ import { addressOf, foldersOf, linkTo } from '../../../packages/dashboard/src/br
 import { hexOf } from '../../../packages/dashboard/src/browser/base/value-text.js'
 import fc from '../seeded-fast-check.js'
 
-test('every key has a link that leads back to it', () => {
+test('every key has a link that leads back to it', async () => {
   const property = fc.property(fc.uint8Array({ minLength: 1 }), (key) => {
     const subject = Buffer.from(key).toString('hex')
     expect(addressOf(new URL(linkTo('key', subject), 'http://localhost').hash)).toEqual({ view: 'key', subject })
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test.each([

@@ -3,7 +3,7 @@
 import { command, defineMachine } from '@coppice/machine'
 import { INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import fc from '../seeded-fast-check.js'
+import fc, { hasCounterexample } from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
 import { callerOf } from '../../../packages/machine/src/core/work/received-calls.js'
 import { decodeReply, encodeCall } from '../../../packages/machine/src/core/wire.js'
@@ -88,21 +88,21 @@ const callsAreDoneOnce = (change: Any = (sent: Any) => sent) =>
     expect(here.state.answers).toEqual(all.map((n) => [n, n % 5 === 4 ? `no money for ${n}` : paid.indexOf(n) + 1]))
   })
 
-const isFound = (change: Any) => fc.check(callsAreDoneOnce(change), { numRuns: 1_000 }).failed
+const isFound = (change: Any) => hasCounterexample(callsAreDoneOnce(change), 1_000)
 
-test('calls run once and in order, and each reply arrives once, whatever the couriers do', () => {
-  fc.assert(callsAreDoneOnce(), { numRuns: 1_000 })
+test('calls run once and in order, and each reply arrives once, whatever the couriers do', async () => {
+  await fc.assert(callsAreDoneOnce(), { numRuns: 1_000 })
 })
 
-test('the model finds a receiver that forgets its callers and runs a call twice', () => {
-  expect(isFound((sent: Any, tries: number) => ({ ...sent, from: `shop/${tries}` }))).toBe(true)
+test('the model finds a receiver that forgets its callers and runs a call twice', async () => {
+  expect(await isFound((sent: Any, tries: number) => ({ ...sent, from: `shop/${tries}` }))).toBe(true)
 })
 
-test('the model finds a call that gets the reply of another and does not run', () => {
+test('the model finds a call that gets the reply of another and does not run', async () => {
   const shifted = ([number, call]: Any) => [number - (number % 3 === 0 ? 1 : 0), call]
   const isRow = (calls: Any) => calls.every(([number]: Any, i: number) => i === 0 || number > calls[i - 1][0])
   expect(
-    isFound(({ from, calls }: Any) => {
+    await isFound(({ from, calls }: Any) => {
       const next = calls.map(shifted)
       return { from, calls: isRow(next) ? next : calls }
     }),

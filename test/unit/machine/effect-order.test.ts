@@ -1,7 +1,7 @@
 // Effects, whatever workers do: several at work, answers that are lost, workers that die after the deed,
 // replicas that begin from a snapshot. Each effect is done, and always under one key.
 import { command, defineMachine } from '@coppice/machine'
-import fc from '../seeded-fast-check.js'
+import fc, { hasCounterexample } from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
 import { OUTBOX_COMMANDS } from '../../../packages/machine/src/core/work/outbox.js'
 import { hosted } from './hosted.js'
@@ -73,23 +73,26 @@ const effectsAreDone = () =>
   })
 
 /** Whether seeds find it when a command of the outbox does this instead. */
-function isFound(name: string, run: (outbox: Any, input: Any, context: Any, real: Any) => unknown): boolean {
+async function isFound(
+  name: string,
+  run: (outbox: Any, input: Any, context: Any, real: Any) => unknown,
+): Promise<boolean> {
   const right = OUTBOX_COMMANDS[name]!
   const all = OUTBOX_COMMANDS as Any
   all[name] = { ...right, run: (...args: [Any, Any, Any]) => run(...args, right.run) }
   try {
-    return fc.check(effectsAreDone(), { numRuns: 1_000 }).failed
+    return await hasCounterexample(effectsAreDone(), 1_000)
   } finally {
     all[name] = right
   }
 }
 
-test('every effect is completed under one key, whatever the workers do', () => {
-  fc.assert(effectsAreDone(), { numRuns: 300 })
+test('every effect is completed under one key, whatever the workers do', async () => {
+  await fc.assert(effectsAreDone(), { numRuns: 300 })
 })
 
-test('the model finds an effect that is retried under another key', () => {
-  const found = isFound('$failed', ({ waiting }, { id }, context) => {
+test('the model finds an effect that is retried under another key', async () => {
+  const found = await isFound('$failed', ({ waiting }, { id }, context) => {
     const effect = waiting.get(id)
     waiting.delete(id)
     if (effect !== undefined) waiting.set(context.id(), { ...effect, tries: effect.tries + 1 })
@@ -97,8 +100,8 @@ test('the model finds an effect that is retried under another key', () => {
   expect(found).toBe(true)
 })
 
-test('the model finds an effect that is forgotten when it is leased', () => {
-  const found = isFound('$take', (outbox, input, context, real) => {
+test('the model finds an effect that is forgotten when it is leased', async () => {
+  const found = await isFound('$take', (outbox, input, context, real) => {
     const taken = real(outbox, input, context)
     for (const { id } of taken.effects) outbox.waiting.delete(id)
     return taken
@@ -106,8 +109,8 @@ test('the model finds an effect that is forgotten when it is leased', () => {
   expect(found).toBe(true)
 })
 
-test('the model finds an effect that is not retried after a failure', () => {
-  const found = isFound('$failed', (outbox, failure, context, real) =>
+test('the model finds an effect that is not retried after a failure', async () => {
+  const found = await isFound('$failed', (outbox, failure, context, real) =>
     real(outbox, { ...failure, againMs: undefined }, context),
   )
   expect(found).toBe(true)

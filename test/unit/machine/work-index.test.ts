@@ -34,7 +34,7 @@ function withMails(...sizes: number[]) {
   return { ...pair, take }
 }
 
-test('the index agrees with sorting the whole table after any edits, and reads the table only once', () => {
+test('the index agrees with sorting the whole table after any edits, and reads the table only once', async () => {
   const effect = fc.record({ name: fc.constantFrom('a', 'b', 'c'), notBefore: fc.nat(5) })
   const edits = fc.array(fc.tuple(fc.nat(40).map(String), fc.option(effect, { nil: undefined })), { size: 'medium' })
   const agrees = fc.property(edits, (all) => {
@@ -53,7 +53,7 @@ test('the index agrees with sorting the whole table after any edits, and reads t
       expect(next()).toEqual(sorted.slice(0, 7).map(([id]) => id))
     }
   })
-  fc.assert(agrees)
+  await fc.assert(agrees)
 })
 
 test('timers that are due together run in the order of their creation, and a backup knows when', () => {

@@ -23,7 +23,7 @@ test.each([10, 1_000])('an edit in a list of %d serializes one element', (count)
   expect(toJson).toHaveBeenCalledTimes(1)
 })
 
-test('the text and the measured growth of any edited list are those of its JSON', () => {
+test('the text and the measured growth of any edited list are those of its JSON', async () => {
   const type = listOf(counter()) as MergeType
   const all = [...itemsOf(type, 6)]
   const list = fc.oneof(fc.subarray(all), fc.shuffledSubarray(all))
@@ -36,7 +36,7 @@ test('the text and the measured growth of any edited list are those of its JSON'
       was === is,
     ])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('a long list that nothing has read yet is logged with its elements', () => {

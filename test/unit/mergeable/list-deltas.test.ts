@@ -22,7 +22,7 @@ const lists = fc
 const sharing = (base: Items, items: Items, coins: number): Items =>
   items.map((item, i) => ((coins >> i) & 1 ? base.find(({ id }) => id === item.id) : undefined) ?? item)
 
-test('a patch leads to the new list, and does not depend on which elements are shared', () => {
+test('a patch leads to the new list, and does not depend on which elements are shared', async () => {
   const property = fc.property(lists, lists, fc.nat(255), (before, other, coins) => {
     const after = sharing(before, other, coins)
     const [was, is] = [storedText(type, before), storedText(type, after)]
@@ -31,10 +31,10 @@ test('a patch leads to the new list, and does not depend on which elements are s
     expect(storedText(type, applyPatch(type, before, patch))).toBe(is)
     if (patch.startsWith('[0,')) expect(applyDelta(was, JSON.parse(patch)[1])).toBe(is)
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
-test('any delta has the result or the error that it has on the whole text', () => {
+test('any delta has the result or the error that it has on the whole text', async () => {
   const outcome = (read: () => unknown): string => {
     try {
       return storedText(type, read())
@@ -56,11 +56,11 @@ test('any delta has the result or the error that it has on the whole text', () =
     valid += Number(expected.startsWith('['))
     expect(outcome(() => applyPatch(type, items, JSON.stringify([0, delta])))).toBe(expected)
   })
-  fc.assert(property, { numRuns: 2_000 })
+  await fc.assert(property, { numRuns: 2_000 })
   expect(valid).toBeGreaterThan(100)
 })
 
-test('a merge orders the ids as a sequence, and merges the values that have one id', () => {
+test('a merge orders the ids as a sequence, and merges the values that have one id', async () => {
   const property = fc.property(lists, lists, lists, fc.nat(2), (lca, a, b, unmoved) => {
     const withOrderOfLca = (side: Items): Items => lca.map((item) => side.find(({ id }) => id === item.id) ?? item)
     const [current, incoming] = [unmoved === 0 ? withOrderOfLca(a) : a, unmoved === 1 ? withOrderOfLca(b) : b]
@@ -72,10 +72,10 @@ test('a merge orders the ids as a sequence, and merges the values that have one 
     })
     expect(type.merge(lca, current, incoming)).toEqual(expected)
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
-test('edits and patches of a list of many chunks match those of a plain array', () => {
+test('edits and patches of a list of many chunks match those of a plain array', async () => {
   const typed = listOf(latest())
   const steps = fc.array(fc.tuple(fc.nat(3), fc.nat(), fc.nat(), fc.constantFrom(1, 1, 1, 150)), { maxLength: 4 })
   const property = fc.property(fc.array(steps, { maxLength: 4 }), (edits) => {
@@ -108,7 +108,7 @@ test('edits and patches of a list of many chunks match those of a plain array', 
       expect((value as Items).map(({ id, value: write }) => [id, latest().view(write as never)])).toEqual(plain)
     }
   })
-  fc.assert(property, { numRuns: 60 })
+  await fc.assert(property, { numRuns: 60 })
 })
 
 test.each(['vkv/12', 'vkv/13'])(

@@ -9,7 +9,7 @@ const rebuild = fc.tuple(
   fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
 )
 
-test('a successor keeps the name and supersedes all its ancestors, whatever the clocks say', () => {
+test('a successor keeps the name and supersedes all its ancestors, whatever the clocks say', async () => {
   const property = fc.property(name, fc.array(rebuild, { minLength: 1 }), (original, rebuilds) => {
     const ids = [original]
     for (const [wallMs, random] of rebuilds) ids.push(successorId(ids.at(-1)!, wallMs, random))
@@ -19,7 +19,7 @@ test('a successor keeps the name and supersedes all its ancestors, whatever the 
       expect(ids.map((other) => supersedes(id, other))).toEqual(ids.map((_, j) => j < i))
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  await fc.assert(property, { seed: 1, numRuns: 200 })
 })
 
 test('the successor of another cluster supersedes nothing', () => {

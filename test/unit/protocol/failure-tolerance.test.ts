@@ -95,7 +95,7 @@ test('nothing is stated for an unknown group, an older leader, or a leader that 
   expect(failureTolerance({ ...liveness, groups: { main } }, 'main')).toBeUndefined()
 })
 
-test('every set of as many hosts as may fail leaves a quorum, a member and enough replicas', () => {
+test('every set of as many hosts as may fail leaves a quorum, a member and enough replicas', async () => {
   const some = fc.subarray([...named('c', 7), ...named('r', 7)], { maxLength: 2 })
   const layouts = fc.record({
     voters: fc.integer({ min: 1, max: 7 }),
@@ -104,7 +104,7 @@ test('every set of as many hosts as may fail leaves a quorum, a member and enoug
     hosts: fc.shuffledSubarray([...'aabbcdefgh'], { minLength: 10 }).map((all) => all.join('')),
     ...{ down: some, undialable: some, full: fc.subarray(named('r', 7), { maxLength: 2 }) },
   })
-  fc.assert(
+  await fc.assert(
     fc.property(layouts, (layout) => {
       const liveness = livenessOf(layout)
       const { hosts } = failureTolerance(liveness, 'main')!

@@ -59,8 +59,8 @@ const simple: fc.Arbitrary<Message> = fc.oneof(
   }),
 )
 
-test('a watch message survives encoding and decoding', () => {
-  fc.assert(
+test('a watch message survives encoding and decoding', async () => {
+  await fc.assert(
     fc.property(simple, (message) => {
       const bytes = new Uint8Array(encodeMessage(message, nodeText))
       expect(decodeMessage(bytes, link, nodeText)).toEqual(message)
@@ -68,8 +68,8 @@ test('a watch message survives encoding and decoding', () => {
   )
 })
 
-test('changes survive encoding and decoding', () => {
-  fc.assert(
+test('changes survive encoding and decoding', async () => {
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 20 }), index, (list, next) => {
       const inOrder = [...list].sort((a, b) => a.index - b.index)
       const message = { kind: 'changes' as const, watchId: 7, epoch: 3, next, changes: packed(inOrder) }
@@ -83,7 +83,7 @@ test('changes survive encoding and decoding', () => {
   )
 })
 
-test('truncated or altered bytes give a DecodeError or another message', () => {
+test('truncated or altered bytes give a DecodeError or another message', async () => {
   const changes = packed([{ index: 5, stream: 0, kind: 1, topic: Uint8Array.of(1, 2), payload: Uint8Array.of(3) }])
   const whole = new Uint8Array(encodeMessage({ kind: 'changes', watchId: 7, epoch: 3, next: 6, changes }, nodeText))
   for (let n = 1; n < whole.length; n++) {
@@ -91,7 +91,7 @@ test('truncated or altered bytes give a DecodeError or another message', () => {
     if (n === 21) continue
     expect(() => decodeMessage(whole.slice(0, n), link, nodeText)).toThrow(DecodeError)
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(whole.length - 1), byte, (at, value) => {
       const broken = whole.slice()
       broken[at] = value

@@ -16,7 +16,7 @@ function blockOf(names: readonly string[]): Block {
 const mayHave = (block: Block, name: string): boolean =>
   mayHold(block, (prefix, length) => name.startsWith(String.fromCharCode(...prefix.subarray(0, length))))
 
-test('a summary admits every name of its block, and has at most 256 bytes', () => {
+test('a summary admits every name of its block, and has at most 256 bytes', async () => {
   const part = fc.constantFrom('a', 'b', '\0', 'ab/', 'x'.repeat(30), 'y'.repeat(70))
   const names = fc.constantFrom(1, 3, 100).chain((streams) => {
     const name = fc.tuple(fc.nat(streams - 1), fc.array(part, { maxLength: 6 }))
@@ -31,7 +31,7 @@ test('a summary admits every name of its block, and has at most 256 bytes', () =
     expect(all.filter((name) => !mayHave(block, name))).toEqual([])
     expect(block.summary!.length).toBeLessThanOrEqual(256)
   })
-  fc.assert(property, { numRuns: rounds(200, 3_000) })
+  await fc.assert(property, { numRuns: rounds(200, 3_000) })
 })
 
 test('a summary excludes the quiet prefixes between busy ones', () => {
@@ -44,7 +44,7 @@ test('a summary excludes the quiet prefixes between busy ones', () => {
 const admits = (block: Block, topic: string, exact: boolean): boolean =>
   mayMatch(block, probeOf(0, Buffer.from(topic), exact))
 
-test('a filter admits every topic of its block, and every prefix of one', () => {
+test('a filter admits every topic of its block, and every prefix of one', async () => {
   const topic = fc.array(fc.constantFrom(...'ab/:.\0')).map((chars) => chars.join(''))
   const property = fc.property(fc.array(topic, { minLength: 1, maxLength: 300, size: 'max' }), (topics) => {
     const block = blockOf(topics.map((each) => `\0${each}`))
@@ -52,7 +52,7 @@ test('a filter admits every topic of its block, and every prefix of one', () => 
     expect(topics.filter((each) => !admits(block, each, true))).toEqual([])
     expect(prefixes.filter((each) => !admits(block, each, false))).toEqual([])
   })
-  fc.assert(property, { numRuns: rounds(30, 1_000) })
+  await fc.assert(property, { numRuns: rounds(30, 1_000) })
 })
 
 test('a filter of 1,000 busy directories has 4 KiB, and excludes 99 % of the quiet ones between them', () => {

@@ -17,9 +17,9 @@ function timelineOf(saved: TimelineSpan[], lineage: Lineage, originMs: number, c
   })
 }
 
-test('the bounds contain the real pauses, and are exact for a known epoch', () => {
+test('the bounds contain the real pauses, and are exact for a known epoch', async () => {
   const epochs = fc.array(fc.record({ pausedS: fc.nat(5), isKnown: fc.boolean() }), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(epochs, (all) => {
       const spans = all.map((_, i) => ({
         epoch: i + 1,

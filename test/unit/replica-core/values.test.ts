@@ -34,7 +34,7 @@ const parts = fc.array(fc.tuple(fc.uint8Array(), fc.uint8Array({ minLength: 32 }
   return { whole: new Uint8Array(Buffer.concat([...pairs.flat(), pairs[0]![0]])), gaps }
 })
 
-test('packed bytes have the checksum of their original, and unpack to it', () => {
+test('packed bytes have the checksum of their original, and unpack to it', async () => {
   const check = fc.property(parts, ({ whole, gaps }) => {
     const block = new Uint8Array(whole.length)
     block.set(pack(whole, gaps))
@@ -45,10 +45,10 @@ test('packed bytes have the checksum of their original, and unpack to it', () =>
       expect(Buffer.compare(unpacked.bytes, whole)).toBe(0)
     }
   })
-  fc.assert(check, { numRuns: 50 })
+  await fc.assert(check, { numRuns: 50 })
 })
 
-test('a packed block with any flipped bit names no place outside itself', () => {
+test('a packed block with any flipped bit names no place outside itself', async () => {
   const check = fc.property(parts, ({ whole, gaps }) => {
     const packed = pack(whole, gaps)
     const ends = Array.from({ length: 8 * packed.length }, (_, bit) => {
@@ -59,7 +59,7 @@ test('a packed block with any flipped bit names no place outside itself', () => 
     })
     expect(Math.max(...ends.flat())).toBeLessThanOrEqual(whole.length)
   })
-  fc.assert(check, { numRuns: 5 })
+  await fc.assert(check, { numRuns: 5 })
 })
 
 test('the cache stays within its size, and keeps a value that is read again and again', () => {

@@ -35,8 +35,8 @@ const frame = (kind: number, stream: number, total: number | undefined, payload 
   return bytes
 }
 
-test('the fragments of a head and a tail assemble to both', () => {
-  fc.assert(
+test('the fragments of a head and a tail assemble to both', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: FRAGMENT_BYTES + 9 }), fc.integer({ min: 0, max: 9 }), (head, more) => {
       const message = filled(3 * FRAGMENT_BYTES + more)
       const fragmenter = new Fragmenter(message.slice(0, head), 7, message.slice(head))
@@ -49,8 +49,8 @@ test('the fragments of a head and a tail assemble to both', () => {
   )
 })
 
-test('the fragments of any large message assemble to it', () => {
-  fc.assert(
+test('the fragments of any large message assemble to it', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: FRAGMENT_BYTES + 1, max: 5 * FRAGMENT_BYTES + 3 }), (length) => {
       const message = filled(length)
       const frames = fragmentsOf(message)

@@ -17,9 +17,9 @@ function decodesOrRefuses(decode: () => unknown): void {
   }
 }
 
-test('random bytes of any message kind are decoded or refused', () => {
+test('random bytes of any message kind are decoded or refused', async () => {
   const frame = fc.tuple(fc.constantFrom(...KINDS), fc.uint8Array({ maxLength: 120 }), fc.constantFrom(...LINKS))
-  fc.assert(
+  await fc.assert(
     fc.property(frame, ([kind, rest, link]) => {
       decodesOrRefuses(() => decodeMessage(Uint8Array.of(kind, ...rest), link, nodeText))
     }),
@@ -27,8 +27,8 @@ test('random bytes of any message kind are decoded or refused', () => {
   )
 })
 
-test('random JSON is decoded or refused', () => {
-  fc.assert(
+test('random JSON is decoded or refused', async () => {
+  await fc.assert(
     fc.property(fc.json(), fc.constantFrom(...LINKS), (json, link) => {
       const body = nodeText.encode(json)
       decodesOrRefuses(() => decodeMessage(Uint8Array.of(0, ...body), link, nodeText))
@@ -46,11 +46,11 @@ test('deeply nested JSON is refused', () => {
   expect(() => decodeMessage(frame, 'config-config', nodeText)).toThrow(DecodeError)
 })
 
-test('random fragments are assembled or refused', () => {
+test('random fragments are assembled or refused', async () => {
   const fragments = fc.array(fc.tuple(fc.constantFrom(0xf3, 0xf4, 0xf5), fc.uint8Array({ maxLength: 14 })), {
     maxLength: 12,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fragments, (frames) => {
       const reassembly = new Reassembly()
       decodesOrRefuses(() => {

@@ -4,14 +4,14 @@ import { nodeBytes, nodeText } from '@coppice/runtime'
 import { expect, test } from 'vitest'
 import fc from '../seeded-fast-check.js'
 
-test('any bytes decode as with Buffer, also malformed ones and a byte order mark', () => {
+test('any bytes decode as with Buffer, also malformed ones and a byte order mark', async () => {
   const bytes = fc.array(fc.constantFrom(0x00, 0x61, 0x80, 0xa0, 0xbb, 0xbf, 0xc3, 0xe0, 0xed, 0xef, 0xf0, 0xff))
   const decodesAlike = fc.property(bytes, (inner) => {
     const view = Uint8Array.of(1, 2, ...inner, 3).subarray(1)
     for (const encoding of ['utf8', 'latin1'] as const)
       expect(nodeBytes[encoding](view, 1, 1 + inner.length)).toBe(Buffer.from(inner).toString(encoding))
   })
-  fc.assert(decodesAlike, { examples: [[[0xef, 0xbb, 0xbf, 0x61]]] })
+  await fc.assert(decodesAlike, { examples: [[[0xef, 0xbb, 0xbf, 0x61]]] })
 })
 
 test('text is written as with Buffer, also half of a surrogate pair', () => {

@@ -61,6 +61,10 @@ test('the tests that share a worker replace no module or global, and start no pr
   expect(matching(testFiles(['unit', 'slow-unit']), impure), 'these belong in test/integration').toEqual([])
 })
 
+test('every property test awaits its result, without which it would pass whatever happens', () => {
+  expect(matching(testFiles(['.']), /(?<!await )fc\.assert\(/)).toEqual([])
+})
+
 test('no test of npm test depends on a condition', () => {
   expect(matching(filesOf('quick'), /\.(skipIf|runIf)\(/)).toEqual([])
 })

@@ -36,7 +36,7 @@ function loaded(pieces: readonly Uint8Array[]): Table {
   return table
 }
 
-test('every key of a loaded snapshot is found by hash and by range, in whatever order it arrived', () => {
+test('every key of a loaded snapshot is found by hash and by range, in whatever order it arrived', async () => {
   const sizes = fc.constantFrom(1, 127, 128, 129, 769, 3_000)
   const property = fc.property(sizes, fc.array(fc.nat()), fc.constantFrom(50, 5_000, 1e6), (size, changed, piece) => {
     const table = loaded(piecesOf(size, changed, piece))
@@ -47,10 +47,10 @@ test('every key of a loaded snapshot is found by hash and by range, in whatever 
     const found = expected.map(([key]) => [key, text(table.valueOf(table.find(bytes(key!), 0, key!.length)))])
     expect(found).toEqual(expected)
   })
-  fc.assert(property, { numRuns: 40 })
+  await fc.assert(property, { numRuns: 40 })
 })
 
-test('keys and values of any length and alignment survive a snapshot that is written while they change', () => {
+test('keys and values of any length and alignment survive a snapshot that is written while they change', async () => {
   // Few letters give long common prefixes, and keys that are prefixes of others.
   const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'é'), minLength: 1, maxLength: 14, size: 'max' })
   const length = fc.oneof(fc.nat(9), fc.integer({ min: 225, max: 260 }))
@@ -74,7 +74,7 @@ test('keys and values of any length and alignment survive a snapshot that is wri
     for (const name of expected.map(([each]) => bytes(each))) table.remove(table.find(name, 0, name.length), 3)
     expect(table.count).toBe(0)
   })
-  fc.assert(property, { numRuns: 25 })
+  await fc.assert(property, { numRuns: 25 })
 })
 
 test('a few keys that arrive early do not make the loader search the tree for all others', () => {
@@ -120,7 +120,7 @@ test.each([
   expect([...hashes.subarray(0, count)]).toEqual(keys.map((key) => hashKey(key, 0, key.length)))
 })
 
-test('prefetching invalid requests changes nothing', () => {
+test('prefetching invalid requests changes nothing', async () => {
   const machine = largeMachine()
   const before = machine.hash()
   const request = fc.uint8Array({ maxLength: 12, max: 3 })
@@ -128,6 +128,6 @@ test('prefetching invalid requests changes nothing', () => {
   const property = fc.property(fc.constantFrom('operation', 'query'), batches, (what, requests) =>
     machine.prefetch(what, batchOf(requests), 0, requests.length),
   )
-  fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: 20 })
   expect(machine.hash()).toBe(before)
 })

@@ -159,8 +159,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom('put' as const, 'delete' as const), key }) },
 )
 
-test('no write is applied while a cache may serve the key, also after a reload', () => {
-  fc.assert(
+test('no write is applied while a cache may serve the key, also after a reload', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.nat(400)), { maxLength: 60 }), (steps) => {
       let m = new DrivenMachine()
       const holders: number[] = []

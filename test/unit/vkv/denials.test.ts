@@ -384,9 +384,9 @@ const step: fc.Arbitrary<Step> = fc
     return kind === STEP_PUT ? { kind, key, value } : { kind, key }
   })
 
-test('a transaction is allowed exactly when each of its steps is', () => {
+test('a transaction is allowed exactly when each of its steps is', async () => {
   const steps = fc.array(step, { maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, steps, fc.subarray<ScopeName>(['read', 'write', 'lock']), (success, failure, scopes) => {
       const b = encodeTxn({ guards: [], comparisons: [], success, failure })
       const token = allowed(scopes, 'in/')

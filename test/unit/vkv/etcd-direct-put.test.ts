@@ -62,8 +62,8 @@ function outcomeOf(steps: readonly Step[], extra: etcd.Compare[]) {
   return { replies, events, changes: driven.changes, hash: hashing.value }
 }
 
-test('a put on the direct path has the same reply, changes, history and state as on the general path', () => {
-  fc.assert(
+test('a put on the direct path has the same reply, changes, history and state as on the general path', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(transaction, transaction, other), { minLength: 10, maxLength: 30 }), (steps) => {
       expect(outcomeOf(steps, [])).toEqual(outcomeOf(steps, [ALWAYS, ALWAYS]))
     }),

@@ -29,13 +29,13 @@ function queried(m: WatchedMachine, filter: etcd.EventFilter, first: number): Bu
   }
 }
 
-test('an event has the bytes that protobufjs gives it', () => {
+test('an event has the bytes that protobufjs gives it', async () => {
   const number = fc.oneof(fc.maxSafeNat(), fc.constantFrom(0, 127, 128, 2 ** 14, 2 ** 32))
   const some = fc.uint8Array({ maxLength: 200, size: 'max' })
   const lease = fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }))
   const modRevision = number.map((n) => n || 1)
   const kv = fc.record({ key: some, value: some, createRevision: number, modRevision, version: number, lease })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record({ type: fc.nat(1), kv, prevKv: fc.option(kv, { nil: undefined }) }), (event) => {
       const out = new Writer()
       etcd.writeEvent(out, event)
@@ -62,7 +62,7 @@ test('watchers get exactly their events, whenever they begin and pause, with any
     dice: fc.nat(999),
   })
   const steps = fc.array(step, { minLength: 25, maxLength: 40 })
-  const property = fc.asyncProperty(steps, fc.constantFrom(0, 500_000, Infinity), async (all, limit) => {
+  const property = fc.property(steps, fc.constantFrom(0, 500_000, Infinity), async (all, limit) => {
     const [m, memory] = [new WatchedMachine(), new etcd.FeedMemory(limit)]
     const hub = new etcd.EventHub(m, memory)
     const begin = (filter: etcd.EventFilter, from: number) => ({

@@ -94,8 +94,8 @@ function agree(m: DrivenMachine, model: Model): void {
   expect(m.machine.counts).toMatchObject({ sessions: model.sessions.size, once: model.once.size })
 }
 
-test('expiry agrees with the model under random commands', () => {
-  fc.assert(
+test('expiry agrees with the model under random commands', async () => {
+  await fc.assert(
     fc.property(commands, (list) => {
       const m = new DrivenMachine([])
       const model = new Model()
@@ -112,8 +112,8 @@ test('expiry agrees with the model under random commands', () => {
   )
 })
 
-test('a capture during expiries has the state of its start, and continues identically', () => {
-  fc.assert(
+test('a capture during expiries has the state of its start, and continues identically', async () => {
+  await fc.assert(
     fc.property(commands, commands, fc.constantFrom(1, 60, 100_000), (before, after, pieceBytes) => {
       const m = new DrivenMachine([])
       const model = new Model()

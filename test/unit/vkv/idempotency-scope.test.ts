@@ -149,7 +149,7 @@ const anyStep = fc.oneof(
   { weight: 4, arbitrary: fc.constantFrom('switch' as const, 'snapshot' as const, 'time passes' as const) },
 )
 
-test('every verdict agrees with the model, and no write is applied twice while its key is kept', () => {
+test('every verdict agrees with the model, and no write is applied twice while its key is kept', async () => {
   let separate = 0
   const property = fc.property(fc.array(anyStep, { minLength: 30, maxLength: 60 }), (steps) => {
     const group = new Group('vkv/11')
@@ -179,6 +179,6 @@ test('every verdict agrees with the model, and no write is applied twice while i
       }
     }
   })
-  fc.assert(property, { numRuns: rounds(60, 10_000) })
+  await fc.assert(property, { numRuns: rounds(60, 10_000) })
   expect(separate).toBeGreaterThan(20)
 })

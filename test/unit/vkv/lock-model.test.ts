@@ -243,8 +243,8 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant('reload' as const) }) },
 )
 
-test('locks agree with the model under random steps', () => {
-  fc.assert(
+test('locks agree with the model under random steps', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
       const d = new Driven()
       const m = new Model()

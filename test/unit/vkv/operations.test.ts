@@ -36,16 +36,16 @@ const operation = fc.oneof(
   fc.tuple(key, fc.uint8Array({ minLength: 1, maxLength: 64 })).map(([k, o]) => encodeRelease(k, o, 7)),
 )
 
-test('a well-formed operation is accepted', () => {
-  fc.assert(
+test('a well-formed operation is accepted', async () => {
+  await fc.assert(
     fc.property(operation, (op) => {
       expect(operationProblem(op)).toBeUndefined()
     }),
   )
 })
 
-test('an operation inside a larger buffer is accepted', () => {
-  fc.assert(
+test('an operation inside a larger buffer is accepted', async () => {
+  await fc.assert(
     fc.property(operation, (op) => {
       const b = new Uint8Array(op.length + 20).fill(255)
       b.set(op, 10)
@@ -54,8 +54,8 @@ test('an operation inside a larger buffer is accepted', () => {
   )
 })
 
-test('validating arbitrary bytes never throws', () => {
-  fc.assert(
+test('validating arbitrary bytes never throws', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), (b) => {
       const problem = operationProblem(b)
       expect(problem === undefined || problem.length > 0).toBe(true)

@@ -131,8 +131,8 @@ function live(entries: readonly (typeof entry extends fc.Arbitrary<infer E> ? E 
   return { driven, was, times }
 }
 
-test('a range at any past index returns the keys of that time', () => {
-  fc.assert(
+test('a range at any past index returns the keys of that time', async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 10, maxLength: 60 }), fc.integer({ min: 1, max: 5 }), (entries, limit) => {
       const { driven, was } = live(entries)
       was.forEach((then, at) => {
@@ -151,8 +151,8 @@ test('a range at any past index returns the keys of that time', () => {
   )
 })
 
-test('the changes since any entry are the difference between the states', () => {
-  fc.assert(
+test('the changes since any entry are the difference between the states', async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 10, maxLength: 60 }), fc.integer({ min: 1, max: 5 }), (entries, limit) => {
       const { driven, was } = live(entries)
       const now = new Map(was.at(-1)!.map(([key, , value]) => [key, value]))
@@ -176,8 +176,8 @@ test('the changes since any entry are the difference between the states', () => 
   )
 })
 
-test('a range counts as unchanged only if all its keys and versions are the same', () => {
-  fc.assert(
+test('a range counts as unchanged only if all its keys and versions are the same', async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 5, maxLength: 40 }), fc.constantFrom('', 'a', 'a/'), (entries, prefix) => {
       const { driven, was } = live(entries)
       const inside = (all: Entries) => all.filter(([key]) => key.startsWith(prefix))

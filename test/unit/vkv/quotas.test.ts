@@ -158,7 +158,7 @@ const anyStep = fc.oneof(
   { weight: 2, arbitrary: fc.constantFrom('time passes' as const, 'snapshot' as const, 'session' as const) },
 )
 
-test('usage and refusals agree with the model after any history', () => {
+test('usage and refusals agree with the model after any history', async () => {
   const seen = { refused: 0, admittedBesideFull: 0 }
   const property = fc.property(fc.array(anyStep, { minLength: 30, maxLength: 80 }), (steps) => {
     let m = new DrivenMachine([])
@@ -199,7 +199,7 @@ test('usage and refusals agree with the model after any history', () => {
       expect(listed(m)).toEqual(expected)
     }
   })
-  fc.assert(property, { numRuns: rounds(60, 5_000) })
+  await fc.assert(property, { numRuns: rounds(60, 5_000) })
   expect(Math.min(seen.refused, seen.admittedBesideFull)).toBeGreaterThan(50)
 })
 

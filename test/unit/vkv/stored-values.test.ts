@@ -121,7 +121,7 @@ function machines(): [JournaledMachine, JournaledMachine] {
   return both as never
 }
 
-test('where a value lies changes no reply, no hash and no block of the journal', () => {
+test('where a value lies changes no reply, no hash and no block of the journal', async () => {
   const batches = fc.array(fc.tuple(fc.array(operation, { minLength: 3 }), fc.nat(2)), { minLength: 5 })
   const check = fc.property(batches, (all) => {
     const [plain, stored] = machines()
@@ -138,10 +138,10 @@ test('where a value lies changes no reply, no hash and no block of the journal',
     }
     expect(stored.disk.values.end).toBeGreaterThan(0)
   })
-  fc.assert(check, { numRuns: rounds(10, 2_000) })
+  await fc.assert(check, { numRuns: rounds(10, 2_000) })
 })
 
-test('the values that are loaded ahead of an operation are all that it reads from the disk', () => {
+test('the values that are loaded ahead of an operation are all that it reads from the disk', async () => {
   let loaded = 0
   const check = fc.property(fc.array(operation, { minLength: 40, maxLength: 60 }), (operations) => {
     const [, m] = machines()
@@ -159,7 +159,7 @@ test('the values that are loaded ahead of an operation are all that it reads fro
       values.loader.ahead.age()
     }
   })
-  fc.assert(check, { numRuns: rounds(20, 2_000) })
+  await fc.assert(check, { numRuns: rounds(20, 2_000) })
   expect(loaded).toBeGreaterThan(100)
 })
 

@@ -46,8 +46,8 @@ class Tables {
   }
 }
 
-test('a hash that is computed in slices during writes is that of its start', () => {
-  fc.assert(
+test('a hash that is computed in slices during writes is that of its start', async () => {
+  await fc.assert(
     fc.property(
       fc.array(change, { maxLength: 60 }),
       fc.array(fc.tuple(change, fc.boolean(), fc.boolean()), { maxLength: 60 }),

@@ -131,8 +131,8 @@ function modelApply(model: Model, index: number, operation: TxnOperation): unkno
     : { kind: 'failure', version: index, failed, results }
 }
 
-test('random transactions agree with a simple model', () => {
-  fc.assert(
+test('random transactions agree with a simple model', async () => {
+  await fc.assert(
     fc.property(fc.array(txn, { maxLength: 25 }), (operations) => {
       const m = new DrivenMachine()
       const model: Model = new Map()
@@ -188,8 +188,8 @@ const machine = new KvMachine(nodeBytes)
 machine.use(machine.versions.at(-1)!)
 const problem = (b: Uint8Array): string | undefined => machine.validateOperation(b, 0, b.length)
 
-test('a well-formed transaction is accepted anywhere in a buffer', () => {
-  fc.assert(
+test('a well-formed transaction is accepted anywhere in a buffer', async () => {
+  await fc.assert(
     fc.property(bound, (operation) => {
       const encoded = encodeTxn(operation)
       const b = new Uint8Array(encoded.length + 20).fill(255)
@@ -199,8 +199,8 @@ test('a well-formed transaction is accepted anywhere in a buffer', () => {
   )
 })
 
-test('a truncated or overlong transaction is refused with a reason', () => {
-  fc.assert(
+test('a truncated or overlong transaction is refused with a reason', async () => {
+  await fc.assert(
     fc.property(bound, (operation) => {
       const encoded = encodeTxn(operation)
       for (let n = 0; n < encoded.length; n++) expect(problem(encoded.subarray(0, n))).toBeTypeOf('string')
@@ -210,9 +210,9 @@ test('a truncated or overlong transaction is refused with a reason', () => {
   )
 })
 
-test('parsing damaged transactions never throws, and those that pass can be applied', () => {
+test('parsing damaged transactions never throws, and those that pass can be applied', async () => {
   const m = new DrivenMachine([])
-  fc.assert(
+  await fc.assert(
     fc.property(bound, fc.nat(), fc.nat(255), fc.uint8Array({ maxLength: 60 }), (operation, at, byte, noise) => {
       const changed = encodeTxn(operation)
       changed[at % changed.length] = byte
@@ -326,8 +326,8 @@ test('a transaction that writes or deletes a key removes its TTL', () => {
   expect(text(decodeGetReply(m.read(encodeGet(bytes('b'))).reply)?.value)).toBe('again')
 })
 
-test('replaying the same operations gives the same hash', () => {
-  fc.assert(
+test('replaying the same operations gives the same hash', async () => {
+  await fc.assert(
     fc.property(fc.array(txn, { maxLength: 20 }), (operations) => {
       const [one, other] = [new DrivenMachine(), new DrivenMachine()]
       for (const operation of operations) {

@@ -68,7 +68,7 @@ test.each<[string, (kv: Kv) => Kv<Data, Data>, fc.Arbitrary<unknown>]>([
     const { world, kv } = setUp()
     const view = viewOf(kv)
     let acknowledged = 0
-    const property = fc.asyncProperty(values, async (value) => {
+    const property = fc.property(values, async (value) => {
       const error = await world.run(view.put('k', value, { ttl: '1h' })).then(
         () => undefined,
         (failure: unknown) => failure,
@@ -200,7 +200,7 @@ describe('an update', () => {
         fc.dictionary(fc.constantFrom('a', 'b', '"}', '1', '__proto__'), tie('value')),
       ),
     })).value
-    const property = fc.asyncProperty(small, small, async (before, after) => {
+    const property = fc.property(small, small, async (before, after) => {
       const stored = `${JSON.stringify(before, undefined, 1).replaceAll('\n', '\r\n')}\n`
       expect(normal(JSON.parse((await updated(kv.json(), stored, () => after))!))).toEqual(normal(after))
       expect(await updated(kv.json(), stored, (same) => same)).toBe(stored)

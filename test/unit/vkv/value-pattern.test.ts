@@ -42,7 +42,7 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
   ['a field of each element', (given, id) => [{ id }, { given, id }]],
   ['an empty field', (given, id = '') => ({ id, given })],
   ['an empty element', (given, id = null) => [id, given, id]],
-])('if %s is generated, a value matches exactly when the rest is equal', (_, make) => {
+])('if %s is generated, a value matches exactly when the rest is equal', async (_, make) => {
   const check = fc.property(json, json, json, (given, other, generated) => {
     const unfilled = (part: unknown) => JSON.parse(JSON.stringify(make(part)))
     const stored = (part: unknown, id: unknown) => markedJson(make(part, id), unfilled(part))
@@ -61,7 +61,7 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
     const longer = Object.assign(make(given, generated) as object, { 3: other, extra: other })
     expect(matches(markedJson(longer, unfilled(given)))).toBe(false)
   })
-  fc.assert(check)
+  await fc.assert(check)
 })
 
 test.each(['{"n":1,"id": "a" ,"extra":2}', '{"n":10}', '{"n":1,"idle": 2 }', '{"n":1,"id": "a}', '{"n":1}}', ''])(

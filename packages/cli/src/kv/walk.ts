@@ -21,9 +21,7 @@ export function under(root: string | Buffer, path: Uint8Array): Buffer {
 
 /** Yields all entries below `dir`, depth first. `below` is the path of `dir` below the root. */
 export function* walk(dir: string | Buffer, below?: Buffer): Generator<Found> {
-  // Node 20's type declarations lack this combination of options.
-  const options = { encoding: 'buffer' as BufferEncoding, withFileTypes: true } as const
-  const entries = readdirSync(dir, options) as unknown as Dirent<Buffer>[]
+  const entries = readdirSync(dir, { encoding: 'buffer', withFileTypes: true })
   const isVolume = entries.some((entry) => entry.isSymbolicLink() && VOLUME_LINK.equals(entry.name))
   // The link is read once, so that all files are of one update.
   const dated = isVolume ? under(dir, readlinkSync(under(dir, VOLUME_LINK), 'buffer')) : undefined

@@ -11,8 +11,7 @@ const SHOWN_CHARS = 64
  * @internal
  */
 export function problemOfText(text: string): string | undefined {
-  // Node 20 has `isWellFormed`, but the ES2023 types do not.
-  if ((text as unknown as { isWellFormed(): boolean }).isWellFormed()) return undefined
+  if (text.isWellFormed()) return undefined
   const at = text.search(SURROGATE)
   return `it contains an unpaired surrogate (\\u${text.charCodeAt(at).toString(16)} at ${at}), which UTF-8 cannot encode`
 }

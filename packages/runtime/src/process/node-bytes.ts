@@ -3,10 +3,10 @@ import { TextDecoder, TextEncoder } from 'node:util'
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import type { BytesPort, TextPort } from '@coppice/protocol'
 
-// That release silently writes other bytes than UTF-8, once a function has been optimized.
+// npm only warns of an unsupported Node, and this one silently writes other bytes than UTF-8 in optimized code.
 if (process.versions.node.startsWith('22.7.'))
   throw new Error(
-    `Coppice cannot run on Node ${process.versions.node}, whose Buffer methods fail. Use the latest Node 20, 22, 24 or 26.`,
+    `Coppice cannot run on Node ${process.versions.node}, whose Buffer methods fail. Use Node 26 or later.`,
   )
 
 const encoder = new TextEncoder()

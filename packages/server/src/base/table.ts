@@ -1,13 +1,8 @@
 // Colours and tables for a terminal. NO_COLOR disables colours.
+import { styleText } from 'node:util'
 import { coloured, onOneLine, type Colour } from './terminal.js'
 
-/** `styleText` looks at the stream only in later releases of Node 20 and 22. */
-function isColoured(stream: NodeJS.WriteStream): boolean {
-  const { NO_COLOR, FORCE_COLOR, TERM } = process.env
-  if (NO_COLOR !== undefined && NO_COLOR !== '') return false
-  if (FORCE_COLOR !== undefined && FORCE_COLOR !== '0') return true
-  return stream.isTTY === true && TERM !== 'dumb'
-}
+const isColoured = (stream: NodeJS.WriteStream): boolean => styleText('bold', ' ', { stream }) !== ' '
 
 /** The text in colour when `stream` shows colours. Print the result with `print` or `note`. */
 export function paint(colour: Colour, text: string, stream: NodeJS.WriteStream = process.stdout): string {

@@ -1,5 +1,5 @@
 // Loads a user's state machine for a replica. Its module is compiled with all its imports into one file below
-// the data directory, so that TypeScript runs on Node 20, too. The file of the previous version stays there until
+// the data directory, so that it outlasts changes to those files. The file of the previous version stays there until
 // the group has upgraded, which it does once all its replicas have the new one.
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'

@@ -318,7 +318,7 @@ export class Db {
   }
 }
 
-/** Generators are disposable by themselves only from Node 24 on. */
+/** Not every browser makes generators disposable. */
 function disposable<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
   return Object.assign(generator, { [Symbol.asyncDispose]: async () => void (await generator.return()) })
 }

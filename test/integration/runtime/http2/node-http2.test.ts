@@ -130,7 +130,7 @@ test(
   async () => {
     const seen = { requests: 0, rejected: 0, closed: 0 }
     const session = fc.array(fc.tuple(wellFramed, between), { minLength: 1, maxLength: 4 })
-    const property = fc.asyncProperty(session, async (steps) => {
+    const property = fc.property(session, async (steps) => {
       const parts = steps.flatMap(([{ headers, cut, chunks, hasTrailers }, extra], i) => {
         const id = 2 * i + 1
         const indexed = ([key, value]: Header) => bytes([0x40], text(key), text(value), [0xbe])

@@ -130,7 +130,7 @@ export class Copy<View = unknown, Draft = unknown> {
    */
   live(options: { readonly signal?: CallSignal | undefined } = {}): AsyncGenerator<View, void, undefined> {
     const views = this.#host.live(this.#entry, options.signal) as AsyncGenerator<View, void, undefined>
-    // Generators are disposable by themselves only from Node 24 on.
+    // Not every browser makes generators disposable.
     return Object.assign(views, { [Symbol.asyncDispose]: async () => void (await views.return()) })
   }
 

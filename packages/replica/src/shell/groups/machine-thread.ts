@@ -39,7 +39,7 @@ export class MachineThread {
   }
 
   private constructor(module: string) {
-    this.#worker = new Worker(new URL(module)).on('error', (error) => {
+    this.#worker = new Worker(new URL(module)).on('error', (error: Error) => {
       if (shared === this) shared = undefined
       for (const member of this.#members.keys()) member.onFailed(error)
     })

@@ -43,8 +43,7 @@ const TRUSTED_FOR_TLS = Buffer.from('3016301406082b0601050507030106082b060105050
 
 /**
  * Converts CA certificates to the form that the TLS option `ca` takes. An intermediate CA is explicitly marked as
- * trusted, because OpenSSL would otherwise not accept it as the end of a chain. Node's `allowPartialTrustChain` does
- * the same, but is missing before Node 20.18.
+ * trusted, because OpenSSL would otherwise not accept it as the end of a chain.
  */
 export function trustAnchors(cas: readonly X509Certificate[]): string[] {
   return cas.map((ca) => {

@@ -104,6 +104,5 @@ async function decrypterFor(name: string, identities: string | undefined) {
  * reader has cancelled the stream.
  */
 function webStreamOf(source: Bytes): ReadableStream<Uint8Array> {
-  // Node 20 has this function, but its type declarations lack it.
-  return (ReadableStream as unknown as { from(source: Bytes): ReadableStream<Uint8Array> }).from(source)
+  return ReadableStream.from(source)
 }
