@@ -70,11 +70,12 @@ export function referencesOf({ nodes }, { text, comments }) {
     if (node === null || typeof node !== 'object') return
     if (Array.isArray(node)) return node.forEach(visit)
     if (isHidden(node, text, comments)) return
-    if (node.type === 'TSTypeParameter') bound.add(node.name)
+    if (node.type === 'TSTypeParameter') bound.add(node.name.name)
+    if (node.type === 'TSMappedType') bound.add(node.key.name)
     if (node.type === 'TSTypeReference') names.add(leftmost(node.typeName))
     if (node.type === 'TSTypeQuery') names.add(leftmost(node.exprName))
     if (node.type === 'TSImportType' && node.qualifier) names.add(leftmost(node.qualifier))
-    if (node.type === 'TSExpressionWithTypeArguments') names.add(leftmost(node.expression))
+    if (node.type === 'TSInterfaceHeritage') names.add(leftmost(node.expression))
     if (node.type === 'ClassDeclaration' && node.superClass) names.add(leftmost(node.superClass))
     for (const [key, value] of Object.entries(node)) if (key !== 'implements' && key !== 'loc') visit(value)
   }
