@@ -26,25 +26,33 @@ export class LineWriter {
     this.#heldBytes += bytes.length
     if (!endsLine && !this.isInsideLine && this.#heldBytes < MAX_HELD_BYTES) return true
     this.isInsideLine = !endsLine
-    return this.#writeHeld()
+    this.#heldBytes = 0
+    return this.#writeChunk(this.#held.splice(0))
+  }
+
+  /** Takes one whole line. Its result is that of `write`. */
+  writeText(line: string): boolean {
+    return this.#writeChunk([Buffer.from(line)])
   }
 
   #writeLines(bytes: Uint8Array): boolean {
     let hasSpace = true
-    for (const line of linesOf(bytes)) hasSpace = this.#response.write(line)
+    for (const line of linesOf(bytes)) hasSpace = this.#writeChunk([line])
     return hasSpace
   }
 
-  /** Node makes a chunk of each write. Joining the parts would copy what all watchers share, so this frames them itself. */
-  #writeHeld(): boolean {
+  /**
+   * Frames the parts as one chunk, without copying what all watchers share. Node would join the writes of one tick into
+   * a chunk. It holds those back meanwhile, so no line of the stream may be left to it.
+   */
+  #writeChunk(parts: readonly Uint8Array[]): boolean {
     const response = this.#response
     const { chunkedEncoding } = response
-    const held = this.#held.splice(0)
-    const parts = chunkedEncoding ? [`${this.#heldBytes.toString(16)}\r\n`, ...held, '\r\n'] : held
-    this.#heldBytes = 0
+    const size = parts.reduce((sum, { length }) => sum + length, 0)
     let hasSpace = true
     response.chunkedEncoding = false
-    for (const part of parts) hasSpace = response.write(part)
+    for (const part of chunkedEncoding ? [`${size.toString(16)}\r\n`, ...parts, '\r\n'] : parts)
+      hasSpace = response.write(part)
     response.chunkedEncoding = chunkedEncoding
     return hasSpace
   }
