@@ -17,9 +17,9 @@ export function addServerSettings(command: Command, role?: Role): Command {
         : new Option(`${flag} <${value}>`, byDefault === undefined ? help : `${help} (default: ${byDefault})`)
     if (value?.endsWith(',…') === true)
       option.argParser((text, before?: string) => (before === undefined ? text : `${before},${text}`))
+    // Commander gives a negation the default true, which would override the environment and the stored settings.
+    if (option.negate) Object.assign(option.preset(false), { negate: false, attributeName: () => name })
     command.addOption(option.helpGroup('Server settings (also COPPICE_NAME in the environment):'))
-    // Commander gives --no-NAME the default true, which would override the environment.
-    if (option.negate) command.setOptionValue(name, undefined)
   }
   return command
 }
