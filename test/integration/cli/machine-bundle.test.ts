@@ -13,6 +13,8 @@ const FIXTURES = inRepository('test/released/machine-bundles')
 const RELEASED = brotliDecompressSync(fs.readFileSync(join(FIXTURES, 'seats-1.7b201c16.mjs.br'))).toString()
 const REFUSAL = 'seats/1 has changed since this server last ran it'
 const idIn = (message: string) => /--accept-machine-change (\S+)/.exec(message)![1]!
+const dependenciesIn = (warnings: readonly string[]) =>
+  warnings.flatMap((warning) => /first ran it: (.+?)\. /.exec(warning)![1]!.split(', '))
 
 /** A data directory in which seats/1 has run, and the application, in a directory that it has never been in. */
 async function installation(storedBy: string) {
@@ -58,13 +60,16 @@ test("the digest of a module follows the user's files, and not their place, line
 }, 120_000)
 
 describe.each(['0.2.0', 'this release'])('a bundle stored by %s', { timeout: 120_000 }, (storedBy) => {
+  /** The stored bundle of 0.2.0 has an older version of zod. */
+  const outdated = storedBy === '0.2.0' ? ['zod'] : []
+
   test('is unchanged after a move, new comments and new line endings', async () => {
     const { load, edit, stored, warnings } = await installation(storedBy)
     const before = stored()
     await load()
     edit('seats.mjs', '\n', ' // reviewed\r\n')
     await load()
-    expect(warnings).toEqual([])
+    expect(dependenciesIn(warnings)).toEqual([...outdated, ...outdated])
     expect(stored()).toBe(before)
   })
 
@@ -82,7 +87,7 @@ describe.each(['0.2.0', 'this release'])('a bundle stored by %s', { timeout: 120
        ${undeclared}`,
     )
     await load()
-    expect(warnings).toEqual([])
+    expect(dependenciesIn(warnings)).toEqual(outdated)
   })
 
   test('is changed by any edit that can alter a result, until that edit is accepted', async () => {
@@ -108,7 +113,7 @@ describe.each(['0.2.0', 'this release'])('a bundle stored by %s', { timeout: 120
     const { load, edit, warnings } = await installation(storedBy)
     edit('node_modules/limits/index.js', 'Math.min(n, most)', 'n < most ? n : most')
     await load()
-    expect(warnings).toEqual([expect.stringContaining('first ran it: limits.')])
+    expect(dependenciesIn(warnings)).toEqual(['limits', ...outdated])
     await load(idIn(warnings[0]!))
     warnings.length = 0
     await load()

@@ -1,6 +1,6 @@
 // The test runner stops where its tier says, reports each fault once, and resumes the release gate.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -115,8 +115,11 @@ test('a failed process test ends its own file, and counts as one failure', async
   writeFileSync(join(cwd, 'vitest.config.mjs'), `export default { test: ${JSON.stringify(options)} }`)
   for (const name of ['a', 'b'])
     writeFileSync(join(cwd, `${name}.test.mjs`), `test.each([1, 2, 3])('%i', (n) => expect(n).toBe(1))`)
-  const { code, out } = await runNode(['node_modules/vitest/vitest.mjs', 'run', '--reporter=json'], { cwd })
+  const json = join(cwd, 'report.json')
+  const { code } = await runNode(['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', `--outputFile=${json}`], {
+    cwd,
+  })
   const report = new TestReport({ skipsFail: true })
-  report.add('process', { files: JSON.parse(out).testResults, ok: code === 0 })
+  report.add('process', { files: JSON.parse(readFileSync(json, 'utf8')).testResults, ok: code === 0 })
   expect(report.summary()).toMatch(/\n2 passed, 2 failed, 2 skipped\n$/)
 })

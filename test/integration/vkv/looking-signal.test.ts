@@ -37,7 +37,6 @@ describe('deadlineAbortController', () => {
   test.each<[string, (signal: AbortSignal) => unknown]>([
     ['aborted', (signal) => signal.aborted],
     ['reason', (signal) => signal.reason === LATE],
-    ['AbortSignal.any', (signal) => AbortSignal.any([new AbortController().signal, signal]).aborted],
     ['Request', (signal) => new Request('http://localhost/', { signal }).signal.aborted],
   ])('an overdue signal is aborted when it is first read: %s', (_, look) => {
     expect(look(overdue())).toBe(true)

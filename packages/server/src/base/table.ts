@@ -1,8 +1,13 @@
 // Colours and tables for a terminal. NO_COLOR disables colours.
-import { styleText } from 'node:util'
 import { coloured, onOneLine, type Colour } from './terminal.js'
 
-const isColoured = (stream: NodeJS.WriteStream): boolean => styleText('bold', ' ', { stream }) !== ' '
+/** The check in `styleText` would let FORCE_COLOR overrule NO_COLOR. */
+function isColoured(stream: NodeJS.WriteStream): boolean {
+  const { NO_COLOR, FORCE_COLOR, TERM } = process.env
+  if (NO_COLOR !== undefined && NO_COLOR !== '') return false
+  if (FORCE_COLOR !== undefined && FORCE_COLOR !== '0') return true
+  return stream.isTTY === true && TERM !== 'dumb'
+}
 
 /** The text in colour when `stream` shows colours. Print the result with `print` or `note`. */
 export function paint(colour: Colour, text: string, stream: NodeJS.WriteStream = process.stdout): string {
