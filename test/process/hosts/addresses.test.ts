@@ -44,7 +44,12 @@ onLinux.each([undefined, 'localhost'])(
 
 onLinux('a config server dials only for the holder of a join line, and notices another process', async () => {
   let connections = 0
-  const stranger = createServer((socket) => (connections++, socket.resume().end('HTTP/1.1 200 OK\r\n\r\nhello')))
+  const stranger = createServer((socket) => {
+    connections++
+    // The config server resets the connection when it gets no TLS handshake.
+    socket.on('error', () => socket.destroy())
+    socket.resume().end('HTTP/1.1 200 OK\r\n\r\nhello')
+  })
   await once(stranger.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void stranger.close())
   const { ca, join } = parseClusterUrl(line)

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
-import { until } from '../../kit/index.mjs'
+import { until, within } from '../../kit/index.mjs'
 
 const WORKER = fileURLToPath(new URL('./queue-worker.mjs', import.meta.url))
 const STEP_MS = 120_000
@@ -80,8 +80,9 @@ export async function expectExactBalance(jobs: number, rounds: number): Promise<
   const paid = await db.kv.range({ prefix: 'paid/' }).toArray()
   expect([paid.length, paid.filter(({ value }) => value !== '1')]).toEqual([jobs, []])
   for (const [i, { note }] of parked.entries()) expect((await queue.get(`parked ${i}`))?.data.note === note).toBe(true)
+  expect(workers.map(({ exitCode, signalCode }) => exitCode ?? signalCode)).toEqual([null, null])
   const drained = workers.map((worker) => (worker.kill('SIGTERM'), once(worker, 'exit')))
-  expect(await Promise.all(drained)).toEqual([
+  expect(await within('end of the workers', Promise.all(drained))).toEqual([
     [0, null],
     [0, null],
   ])
