@@ -15,7 +15,7 @@ import { setup } from './setup.mjs'
 /** The entry points besides the adapters. */
 const CLIENT_ENTRIES = ['.', './machine', './mergeable', './vkv/adapter', './vkv/otel']
 /** The only libraries that client code may import. They are plain JavaScript, without dependencies of their own. */
-const LIBRARIES = ['node-diff3', 'ws', 'ws-for-bun', 'zod']
+const LIBRARIES = ['ws', 'ws-for-bun', 'zod']
 /** Matches an import statement of a built file, or a call of `import` or `require` with a plain name. */
 const IMPORT = /(?:(?:^|[;}*]|\bimport[^'";\n]+)\s*(?:import|from)|\bimport\(|\brequire\()\s*['"]([\w@#./:-]+)['"]/gm
 const COMMENT_LINE = /^\s*(?:\/[/*]|\*).*$/gm

@@ -18,7 +18,6 @@ async function contentOf(path) {
   if (path === '/') return ['text/html', await readFile(new URL('page.html', here))]
   if (path === '/cluster') return ['application/json', JSON.stringify({ cluster })]
   if (path === '/list.js') return ['text/javascript', await readFile(new URL('list.js', here))]
-  if (path === '/node-diff3.js') return ['text/javascript', await readFile(new URL(import.meta.resolve('node-diff3')))]
   const [, module] = /^\/coppice\/(dist\/[\w./-]+\.js)$/.exec(path) ?? []
   if (module !== undefined) return ['text/javascript', await readFile(new URL(module, coppice))]
   throw new Error('not here')

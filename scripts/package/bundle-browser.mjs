@@ -19,7 +19,7 @@ export function bundleForBrowsers(entries, declarations) {
         code.replace('import { HAS_SERVER_HALF,', 'import {')
   return bundle({
     inputs: new Map(inputs),
-    libraries: /^zod\//,
+    libraries: /^(zod\/|node-diff3$)/,
     edit,
     platform: 'browser',
     splitting: true,

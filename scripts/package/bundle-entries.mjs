@@ -5,11 +5,12 @@
 //   NAME.sync.cjs   for a `require` that can load ECMAScript modules; it uses the chunks of NAME.js
 //   NAME.cjs        for all others, such as that of Jest
 import { basename, join } from 'node:path'
+import { X509 } from './bundle-x509.mjs'
 import { asCommonJs, bundle, COMPACT, placeOf, withDistUrl } from './bundler.mjs'
 import { root, specifierOf } from './files.mjs'
 
-/** zod has too many files to load quickly. */
-const LIBRARIES = /^zod(\/|$)/
+/** zod has too many files to load quickly, and Jest cannot require node-diff3. */
+const LIBRARIES = /^(zod|node-diff3)(\/|$)/
 /** The programs that the command starts in other processes and threads. */
 const PROGRAMS = [
   'bench/client-process',
@@ -73,7 +74,7 @@ export async function bundleEntries(entries) {
   const converted = [...outputs].filter(([file]) => !programs.some((source) => placeOf(source) === file))
   await Promise.all(
     converted.map(async ([file, code]) =>
-      files.set(file.replace(/\.js$/, '.cjs'), await asCommonJs(withCommonJsChunks(code), file)),
+      files.set(file.replace(/\.js$/, '.cjs'), await asCommonJs(withCommonJsChunks(code, file), file)),
     ),
   )
   for (const { file, isAdapter } of entries) {
@@ -86,7 +87,7 @@ export async function bundleEntries(entries) {
 
 const requiring = (file) => `module.exports = require('./${basename(file)}.js')\n`
 
-function withCommonJsChunks(code) {
+function withCommonJsChunks(code, file) {
   return (
     code
       .replace(CHUNK, '$1.cjs$2')
@@ -94,5 +95,6 @@ function withCommonJsChunks(code) {
       .replace(LATE_CHUNK, 'Promise.resolve().then(() => require($1))')
       // Bun, which needs another `#ws`, loads the ECMAScript modules.
       .replace('"#ws"', '"ws"')
+      .replaceAll(`"${X509.name}"`, `"${specifierOf(file, X509.copy)}"`)
   )
 }

@@ -12,6 +12,7 @@ import { bundleAwsSdk } from './bundle-aws.mjs'
 import { bundleForBrowsers } from './bundle-browser.mjs'
 import { bundleCommand, bundleMachinePrograms } from './bundle-command.mjs'
 import { bundleEntries } from './bundle-entries.mjs'
+import { bundleX509 } from './bundle-x509.mjs'
 import { placeOf } from './bundler.mjs'
 import { entryPoints, ownModules } from './entries.mjs'
 import { DIST, filesIn, read, root } from './files.mjs'
@@ -36,6 +37,7 @@ export async function packageContents() {
     bundleCommand(command, modules, declarations),
     bundleMachinePrograms(),
     bundleAwsSdk(),
+    bundleX509(),
   ])
   return new Map(
     [...bundles, typeFiles(entries, modules, declarations), dashboardFiles()].flatMap((files) => [...files]),

@@ -15,7 +15,7 @@ const project = new ForeignProject()
 
 /** Loads itself again once. */
 const PAGE = `<!doctype html><script type="importmap">
-{ "imports": { "coppice/mergeable": "/coppice/dist/packages/mergeable/dist/browser.js", "node-diff3": "/node-diff3/dist/js/diff3.mjs" } }
+{ "imports": { "coppice/mergeable": "/coppice/dist/packages/mergeable/dist/browser.js" } }
 </script><script type="module">
 import { openWorkspace, set } from 'coppice/mergeable'
 const tell = (seen) => fetch('/seen', { method: 'POST', body: JSON.stringify(seen) })
@@ -51,7 +51,7 @@ beforeAll(async () => {
         onSeen()
       })
     } else if (request.url === '/') response.setHeader('content-type', 'text/html').end(PAGE)
-    else if (/^\/(coppice|node-diff3)\/[\w./-]+\.m?js$/.test(request.url!))
+    else if (/^\/coppice\/[\w./-]+\.m?js$/.test(request.url!))
       response
         .setHeader('content-type', 'text/javascript')
         .end(readFileSync(join(project.dir, 'node_modules', request.url!)))

@@ -61,7 +61,7 @@ afterAll(() => project.remove())
 test('the client package has no native code, no install scripts and no server', async () => {
   const { packages } = JSON.parse(readFileSync(join(project.dir, 'package-lock.json'), 'utf8'))
   const names = Object.keys(packages).map((path) => path.replace('node_modules/', ''))
-  expect(names).toEqual(['', 'coppice', 'node-diff3', 'ws', 'ws-for-bun', 'zod'])
+  expect(names).toEqual(['', 'coppice', 'ws', 'ws-for-bun', 'zod'])
   expect(JSON.stringify(packages)).not.toMatch(/hasInstallScript|@aws-sdk/)
   const files = readdirSync(installed, { recursive: true, encoding: 'utf8' })
   expect(files.filter((file) => /\.node$|packages.(cli|configsvc|sim)\b/.test(file))).toEqual([])

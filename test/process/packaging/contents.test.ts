@@ -10,7 +10,7 @@ import { ForeignProject, REPOSITORY } from '../support/foreign-project.js'
 import { INSTALL_MS, packed } from '../support/tarball.js'
 import { unpackTodaysPackage } from '../support/unpacked-package.js'
 
-const MAX_TARBALL_BYTES = 4_500_000
+const MAX_TARBALL_BYTES = 4_600_000
 const MAX_FILES_OF_ENTRY = 30
 const MAX_BROWSER_BYTES = 350_000
 
@@ -98,7 +98,7 @@ test('the import map of a page needs only the files that the manual names', asyn
     })
     return [...new Set(Object.values(metafile.outputs)[0]!.imports.map(({ path }) => path))]
   }
-  expect([await librariesOf('vkv'), await librariesOf('mergeable')]).toEqual([[], ['node-diff3']])
+  expect([await librariesOf('vkv'), await librariesOf('mergeable')]).toEqual([[], []])
 })
 
 test('the command evaluates neither the client nor a server before it needs one', async () => {
