@@ -7,6 +7,7 @@ import { startEmbedded } from '@coppice/embedded'
 import type { Db } from '@coppice/vkv'
 import { purgeHistory, recordsUnder } from '@coppice/vkv/internal'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { runCommand } from '../../kit/command.mjs'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../../unit/seeded-fast-check.js'
 import { runInProcess } from './in-process.js'
@@ -105,6 +106,13 @@ async function backupOf({ db }: Store): Promise<string> {
   const { address } = db.clerk.configuration!.servers[0]!
   return fileWith(new Uint8Array(await (await fetch(`http://${address}/backup`)).arrayBuffer()))
 }
+
+test('the command backs up replicas that cannot host additional groups', { timeout: 300_000 }, async () => {
+  await source.db.kv.put('a', '1')
+  const file = newPath('.backup')
+  expect(await runCommand(['--config', source.cluster.url, 'backup', file])).toMatchObject({ code: 0, err: '' })
+  expect(await source.kv('export', '-', '--from-backup', file)).toMatchObject({ out: '{"key":"a","value":"1"}\n' })
+})
 
 test('an export shows one index, whatever is written between its pages', async () => {
   const keys = Array.from({ length: 3_500 }, (_, i) => `k/${String(i).padStart(4, '0')}`)

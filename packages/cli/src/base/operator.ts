@@ -1,6 +1,6 @@
 // Gives backups and security access to the cluster that the settings name.
 import type { Operator } from '@coppice/server/internal/base'
-import { groupsAt, groupsEver } from '../groups/ask-groups.js'
+import { groupsAt, HostsOneGroup, groupsEver } from '../groups/ask-groups.js'
 import { clusterIn, shareAddress } from './cluster-choice.js'
 import { configAddresses, withAdmin } from './context.js'
 import { httpWayTo } from './http-way.js'
@@ -16,6 +16,9 @@ export function operatorOf(settings: Settings): Settings & Operator {
     withAdmin: (withinMs, work) => withAdmin(settings, withinMs, work),
     httpWay: () => httpWayTo(settings),
     groups: (view) => groupsEver(settings, view),
-    groupsAt: (server) => groupsAt(settings, server),
+    groupsAt: (server) =>
+      groupsAt(settings, server).catch((error: unknown) =>
+        error instanceof HostsOneGroup ? [] : Promise.reject(error),
+      ),
   }
 }

@@ -30,7 +30,7 @@ export interface Operator extends NamedCluster {
   groups(
     view: GroupView,
   ): Promise<{ readonly here: ReadonlyMap<GroupName, GroupStats>; readonly ended: readonly GroupName[] }>
-  /** The groups that a server hosts, beginning with the one that it was started for. */
+  /** The groups that a server hosts, beginning with the one that it was started for. None if it cannot host several. */
   groupsAt(server: Server): Promise<readonly GroupHere[]>
 }
 
