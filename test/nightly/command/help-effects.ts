@@ -81,7 +81,7 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['kv incr logins/ada', key('logins/ada', /"value":"1".*"ttlMs"/)],
   ['kv history', { prints: /value of orders\/42/ }],
   ['kv diff', { prints: /orders\/\d+/ }],
-  ['--to 10m --dry-run', { prints: /delete 1100/, leaves: ['coppice kv count orders/', /^1100$/m] }],
+  ['--to 10m --dry-run', { prints: /delete 1\b/, leaves: ['coppice kv get orders/mistake', /^x$/m] }],
   ['kv undo', { given: 'coppice kv put orders/late x', ...noKey('orders/late') }],
   [
     'kv purge-history',

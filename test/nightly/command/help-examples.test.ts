@@ -63,6 +63,11 @@ const RULES: readonly Rule[] = [
     before: 'coppice kv put greeting earlier',
     actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put greeting later &> put.log'],
   },
+  {
+    match: /kv undo .*--to 10m/,
+    where: 'dev',
+    actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put orders/mistake x &> put.log'],
+  },
   { match: /coppice queue /, where: 'dev', beside: 'node session.mjs' },
   { match: /coppice kv purge-history /, where: 'dev' },
   { match: /coppice secure /, where: 'dev' },
