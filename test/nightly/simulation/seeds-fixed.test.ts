@@ -20,6 +20,6 @@ test('the seeds 609 to 620 hold every invariant', async () => {
   for (let seed = 609; seed <= 620; seed++) await runCleanSeed(seed)
 })
 
-test.each([90, 2_736, 577_270_023, 630_129_372])('seed %i holds every invariant', async (seed) => {
+test.each([52, 90, 2_736, 577_270_023, 630_129_372])('seed %i holds every invariant', async (seed) => {
   await runCleanSeed(seed)
 })

@@ -284,7 +284,7 @@ export class Oracle {
   }
 
   /** Checks a replica's commit index, log time and lease after every step of its core. */
-  stepped(host: ReplicaHost): void {
+  stepped(host: ReplicaHost, isNewInput: boolean): void {
     const { view } = host
     if (view === undefined) return
     const commit = view.commitIndex
@@ -301,7 +301,8 @@ export class Oracle {
       return `${host.id} learned that epoch ${view.meta.epoch} runs from ${view.meta.start}, and knows only ${commit} committed`
     })
     this.times.stepped(host, this.registers.newest?.params.drift ?? 0)
-    this.#lease(host)
+    // The driver reports a suspension before each new input. The other steps only finish requests from before it.
+    if (isNewInput) this.#lease(host)
     if (++this.#steps % SCHEDULE_CHECK_STEPS !== 0) return
     const forgotten = view.forgottenTasks
     check(forgotten.length === 0, 'I10', () => `${host.id} would never wake ${forgotten.join(', ')}`)
