@@ -107,7 +107,7 @@ test('a value of 17 MiB is a usage error before it is sent', async () => {
   writeFileSync(file, Buffer.alloc(17 * 1024 * 1024))
   const ran = await coppice('kv', 'put', 'large', '--file', file)
   expect(ran).toMatchObject({ code: 2, out: '' })
-  expect(ran.err).toMatch(/17825792 bytes.*above the limit of 16777216/i)
+  expect(ran.err).toMatch(/17825792 bytes.*more than a value can have: 16.0 MiB/)
   expect((await coppice('kv', 'get', 'large')).code).toBe(3)
   writeFileSync(file, Buffer.alloc(16 * 1024 * 1024, 7))
   expect(await coppice('kv', 'put', 'large', '--file', file)).toMatchObject({ code: 0, err: '' })

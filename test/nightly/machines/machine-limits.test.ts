@@ -76,7 +76,7 @@ function writeModule(name: string, text: string): string {
 const module = writeModule('app.mjs', MODULE)
 /** The same machine without a bundled copy of Coppice, which takes most of the time of each start of a process. */
 const BARE = MODULE.replace(
-  /^import .*/,
+  /^import .* from '@coppice.machine'/m,
   'const command = (run) => ({ run }), query = (look) => ({ look }), defineMachine = (it) => ({ versions: [it] })',
 )
 const bareModule = writeModule('bare.mjs', BARE)

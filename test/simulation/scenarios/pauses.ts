@@ -105,7 +105,8 @@ export const PAUSE_SCENARIOS: readonly Scenario[] = [
   untilDone('slow-member-is-cured-while-its-removal-is-delayed', async (s) => {
     const writer = new SteadyWriter(s, 100)
     s.c.network.delayByHost.set(s.members[1]!.id, 150)
-    await s.sleep(3_500)
+    // The disks must hang before the member is suspected, which takes more than three seconds.
+    await s.sleep(2_500)
     for (const { disk } of s.c.configs) disk.hanging = true
     await s.until(() => s.c.events.has('memberSuspected'))
     s.c.network.delayByHost.clear()

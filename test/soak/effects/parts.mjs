@@ -45,7 +45,7 @@ export class Parts {
       format: 'esm',
       platform: 'node',
       target: 'node26',
-      external: ['lmdb'],
+      external: ['lmdb', '@node-rs/crc32'],
       banner: { js: WITH_REQUIRE },
     })
     const place = async (id) => ({ id, address: await freeAddress() })
