@@ -238,3 +238,10 @@ describe('Proposer', () => {
     expect(p.chosen).toBeUndefined()
   })
 })
+
+test('the electorate has the new address of a voter that has moved', () => {
+  const voter = { id: 'c1', storeId: 'k1', address: 'old:1' }
+  const electorate = new Electorate([voter])
+  electorate.follow([{ ...voter, address: 'new:1' }])
+  expect([electorate.servers[0]!.address, electorate.audience]).toEqual(['new:1', ['c1']])
+})

@@ -34,8 +34,8 @@ export class Electorate {
 
   /** Makes `servers` the voters. Called just before a value of `main` that lists these config servers is proposed. */
   follow(servers: readonly ConfigServerEntry[]): void {
-    if (servers.length === this.servers.length && servers.every((s) => this.counts(s))) return
-    this.#before = this.servers
+    // The same voters may have new addresses.
+    if (servers.length !== this.servers.length || !servers.every((s) => this.counts(s))) this.#before = this.servers
     this.#voters = { formed: true, servers }
     if (this.learner !== undefined && servers.some((s) => s.id === this.learner!.id)) this.learner = undefined
   }
