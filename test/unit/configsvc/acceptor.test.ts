@@ -239,7 +239,7 @@ describe('Proposer', () => {
   })
 })
 
-test('the electorate has the new address of a voter that has moved', () => {
+it('the electorate has the new address of a voter that has moved', () => {
   const voter = { id: 'c1', storeId: 'k1', address: 'old:1' }
   const electorate = new Electorate([voter])
   electorate.follow([{ ...voter, address: 'new:1' }])
