@@ -152,6 +152,7 @@ describe.skipIf(process.platform !== 'linux')('two sites', { timeout: 4 * STEP_M
     expect([voters, main, orders]).toEqual(['c5 c6 c7', 'r5 r6 r7', 'r5 r6 r7'])
     await expectServed(url, 4)
     await eventually('the copy', () => on(4, 'kv get steps/4 --stale'))
+    await eventually('the end of the rotation', () => on(1, 'certs rotate-ca --drop-old'))
     await expectNoAdvice([...hosts.values()])
     await expectHealthy(host(1))
   })
