@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connectAdmin, type AdminClient } from '@coppice/clerk'
 import { connect, type Db } from '@coppice/vkv'
+import { runCommand } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { Load } from '../../process/support/load.js'
@@ -138,7 +139,7 @@ test('unknown servers and unusable commands are refused by name', async () => {
   })
   expect(await dev.coppice(['restart', '--exec', 'reboot'])).toMatchObject({ code: 2 })
   // Another cluster than the one of `coppice dev`.
-  expect(await dev.coppice(['restart', '--config', '127.0.0.1:1'])).toMatchObject({
+  expect(await runCommand(['restart', '--config', '127.0.0.1:1'])).toMatchObject({
     code: 2,
     err: expect.stringContaining('--exec'),
   })
