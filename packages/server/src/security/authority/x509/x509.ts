@@ -1,6 +1,6 @@
 // Loads the library that creates certificates, and the polyfill that must be loaded before the library. The library
 // takes several MiB of memory, so this module is imported only when a certificate or a signing request is created.
-// Certificates are read with node:crypto instead. The library needs @peculiar/asn1-schema as a peer.
+// Certificates are read with node:crypto instead. The library needs @peculiar/asn1-schema and asn1js as peers.
 import 'reflect-metadata'
 import { cryptoProvider } from '@peculiar/x509'
 import { webcrypto } from 'node:crypto'
