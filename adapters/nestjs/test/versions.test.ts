@@ -48,7 +48,14 @@ async function main() {
 }
 void main()
 `
-const OPTIONS = { module: 'commonjs', target: 'es2021', strict: true, skipLibCheck: true, types: ['node'] }
+/** The old resolution ignores `exports`. The package has `typesVersions` for it, which the workspaces lack. */
+const paths = {
+  '@coppice/*': [
+    './node_modules/@coppice/*/dist/index.d.ts',
+    join(import.meta.dirname, '../../../packages/*/dist/index.d.ts'),
+  ],
+}
+const OPTIONS = { module: 'commonjs', target: 'es2021', strict: true, skipLibCheck: true, types: ['node'], paths }
 const DECORATORS = { experimentalDecorators: true, emitDecoratorMetadata: true }
 
 const projects = {}
