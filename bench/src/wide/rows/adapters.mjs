@@ -58,8 +58,11 @@ const sessionRow = rowsOf({
     'connect-redis',
     async () => new (await load('connect-redis')).RedisStore({ client: await nodeRedis(), prefix: freshName() }),
   ),
+  // promisify warns at each call of a method that also returns a promise.
   open: (store) =>
-    Object.fromEntries(['get', 'set', 'touch'].map((name) => [name, promisify(store[name].bind(store))])),
+    Object.fromEntries(
+      ['get', 'set', 'touch'].map((name) => [name, promisify((...args) => void store[name](...args))]),
+    ),
 })
 const newSession = () => ({
   cookie: { originalMaxAge: HOUR_MS, expires: new Date(Date.now() + HOUR_MS), httpOnly: true, path: '/' },
