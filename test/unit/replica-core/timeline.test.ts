@@ -3,6 +3,7 @@ import type { Lineage, TimelineSpan } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { restoredTimeline, Timeline, withSkip } from '../../../packages/replica/src/core/services/time/timeline.js'
 import fc from '../seeded-fast-check.js'
+import { addAll, change, startCluster } from './harness/setup.js'
 
 const lineageOf = (...starts: number[]): Lineage => [[0, 0], ...starts.map((start, i) => [i + 1, start] as const)]
 const exactly = (ms: number) => ({ leastMs: ms, mostMs: ms })
@@ -67,4 +68,23 @@ test('after a rollback, only the skip of the log that was continued counts, even
   const timeline = timelineOf(withSkip(withSkip(epochs, 400, 1_400), 405, 1_405), lineageOf(1, 1_400), 0)
   expect(timeline.restoredIndex).toBe(1_399)
   expect([399, 400, 1_402].map((index) => timeline.isSkipped(index))).toEqual([false, true, false])
+})
+
+test('a new member gets the skipped indexes with its snapshot, before any health report and after a lost link', () => {
+  const s = startCluster({ ids: ['a', 'b', 'c', 'd'], members: ['a', 'b', 'c'], snapshotEveryBytes: 500 })
+  const skip = withSkip([], 2, 4)
+  for (const [id, server] of s.c.servers) {
+    server.timeline = id === 'd' ? [] : skip
+    s.c.start(id)
+  }
+  s.c.run(300)
+  change(s, ['a', 'b', 'c'])
+  for (let i = 0; i < 60; i++) addAll(s, [i % 7])
+  s.c.run(500)
+  s.c.cut.add('a>d')
+  s.config.send('d', { kind: 'learn', group: 'main', attempt: 'x', epoch: 2, source: s.config.entry('a') })
+  s.c.run(20)
+  s.c.cut.clear()
+  expect(s.c.run(900, () => s.c.server('d').disk.snapshot !== undefined)).toBe(true)
+  expect(s.c.server('d').timeline).toEqual(expect.arrayContaining(skip))
 })

@@ -76,8 +76,11 @@ export interface ReplicaOptions {
   readonly newestLogFormat?: number
   /** The replica agrees to no data format that this release cannot read. Default: no limit. */
   readonly holdVersion?: Release | undefined
-  /** The spans of the last `keepTimeline`. Without this option, the history is dated by log time alone. */
-  readonly timeline?: readonly TimelineSpan[] | undefined
+  /**
+   * The spans of the last `keepTimeline`, and the wall clock minus the core's clock. A transfer needs that offset even if
+   * it precedes the first health report. Without this option, the history is dated by log time alone.
+   */
+  readonly timeline?: { readonly spans: readonly TimelineSpan[]; readonly wallOffsetMs: Millis } | undefined
 }
 
 /**

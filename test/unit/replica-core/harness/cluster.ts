@@ -23,6 +23,7 @@ export class Server {
   incarnation = 0
   writing: { token: number; writes: Extract<ReplicaEffect, { kind: 'write' }>['writes'] }[] = []
   ticking = Infinity
+  timeline: Extract<ReplicaEffect, { kind: 'keepTimeline' }>['spans'] | undefined
   constructor(id: string) {
     this.id = id
     this.disk = new TestDisk(id)
@@ -114,6 +115,7 @@ export class Cluster {
       minLogBytesKept: this.minLogBytesKept,
       changeLogBytes: this.changeLogBytes,
       holdVersion: this.held.has(id) ? PREVIOUS.release : undefined,
+      timeline: server.timeline && { spans: server.timeline, wallOffsetMs: 0 },
       ...(this.newestLogFormat === undefined ? {} : { newestLogFormat: this.newestLogFormat }),
     }
     server.core = server.disk.load(options, rebuilt ?? server.machine, this.now)
@@ -226,6 +228,9 @@ export class Cluster {
         }
         case 'event':
           this.events.push({ at: this.now, id, name: e.name, fields: e.fields })
+          break
+        case 'keepTimeline':
+          server.timeline = e.spans
           break
         case 'reload':
           this.start(id, e.rebuilt)

@@ -10,7 +10,7 @@ import { UPKEEP } from '../../tuning.js'
 
 type Needs = Pick<Services, 'activity' | 'log' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
 
-/** The timeline is sent to the target of a transfer at most this often. Repeating it makes up for a lost message. */
+/** Within a transfer, the timeline is sent again at most this often. */
 const SHARE_EVERY_MS = 1_000
 
 export class ReplicaTime {
@@ -29,10 +29,11 @@ export class ReplicaTime {
     this.#s = s
     this.trueTime = new TrueTime(s.options.clockErrorMs)
     this.clock = new LogClock(this.logEnd, s.step.now, s.recovered.time)
-    if (s.options.timeline === undefined || s.recovered.changes.id === undefined) return
-    this.#timeline = new Timeline(s.options.timeline, {
+    const { timeline } = s.options
+    if (timeline === undefined || s.recovered.changes.id === undefined) return
+    this.#timeline = new Timeline(timeline.spans, {
       lineage: () => s.role.meta.lineage,
-      wallOffsetMs: () => this.trueTime.wallAt(0),
+      wallOffsetMs: () => this.trueTime.wallAt(0) ?? timeline.wallOffsetMs,
       originMs: () => this.originMs,
       current: () => {
         const { told } = this.clock
@@ -50,14 +51,16 @@ export class ReplicaTime {
     s.recovered.changes.chronology = this.#timeline
   }
 
-  /** Sends the timeline to a server that copies entries from this one. */
-  shareTimeline(to: NodeId): void {
+  /**
+   * Sends the timeline to a server that copies entries from this one. Only the timeline tells which indexes a rollback has
+   * skipped, and those are copied in a snapshot. It therefore always precedes a snapshot's first chunk, on the same link.
+   */
+  shareTimeline(to: NodeId, beginsSnapshot = false): void {
     const { role, step } = this.#s
-    const wallMs = this.trueTime.wallAt(step.now)
-    if (this.#timeline === undefined || wallMs === undefined) return
-    if (step.now < (this.#sharedAt.get(to) ?? -Infinity) + SHARE_EVERY_MS) return
+    if (this.#timeline === undefined) return
+    if (!beginsSnapshot && step.now < (this.#sharedAt.get(to) ?? -Infinity) + SHARE_EVERY_MS) return
     this.#sharedAt.set(to, step.now)
-    step.send(to, { kind: 'timeline', group: role.meta.group, wallMs, spans: this.#timeline.update() })
+    step.send(to, { kind: 'timeline', group: role.meta.group, ...this.#timeline.shared(step.now) })
   }
 
   onTimeline(spans: readonly TimelineSpan[], wallMs: Millis): void {

@@ -11,8 +11,8 @@ type EndedSpan = TimelineSpan & { readonly to: Index }
 
 export interface TimelineSource {
   lineage(): Lineage
-  /** The wall clock minus the core's clock, or undefined until the driver has reported it. */
-  wallOffsetMs(): Millis | undefined
+  /** The wall clock minus the core's clock. */
+  wallOffsetMs(): Millis
   /** The wall clock minus the log time that queries see now, which is a lower bound. */
   originMs(): Millis | undefined
   /** The span of this replica's epoch by the core's clock, if its primary has sent the log time. */
@@ -37,8 +37,12 @@ export class Timeline implements Chronology {
   update(): TimelineSpan[] {
     const current = this.#source.current()
     if (current !== undefined) this.#learned = merged(this.#learned, [current])
-    const offsetMs = this.#source.wallOffsetMs()
-    return merged(this.#saved, offsetMs === undefined ? [] : shifted(this.#learned, offsetMs))
+    return merged(this.#saved, shifted(this.#learned, this.#source.wallOffsetMs()))
+  }
+
+  /** Returns what another replica passes to `learn`, at the time `now` on the core's clock. */
+  shared(now: Millis): { wallMs: Millis; spans: TimelineSpan[] } {
+    return { wallMs: now + this.#source.wallOffsetMs(), spans: this.update() }
   }
 
   /** Adds the spans of another replica, whose wall clock is `aheadMs` ahead of the core's clock. */
