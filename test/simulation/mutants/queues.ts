@@ -8,6 +8,13 @@ const ofQueues = (name: string, rule: string, file: string, find: string, replac
   mutant(name, `PROTOCOL 9 ${rule}`, 'jobs-are-run', file, find, replace)
 
 export const QUEUE_MUTANTS: readonly Mutant[] = [
+  ofQueues(
+    'a job takes an id that the store has yet to generate',
+    'Q1',
+    'vkv/dist/core/native/apply-txn.js',
+    'txn.hasJobs && takesFutureId(',
+    'false && takesFutureId(',
+  ),
   ofQueues('a claim ignores the delay', 'Q2', WORKERS, 'readOrdered(next, 0) > now', 'false'),
   ofQueues(
     'a released job goes to the end of its queue',

@@ -44,6 +44,22 @@ test('a job exists exactly if its transaction commits, and the same id replaces 
   expect([await run(queue.cancel('a')), await run(queue.get('a'))]).toEqual([false, undefined])
 })
 
+test('a generated id can be used again, but not before the store has generated it', async () => {
+  const { db, run } = setUp()
+  const queue = db.queue('mail')
+  const id = await run(queue.enqueue('first'))
+  const next = Number(/\d+/.exec(id)![0]) + 1
+  for (const future of [`@${next}.0`, `@${next + 1_000}.3`])
+    await expect(run(db.kv.txn().put('k', 'v').enqueue(queue, 'mine', { id: future }).commit())).rejects.toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      outcome: 'not-applied',
+    })
+  expect(await run(db.kv.get('k'))).toBeUndefined()
+  for (const own of [id, '@ada', '@999999', 'a@999999.0']) await run(queue.enqueue('mine', { id: own }))
+  expect(await run(queue.get(id))).toMatchObject({ data: 'mine' })
+  expect(await run(queue.counts())).toEqual({ ...NONE, ready: 4 })
+})
+
 test('an idempotency key enqueues a job once, even after it has been completed', async () => {
   const { db, run } = setUp()
   const queue = db.queue('mail')

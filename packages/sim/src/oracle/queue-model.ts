@@ -93,6 +93,8 @@ export class QueueModel {
       const [queue, given] = this.#nameOf(b, steps.keyStart, steps.keyEnd)
       const id = given || `@${this.#index}.${position}`
       const old = this.#jobs.find((job) => job.queue === queue && job.id === id)
+      const isFuture = Number(/^@(\d+)\.\d+$/.exec(given)?.[1]) >= this.#index
+      this.#expect(`a job has taken the future id ${id}`, steps.kind === wire.STEP_ENQUEUE && isFuture, false)
       // The workload names a job at most once in a transaction.
       const existed = steps.kind === wire.STEP_RETRY ? old?.state === 'dead' : old !== undefined
       this.#expect(`the result for job ${id}`, answer.results[position], { kind: 'job', existed })

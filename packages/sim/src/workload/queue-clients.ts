@@ -13,6 +13,8 @@ const QUEUES = ['mail', 'mail/urgent']
 const WORKERS = 4
 const TTL_MS = 1_000
 const OPTIONS = { attempts: 3, backoff: (attempt: number): number => 40 * (attempt - 1) }
+/** The store must refuse this id, because it could still generate it. */
+const FUTURE_ID = `@${2 ** 40}.0`
 const ANY_VALUE = { parse: (value: unknown): unknown => value }
 
 interface Data {
@@ -100,7 +102,8 @@ export class QueueClients {
       const isShared = i === 0 && random.chance(0.3)
       const padding = 'x'.repeat(random.pick([0, 0, 700]))
       const number = this.#jobs.push({ padding, isShared, starts: 0 }) - 1
-      const options = { id: isShared ? sharedId : undefined, delay: random.pick([0, 0, 0, 30, 400]) }
+      const unsharedId = number % 32 === 31 ? FUTURE_ID : undefined
+      const options = { id: isShared ? sharedId : unsharedId, delay: random.pick([0, 0, 0, 30, 400]) }
       txn.increment(`made/${number}`).enqueue(queue, { number, padding }, options)
     }
     return txn.commit()

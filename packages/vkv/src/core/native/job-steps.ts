@@ -15,7 +15,7 @@ import {
   type StepCursor,
 } from '../wire/operations/step-cursor.js'
 import type { ParsedTxn } from '../wire/operations/txn-operations.js'
-import { generatedId, jobName, queueOf } from '../wire/queues/job-names.js'
+import { generatedId, hasFutureId, jobName, queueOf } from '../wire/queues/job-names.js'
 
 /** The size up to which a transaction that completes a job is accepted however full the store is. */
 const SMALL_COMPLETION_BYTES = 1_024
@@ -46,6 +46,13 @@ export function isSmallCompletion(txn: ParsedTxn, b: Uint8Array): boolean {
 /** Whether a branch puts a key or enqueues a job. */
 export function mayGrow(steps: StepCursor, b: Uint8Array): boolean {
   while (steps.nextOfAny(b)) if (steps.kind === STEP_PUT || steps.kind === STEP_ENQUEUE) return true
+  return false
+}
+
+/** Whether a branch enqueues a job under an id that the store has yet to generate. A later job would replace that one. */
+export function takesFutureId(steps: StepCursor, b: Uint8Array, index: Index): boolean {
+  while (steps.nextOfAny(b))
+    if (steps.kind === STEP_ENQUEUE && hasFutureId(b, steps.keyStart, steps.keyEnd, index)) return true
   return false
 }
 

@@ -4,6 +4,7 @@
 //
 // A job's name begins with that of its queue, so prefixes of tokens and quotas cover both.
 import { copyOfRange, copyRange, Writer, type Index } from '@coppice/protocol'
+import { byteName } from '../byte-name.js'
 import { keyEnd, writeKey } from '../operation-parts.js'
 
 export const MAX_QUEUE_NAME_BYTES = 256
@@ -14,6 +15,7 @@ export const MAX_JOB_ERROR_BYTES = 1_024
 export const MAX_CONCURRENCY = 1_000
 /** The maximum number of backoffs that a worker gives the store. The last one also serves all later attempts. */
 export const MAX_BACKOFFS = 32
+const AT_SIGN = 0x40
 
 /** The id is the bytes of `id` from `idAt` on. */
 export function jobName(queue: Uint8Array, id: Uint8Array, idAt = 0): Uint8Array {
@@ -29,6 +31,13 @@ export const idOf = (name: Uint8Array): Uint8Array => copyOfRange(name, name.ind
 
 /** The id of a job that was enqueued without one, by the step at `position` of the entry `index`. */
 export const generatedId = (index: Index, position: number): string => `@${index}.${position}`
+
+/** Whether the entry `index` or a later one could generate the id in the job's name b[start, end). */
+export function hasFutureId(b: Uint8Array, start: number, end: number, index: Index): boolean {
+  const idAt = b.indexOf(0, start) + 1
+  if (idAt === end || b[idAt] !== AT_SIGN) return false
+  return Number(/^@(\d+)\.\d+$/.exec(byteName(b.subarray(idAt, end)))?.[1]) >= index
+}
 
 /** Returns why a job's name is invalid, or undefined if it is valid. */
 export function jobNameProblem(name: Uint8Array, mayLackId: boolean): string | undefined {

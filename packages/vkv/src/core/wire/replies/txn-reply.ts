@@ -31,6 +31,7 @@ export const TXN_MERGEABLE = WRITE_MERGEABLE
 export const TXN_UNDECIDED = WRITE_UNDECIDED
 export const TXN_NOT_COUNTED = 9
 export const TXN_JOB_LOST = 10
+export const TXN_FUTURE_JOB_ID = 11
 
 /**
  * The result of one step.
@@ -76,6 +77,8 @@ export type TxnReply =
   | { readonly kind: 'noNumber' | 'outOfRange'; readonly key: Uint8Array }
   /** The claim on the job that was to be completed has ended. Nothing was written. */
   | { readonly kind: 'jobLost' }
+  /** A new job has an id that the store has yet to generate. Nothing was written. */
+  | { readonly kind: 'futureJobId' }
   /** The limit `of`, FULL_SESSION_KEYS or FULL_IDEMPOTENCY_KEYS, has been reached. Nothing was written. */
   | { readonly kind: 'full'; readonly of: number }
 
@@ -93,6 +96,7 @@ export function decodeTxnReply(bytes: Uint8Array): TxnReply {
   if (status === TXN_UNDECIDED) return { kind: 'undecided' }
   if (status === TXN_NOT_COUNTED) return { kind: r.u8() === 0 ? 'noNumber' : 'outOfRange', key: r.rest() }
   if (status === TXN_JOB_LOST) return { kind: 'jobLost' }
+  if (status === TXN_FUTURE_JOB_ID) return { kind: 'futureJobId' }
   if (status !== TXN_DONE) throw new DecodeError(`the reply to a transaction has the unknown status ${status}`)
   const version = r.u53()
   const success = r.u8() === 1
