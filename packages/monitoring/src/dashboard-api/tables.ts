@@ -1,6 +1,6 @@
 // The dashboard's lists and changes: forwards each request to a member of the group, with the viewer's token.
 import type { RoutePath } from '@coppice/protocol/internal/routes'
-import { askHttp, randomId, readBody, type HttpAnswer } from '@coppice/runtime'
+import { askHttp, NO_ROUTE, randomId, readBody, type HttpAnswer } from '@coppice/runtime'
 import { HttpError, sendText, type Call, type ObservedServer } from '@coppice/runtime/server'
 import type { IncomingMessage } from '../http/node-types.js'
 import type { Views } from '../cluster/views.js'
@@ -12,8 +12,6 @@ const PING_TIMEOUT_MS = 3_000
 const MAX_REQUEST_BYTES = 1024 * 1024
 /** Longer than the member waits for its group. */
 const TIMEOUT_MS = 40_000
-/** A server takes an unknown path for a WebSocket request that lacks its upgrade. */
-const NO_SUCH_PATH = 426
 
 type Forwarder = (call: Call) => Promise<void>
 
@@ -23,7 +21,7 @@ export function tableRoute(server: ObservedServer, views: Views, path: RoutePath
     const { status, body } = await askAnyMember(await membersFor(call, server, views, path))
     if (status === 401) throw new HttpError(status, body.trim())
     // Only a user-defined state machine has pending work, and only the key-value store has keys.
-    if (status === NO_SUCH_PATH) return void response.writeHead(204).end()
+    if (status === NO_ROUTE) return void response.writeHead(204).end()
     response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
   }
 }

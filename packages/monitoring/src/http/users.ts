@@ -1,7 +1,7 @@
 // Asks a member of the group about a user who calls the HTTP routes, because config servers and spares store no users.
 import type { GroupName } from '@coppice/protocol'
 import { loginReply } from '@coppice/protocol/internal/routes'
-import { askHttp, type HttpAnswer } from '@coppice/runtime'
+import { askHttp, NO_ROUTE, type HttpAnswer } from '@coppice/runtime'
 import { replyIn } from '@coppice/runtime/internal/routes'
 import { HttpError, type CallerCredentials, type ObservedServer } from '@coppice/runtime/server'
 import { configurationOf } from '../ask-itself.js'
@@ -12,8 +12,6 @@ const LOGIN_PATH = '/v3/auth/authenticate'
 const TIMEOUT_MS = 60_000
 /** Callers who have shown nothing yet cause these requests, each of which takes a connection. */
 const MAX_ASKING = 256
-/** A group that hosts another state machine than the key-value store has no such path, and no users. */
-const NO_SUCH_PATH = 426
 
 /** The member has recorded the failed login, with the caller's address. */
 export class LoginFailed extends HttpError {
@@ -33,7 +31,8 @@ export class Users {
   /** Returns the user's token. `from` is the caller's address. */
   async logIn(group: GroupName, login: { name: string; password: string }, from: string): Promise<string> {
     const answer = await this.#ask(group, LOGIN_PATH, { [FROM]: from }, login)
-    if (answer.status === NO_SUCH_PATH)
+    // Only the key-value store has this route, and users.
+    if (answer.status === NO_ROUTE)
       throw new HttpError(401, `group ${group} has no users: give a token as the password`)
     if (answer.status !== 200) throw new LoginFailed()
     return replyIn(answer, LOGIN_PATH, loginReply).token

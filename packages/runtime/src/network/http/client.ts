@@ -43,6 +43,9 @@ export interface HttpAnswer {
   readonly body: string
 }
 
+/** @internal The status with which a server answers an unknown path, which it takes for a WebSocket request without its upgrade. */
+export const NO_ROUTE = 426
+
 /** @internal A server has responded, but not with the expected reply. */
 export class ReplyError extends Error {
   /** The HTTP status. It is 200 if the reply does not fit its schema. Otherwise the message is the server's own. */

@@ -1,7 +1,7 @@
 // The client side of `POST /succession` (PROTOCOL P8). It also reaches a server with which this one shares no CA any more.
 import type { SuccessionMessage } from '@coppice/protocol'
 import { clusterIdReply, type ReplyOf } from '@coppice/protocol/internal/routes'
-import { askHttp, ReplyError, type Connect } from '../http/client.js'
+import { askHttp, NO_ROUTE, ReplyError, type Connect } from '../http/client.js'
 import { NotProved } from '../tls/proof.js'
 import { unverifiedConnect } from '../websocket/secure-dial.js'
 import { askRoute, replyIn } from '../http/ask-route.js'
@@ -10,8 +10,6 @@ import { monotonicMs } from '../../process/time/timers.js'
 /** Enough for dozens of notices of a cluster with the maximum number of groups. */
 export const MAX_SUCCESSION_BYTES = 4 * 1024 * 1024
 const FORBIDDEN = 403
-/** The status with which a server answers a path that it does not know. */
-const NO_ROUTE = 426
 
 /** @internal */
 export interface SuccessionAnswer extends ReplyOf<'/succession'> {

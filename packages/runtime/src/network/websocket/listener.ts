@@ -4,7 +4,7 @@ import { createServer, IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { WebSocketServer } from './ws.js'
-import { plainConnect } from '../http/client.js'
+import { NO_ROUTE, plainConnect } from '../http/client.js'
 import type { Channel, Dial, Listener, OnRefused, Transport } from '../link/channel.js'
 import { connectionOf, isGrpc, type OnRequest, type WebSocketOffer } from '../http/request.js'
 import { Http2Session } from '../http2/session.js'
@@ -244,7 +244,7 @@ function toOriginForm(request: IncomingMessage): void {
 /** The response to an HTTP request that has no route. */
 function describeProtocols(response: ServerResponse): void {
   response
-    .writeHead(426, { 'content-type': 'text/plain', upgrade: 'websocket' })
+    .writeHead(NO_ROUTE, { 'content-type': 'text/plain', upgrade: 'websocket' })
     .end('This is a Coppice server. Connect to it with a Coppice client, over WebSocket.\n')
 }
 
