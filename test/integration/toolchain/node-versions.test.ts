@@ -17,16 +17,17 @@ test('Node 26 and later are accepted', () => {
 const runWith = (preload: string, ...args: string[]) =>
   spawnSync(process.execPath, ['--import', `data:text/javascript,${preload}`, ...args], { cwd: root, encoding: 'utf8' })
 
-test.each([
-  ['the command', ['bin/coppice.js', '--version']],
-  ['the test runner', ['test/runner/main.mjs', 'quick']],
-])('%s refuses an older Node by name', (_, args) => {
-  const { status, stdout, stderr } = runWith(
-    `Object.defineProperty(process.versions, 'node', { value: '24.16.0' })`,
-    ...args,
-  )
-  expect(status).toBe(1)
-  expect(stdout + stderr).toContain('Coppice needs Node 26 or later, but this is Node 24.16.0.')
+const AS_NODE_24 = `Object.defineProperty(process.versions, 'node', { value: '24.16.0' })`
+const REFUSAL = 'Coppice needs Node 26 or later, but this is Node 24.16.0.'
+
+test('the command refuses an older Node by name, in one line', () => {
+  const ran = runWith(AS_NODE_24, 'bin/coppice.js', '--version')
+  expect(ran).toMatchObject({ status: 1, stdout: '', stderr: `${REFUSAL}\n` })
+})
+
+test('the test runner refuses an older Node by name', () => {
+  const ran = runWith(AS_NODE_24, 'test/runner/main.mjs', 'quick')
+  expect(ran).toMatchObject({ status: 1, stdout: expect.stringContaining(REFUSAL) })
 })
 
 test('the library refuses Node 22.7.0, which would corrupt strings', () => {

@@ -91,6 +91,10 @@ describe('while the CA is replaced', () => {
   afterAll(() => host.remove())
   const options = { timeout: INSTALL_MS }
 
+  test('a client on Node works over TLS, and prints nothing else', options, async () => {
+    expect(await runClient('node', oldUrl, token)).toMatchObject({ ...WORKS, err: '' })
+  })
+
   test.for(['bun', 'deno'])('a client on %s works over TLS', options, async (runtime) => {
     expect(await runClient(runtime, oldUrl, token)).toMatchObject(WORKS)
   })

@@ -1,4 +1,4 @@
-// `npm test` on a reader's machine: without root in an unusual clone, and on one that is too old.
+// `npm test` on a reader's machine: without root in an unusual clone, and with a Node that is too old.
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

@@ -1,5 +1,5 @@
-// Other runtimes and package managers for smoke tests. Each is installed on first use from its makers' npm package,
-// and kept for later runs.
+// Other runtimes and package managers for smoke tests. Each is installed from npm on first use, and kept for later
+// runs.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -283,7 +283,7 @@ export class Oracle {
     )
   }
 
-  /** Checks a replica's commit index, log time and lease after every step of its core. */
+  /** Checks a replica's commit index and log time after every step of its core, and its lease after each new input. */
   stepped(host: ReplicaHost, isNewInput: boolean): void {
     const { view } = host
     if (view === undefined) return
