@@ -6,6 +6,8 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'first-and-last-return-after-a-shutdown': 'stop1 stop2 stop3 start1+ start3',
   'last-two-return-after-a-shutdown': 'stop1 stop2 stop3 start2+ start3',
   'member-is-ahead-of-a-rolled-back-register': 'primary=2 crash2 stop1 crash3 rollback3 move2',
+  'outdated-voter-has-the-higher-ballot':
+    'hosts=4 crash3 start3 stop2 stall4 crash3 stop1 rollback1+ start2 crash1 start3',
   'evicted-host-completes-the-majority': 'crash3 crash1+ crash2 start2+ start3',
   'two-hosts-return-at-new-addresses': 'crash1+ crash2+ crash3 move1+ move2+ start3',
   'moved-host-completes-the-majority': 'crash1+ crash2 move1',

@@ -162,11 +162,18 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'configsvc/dist/core/register/formation.js',
-        find: '!areForked(accepted, promise.accepted)',
+        find: '!areForked(accepted, promise.accepted, hasDiverged)',
         replace: 'true',
       },
     ],
     scenario: 'two-histories-meet',
+    seeds: 1,
+  },
+  {
+    name: 'a voter that is only behind counts as another history',
+    rule: 'M6',
+    edits: [{ file: 'configsvc/dist/core/register/forks.js', find: '!isBehind(value, earlier)', replace: 'true' }],
+    scenario: 'outdated-voter-has-the-higher-ballot',
     seeds: 1,
   },
   {

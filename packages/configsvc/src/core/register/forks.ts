@@ -20,13 +20,32 @@ function hasSkippedEpochOf(value: ConfigState, other: ConfigState): boolean {
   return other.history.some(({ epoch }) => isSkipped(epoch))
 }
 
-/** Whether two acceptors hold values of different histories, in any group. */
-export function areForked(ours: readonly Accepted[], theirs: readonly Accepted[]): boolean {
+/**
+ * Whether `value` has only missed epochs of `other`, and has begun none of its own. It can have the higher ballot
+ * nevertheless, if its acceptor has formed a quorum with an outdated copy.
+ */
+export function isBehind(value: ConfigState, other: ConfigState): boolean {
+  const votersOf = ({ configServers }: ConfigState): string => configServers.map(({ storeId }) => storeId).join()
+  return (
+    other.history.some(({ epoch }) => epoch === value.epoch) &&
+    lacksEpochOf(value, other) &&
+    !lacksEpochOf(other, value) &&
+    votersOf(value) === votersOf(other)
+  )
+}
+
+/** Whether neither value can continue the history of both. `value` has the higher ballot. */
+export function hasDiverged(value: ConfigState, earlier: ConfigState): boolean {
+  return lacksEpochOf(value, earlier) && !isBehind(value, earlier)
+}
+
+/** Whether, in any group, the newer of two acceptors' values `conflicts` with the older one. */
+export function areForked(ours: readonly Accepted[], theirs: readonly Accepted[], conflicts = lacksEpochOf): boolean {
   const byGroup = new Map(ours.map((a) => [a.value.group, a]))
   return theirs.some((b) => {
     const a = byGroup.get(b.value.group)
     const order = a === undefined ? 0 : compareAccepted(a, b)
-    return order > 0 ? lacksEpochOf(a!.value, b.value) : order < 0 && lacksEpochOf(b.value, a!.value)
+    return order > 0 ? conflicts(a!.value, b.value) : order < 0 && conflicts(b.value, a!.value)
   })
 }
 

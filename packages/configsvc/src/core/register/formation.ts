@@ -13,8 +13,8 @@ import type {
   LatestVoters,
   StoreId,
 } from '@coppice/protocol'
-import { compareBallots } from './ballot.js'
-import { areForked } from './forks.js'
+import { compareAccepted, compareBallots } from './ballot.js'
+import { areForked, hasDiverged, isBehind } from './forks.js'
 
 /**
  * The servers whose answers count. Before the cluster is formed, their stores are not known, and the store id ''
@@ -94,7 +94,7 @@ export function tally(
   const own = promises.get(self.id)
   const agreeing = new Map<NodeId, Promised>(own === undefined ? [] : [[self.id, own]])
   for (const [id, promise] of promises)
-    if ([...agreeing.values()].every(({ accepted }) => !areForked(accepted, promise.accepted)))
+    if ([...agreeing.values()].every(({ accepted }) => !areForked(accepted, promise.accepted, hasDiverged)))
       agreeing.set(id, promise)
   return count(agreeing, peers, self)
 }
@@ -104,8 +104,7 @@ function count(
   peers: readonly { id: NodeId; address: string }[],
   self: ServerStore,
 ): Tally {
-  const main = highest(promises.values(), DEFAULT_GROUP)
-  const voters = votersOf(main?.value, peers)
+  const voters = votersOf(newest(promises, DEFAULT_GROUP), peers)
   if (!voters.formed) {
     // P7: all servers must confirm that they have no value. A quorum could miss the one store that holds a value.
     if (!voters.servers.every((s) => promises.has(s.id))) return { kind: 'waiting', voters }
@@ -126,19 +125,25 @@ function count(
   // server holds it.
   const groups = new Set([...promises.values()].flatMap((p) => p.accepted.map((a) => a.value.group)))
   const values = new Map<GroupName, ConfigState>()
-  for (const group of groups) values.set(group, highest(promises.values(), group)!.value)
+  for (const group of groups) values.set(group, newest(promises, group)!)
   return { kind: 'adopt', values }
 }
 
-/** P2: the highest (acceptedBallot, acceptedVersion) among the promises. */
-function highest(promises: Iterable<Promised>, group: GroupName): Accepted | undefined {
-  let best: Accepted | undefined
-  for (const p of promises) {
-    for (const a of p.accepted) {
-      if (a.value.group !== group) continue
-      const order = best === undefined ? 1 : compareBallots(a.ballot, best.ballot) || a.version - best.version
-      if (order > 0) best = a
-    }
+/**
+ * P2: the value with the highest (acceptedBallot, acceptedVersion) among the promises. M6: if that value is behind another,
+ * the other one is continued, above the versions and epoch numbers that either has used.
+ */
+function newest(promises: ReadonlyMap<NodeId, Promised>, group: GroupName): ConfigState | undefined {
+  const all = [...promises.values()].flatMap(({ accepted }) => accepted.filter(({ value }) => value.group === group))
+  let best: ConfigState | undefined
+  for (const { value } of all.sort((a, b) => compareAccepted(b, a))) {
+    if (best === undefined) best = value
+    else if (isBehind(best, value))
+      best = {
+        ...value,
+        version: Math.max(value.version, best.version),
+        reservedEpoch: Math.max(value.reservedEpoch, best.reservedEpoch),
+      }
   }
   return best
 }
