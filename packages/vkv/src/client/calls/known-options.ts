@@ -57,7 +57,7 @@ const NARROWING: ReadonlyMap<string, string> = new Map([
   ['ifAbsent', 'true or false'],
   ['prefix', "a prefix, which is '' for all keys"],
   ['start', "a key, or '' to begin at the first key"],
-  ['after', "a key, or '' to begin at the first key"],
+  ['after', 'a key'],
   ['end', 'a key'],
   ['through', 'a key'],
   ['token', 'a fencing token'],
