@@ -155,8 +155,8 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: FORMATION,
-        find: 'compareBallots(a.ballot, best.ballot) || a.version - best.version',
-        replace: 'best.version - a.version',
+        find: 'compareAccepted(b, a)',
+        replace: 'a.version - b.version',
       },
     ],
     scenario: 'next-leader-has-missed-a-value',
@@ -168,8 +168,8 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: FORMATION,
-        find: 'compareBallots(a.ballot, best.ballot) || a.version - best.version',
-        replace: 'a.version - best.version',
+        find: 'compareAccepted(b, a)',
+        replace: 'b.version - a.version',
       },
     ],
     scenario: 'two-values-under-one-version',
