@@ -223,7 +223,10 @@ export class Fleet {
   }
 
   async #reach(what: string, condition: () => boolean): Promise<void> {
-    check(await this.until(CHANGE_MS, condition), 'resize', () => `waited in vain for ${what}`)
+    const isReached = await this.until(CHANGE_MS, condition)
+    const stopped = this.hosts.find(({ hasGivenUp }) => hasGivenUp)
+    check(isReached || stopped === undefined, 'fenced', () => `intact host ${stopped!.number} has stopped`)
+    check(isReached, 'resize', () => `waited in vain for ${what}`)
   }
 
   async #change(ask: (admin: AdminClient, adminId: string) => Promise<AdminResult>): Promise<void> {
