@@ -17,8 +17,8 @@ const MiB = 2 ** 20
 const VALUE_BYTES = 2 ** 15
 const FILLER_BYTES = 16 * MiB
 const PROVOKE_MS = 45_000
-/** lmdb itself prints this line if the full disk has cut a write short. No server may report that as an I/O error. */
-const SHORT_WRITE = 'Error: Input/output error'
+/** lmdb prints a refused write itself, and one that was cut short as an I/O error. No server may report the latter as such. */
+const PRINTED_BY_LMDB = /^Error: (No space left on device: Attempting to write page .*|Input\/output error)$/
 
 export const canMount = process.platform === 'linux' && spawnSync('unshare', ['--mount', 'true']).status === 0
 
@@ -114,7 +114,7 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   for (const server of cluster.processes)
     server.onLine = (line) => {
       refused.push(/no space for (\S+) \(ENOSPC, \d+ MiB free\)/.exec(line)?.[1] ?? '')
-      if (line !== SHORT_WRITE && /^Error: |Input\/output error/.test(line)) errors.push(line)
+      if (!PRINTED_BY_LMDB.test(line) && /^Error: |Input\/output error/.test(line)) errors.push(line)
     }
   const db = await cluster.connect({ timeout: '120s' })
   const model = new ValueModel(VALUE_BYTES)
