@@ -102,7 +102,7 @@ if (process.platform === 'linux')
         const before = memory.peak
         await DELETES[how](db)
         expect(await db.kv.count({ prefix: 'k/' })).toBe(0)
-        const write = () => until('a write', () => db.kv.put('a', 'b').then(Boolean, () => false))
+        const write = () => until('a write', () => db.kv.put('a', 'b'))
         await write()
         // A restart replays the delete.
         await replica.kill()
