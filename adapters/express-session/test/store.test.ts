@@ -22,6 +22,8 @@ const METHODS = ['get', 'set', 'touch', 'destroy', 'all', 'clear', 'length']
 const withCookie = (maxAge: number | null, more = {}) => {
   const cookie = new session.Cookie()
   cookie.maxAge = maxAge
+  // The setter derives this from a second reading of the clock, which can be a millisecond later.
+  cookie.originalMaxAge = maxAge
   return { cookie, ...more }
 }
 
