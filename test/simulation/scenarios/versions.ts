@@ -53,12 +53,14 @@ async function joinDuringSwitch(s: Script): Promise<void> {
   for (const host of s.members) await restart(s, host)
   s.join(spare.id, others)
   await s.sleep(3_000)
-  allowSwitch()
   let requests = 0
   s.onMessage((from, _to, { kind }) => {
     if (from === spare.id && kind === 'fetchLog') requests++
   })
   s.c.requestReconfiguration([...s.members, spare])
+  // After the switch, the config leader would not ask the spare to copy at all.
+  check(await s.until(() => requests > 0, 3_000), 'I10', () => 'the spare does not ask before the switch')
+  allowSwitch()
   await s.until(() => ledger.switches === 2)
   await client.puts('x', 3)
   allowCopy()
