@@ -21,7 +21,7 @@ import { inOrderOf, median } from '../../dist/base/stats.js'
 import { namesOf, note, numberOf, numbersOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
 import { installClients } from '../../dist/peers/clients.js'
 import { addFigure, printResults } from '../base/results.mjs'
-import { usageOf } from '../../dist/idle/usage.js'
+import { cpuMsOf } from '../../dist/idle/usage.js'
 import { now, openQueue } from './queues.mjs'
 
 const SYSTEMS = ['coppice', 'bullmq', 'bullmq-default']
@@ -88,7 +88,7 @@ async function measure(atEnd, system, address, count, { concurrency, jobs, paced
     Promise.all(workers.map(async (worker) => (worker.send(what), (await once(worker, 'message'))[0])))
   await Promise.all(workers.map((worker) => once(worker, 'message')))
   const queue = await openQueue(system, address)
-  const cpuMs = () => usageOf([process.pid]).cpuMs
+  const cpuMs = () => cpuMsOf([process.pid])
   const text = 'x'.repeat(bytes)
 
   /** Runs `total` jobs, and returns how long each has waited for its start. */
