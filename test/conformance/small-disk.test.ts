@@ -90,3 +90,27 @@ test.runIf(canMount)('lmdb commits a refused transaction, and those behind it, o
   const { stdout } = onSmallDisk('"$2" --input-type=module -e "$3" "$1"', process.execPath, REPEAT)
   expect(stdout).toBe('{"refusals":6,"isIntact":true}\n')
 })
+
+/** Attempts one commit twenty times on a full disk, and once more after it is freed. */
+const STAY_FULL = `
+  import { appendFileSync, rmSync } from 'node:fs'
+  import { openLmdb } from '@coppice/runtime/server'
+  const [path, filler] = ['/store', '/filler'].map((name) => process.argv[1] + name)
+  let refusals = 0
+  async function retry(transact) {
+    for (let i = 0; i < 20; i++) await transact().catch(() => refusals++)
+    rmSync(filler)
+    await transact()
+  }
+  const store = openLmdb(path, { tables: ['t'], onFailure: console.log, retry })
+  try { appendFileSync(filler, Buffer.alloc(5e6)) } catch (error) { if (error.code !== 'ENOSPC') throw error }
+  await new Promise((done) => store.commit(() => store.table('t').put(1, new Uint8Array(60000)), done))
+  console.log(refusals)
+  process.exit()
+`
+
+test.runIf(canMount)('lmdb prints only the first refusal of a transaction while the disk stays full', () => {
+  const { stdout, stderr } = onSmallDisk('"$2" --input-type=module -e "$3" "$1"', process.execPath, STAY_FULL)
+  expect(stdout).toBe('20\n')
+  expect(String(stderr).match(/Error: /g)).toHaveLength(1)
+})
