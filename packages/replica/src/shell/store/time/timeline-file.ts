@@ -1,5 +1,6 @@
 // Keeps a replica's timeline across restarts (docs/design/time.md). The file is overwritten in place, and only its first line
-// counts. If it is damaged or missing, the replica only knows less exactly when its older entries were written.
+// counts. If it is damaged or missing, the replica knows less exactly when its older entries were written, and does not know
+// which indexes a reset of the cluster id has skipped.
 import { constants, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
