@@ -11,7 +11,7 @@ import { cpuLoadListeners, type CpuLoad } from './cpu-load.js'
 interface Growth {
   /** The growth between two full collections, in percent of the live objects (20–30 MiB in a server). */
   readonly oldPercent: number
-  /** The factor by which the young generation grows, up to 32 MiB, when many of its objects survive. */
+  /** The factor by which the young generation grows when many of its objects survive. */
   readonly youngFactor: number
 }
 
