@@ -25,6 +25,7 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'full-host-returns-to-a-full-cluster': 'fillAll stop1 start1 stop2',
   'full-host-completes-the-majority': 'fill1 crash1 crash2 start1',
   'primary-closes-its-ports': 'close1 stop2 start2 open1 crash3',
+  'leader-and-another-primary-close-their-ports': 'hosts=5 members=3 groups=2 primary=2 close1',
   'voter-copies-from-a-closed-spare': 'hosts=4 crash3 close4 start3',
   'closed-member-has-the-longest-log': 'crash2 stop3 close1 crash1 start3+ start1+ start2',
   'closed-host-does-not-count-as-a-spare': 'hosts=5 members=5 close2 loseAny',

@@ -53,4 +53,12 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     '...toUndialable(env, sources, message),',
     '',
   ),
+  mutant(
+    'an undialable leader hands over before the primary of an additional group',
+    'S8',
+    'leader-and-another-primary-close-their-ports',
+    `${CORE}/leadership.js`,
+    '[...this.#controllerByGroup].some(hasPrimaryToMove)',
+    '[...this.#controllerByGroup].slice(0, 1).some(hasPrimaryToMove)',
+  ),
 ]
