@@ -1,7 +1,15 @@
 // Mutants of learning (PROTOCOL 2.2).
-import type { Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.js'
 
 export const LEARN_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'a learner is asked to copy from an epoch below its own',
+    'PROTOCOL 2.2',
+    'only-the-spare-has-entered',
+    'configsvc/dist/core/group/planner.js',
+    'planned.plan?.planned === true',
+    'false',
+  ),
   {
     // In this mutant, a replica that is copying the state keeps asking its first source, although that source is dead
     // and the config leader has named another.

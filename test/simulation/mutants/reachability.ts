@@ -58,7 +58,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'S8',
     'leader-and-another-primary-close-their-ports',
     `${CORE}/leadership.js`,
-    '[...this.#controllerByGroup].some(hasPrimaryToMove)',
-    '[...this.#controllerByGroup].slice(0, 1).some(hasPrimaryToMove)',
+    '!controllers.some(',
+    '!controllers.take(1).some(',
   ),
 ]

@@ -27,6 +27,36 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 9_000 },
   ),
+  // The config leader dies when only the spare has entered the new epoch. The next leader gets the operator's request
+  // before the report of the old primary, which alone knows that the old epoch is sealed.
+  scripted(
+    'only-the-spare-has-entered',
+    async (s) => {
+      const client = s.client('writer')
+      await client.puts('x', 3)
+      const [primary, ...backups] = s.members
+      const spare = s.c.replicas.find((r) => !s.members.includes(r))!
+      const enter = s.lose((_from, to, { kind }) => kind === 'enter' && to !== spare.id)
+      let hasEntered = false
+      s.c.onEvent = (_node, name) => (hasEntered ||= name === 'entered')
+      s.c.requestReconfiguration([spare, ...backups])
+      await s.until(() => hasEntered)
+      s.crash(s.leader)
+      enter()
+      const report = s.lose((from, _to, { kind }) => kind === 'report' && from === primary!.id)
+      let hasBegun = false
+      s.c.onEvent = (_node, name) => {
+        if (name === 'leaderElected') s.c.requestReconfiguration([spare, ...backups])
+        hasBegun ||= name === 'attemptBegun'
+      }
+      await s.until(() => hasBegun)
+      await s.sleep(100)
+      report()
+      check(await s.until(() => s.members[0] === spare, 6_000), 'I10', () => "the operator's change has failed")
+      await client.puts('x', 2)
+    },
+    { spares: 1, healMs: 15_000 },
+  ),
   // All members have compacted their logs, so a joining spare receives a snapshot. The spare must then know the same
   // client sessions as the other members.
   scripted(

@@ -45,6 +45,30 @@ describe('controller', () => {
     })
   }
 
+  it('a change succeeds if only the spare has entered, and the sealed primary reports last', () => {
+    const net = start()
+    net.runFor(500)
+    const { id } = net.leader!
+    const to = ['r4', 'r2', 'r3']
+    net.filter = (_, target, { kind }) => kind !== 'enter' || target === 'r4'
+    net.ask(id, 1, { kind: 'admin', requestId: 1, adminId: 'move', group: 'main', to })
+    net.runUntil(() => net.replicas.get('r4')!.epoch === 2, 5_000, 'one member of epoch 2')
+    net.crash(id)
+    net.filter = (from) => from !== 'r1'
+    net.untilOtherLeads(id, 5_000)
+    net.runFor(20)
+    net.after(300, () => (net.filter = () => true))
+    expect(net.reconfigure(to, 'move')).toMatchObject({ ok: true })
+    net.untilActive(to)
+  })
+
+  it('a spare joins although it has promised an epoch that the register has forgotten', () => {
+    const net = start()
+    net.replicas.get('r4')!.sealedFor = 7
+    net.runFor(500)
+    expect(net.reconfigure(['r4', 'r2', 'r3'])).toMatchObject({ ok: true, epoch: 9 })
+  })
+
   it.each(STEPS)('the next leader goes on if the leader dies after the step %s of a failover', (step) => {
     if (step === 'prepare') return
     const net = start()

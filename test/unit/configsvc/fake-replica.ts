@@ -226,6 +226,7 @@ export class FakeReplica {
           attempt: m.attempt,
           state: this.catchUp === 'fullForEver' || this.learnsTo !== undefined ? 'learning' : 'ready',
           reason: '',
+          ...((this.epoch >= m.epoch || this.sealedFor > m.epoch) && { state: 'failed', reason: 'it is ahead' }),
           nextIndex: this.next,
           how: 'none',
           bytes: 0,

@@ -295,10 +295,10 @@ export class Network {
     this.#give(this.leader!, { kind: 'serverGone', server: { id, storeId } })
   }
 
-  /** Every other replica reports that it cannot dial this one. */
-  failsDials(id: NodeId): void {
+  /** Every other replica reports that it cannot dial these servers. */
+  failsDials(...ids: NodeId[]): void {
     for (const witness of this.replicas.values())
-      if (witness.id !== id) this.#fromReplica(witness, undefined, { kind: 'dialFailures', group: 'main', ids: [id] })
+      if (!ids.includes(witness.id)) this.#fromReplica(witness, undefined, { kind: 'dialFailures', group: 'main', ids })
   }
 
   /** The port of the config server `id` refuses the connections of `observer`. */

@@ -31,6 +31,24 @@ import { awaitsRestoredState } from '../register/restored-start.js'
 import type { Trigger } from './triggers.js'
 
 export function nextPlan(at: Situation): Planned {
+  const planned = mostUrgent(at)
+  return (planned.plan?.planned === true ? laterEpochFor(at, planned.plan.next) : undefined) ?? planned
+}
+
+/**
+ * A replica cannot copy from an epoch below its own, so the members first move to a later one. A replica is ahead if the
+ * register was rolled back (M6), or if the previous leader died during ENTER and no sealed member has reported yet.
+ */
+function laterEpochFor(at: Situation, joining: readonly NodeId[]): Planned | undefined {
+  const { members, epoch } = at.chosen
+  const ahead = joining.find((id) => {
+    const report = members.includes(id) ? undefined : at.detector.report(id)
+    return report !== undefined && (report.sealedFor > epoch || report.epoch === epoch)
+  })
+  return ahead === undefined ? undefined : cure(at, { next: members, detail: `${ahead} can only join a later epoch` })
+}
+
+function mostUrgent(at: Situation): Planned {
   const { chosen } = at
   if (chosen.epoch === 0) return at.admin === undefined ? bootstrap(at) : operator(at, at.admin, false)
   const trigger = failoverTrigger(chosen, at.detector, at.now)
@@ -131,9 +149,14 @@ function withoutSlow(at: Situation): Planned | undefined {
   )
 }
 
-function handOver(at: Situation, why: string): Planned | undefined {
+/** The backups to which the primary can hand over, fastest first. */
+export function heirsOf(at: Situation): NodeId[] {
   const backups = dialable(at.detector, backupsBySpeed(at.detector))
-  const heir = trusted(at, backups).find((id) => unwell(at.detector, at.now, id) === undefined)
+  return trusted(at, backups).filter((id) => unwell(at.detector, at.now, id) === undefined)
+}
+
+function handOver(at: Situation, why: string): Planned | undefined {
+  const [heir] = heirsOf(at)
   return heir === undefined
     ? undefined
     : cure(at, { next: handedTo(at.chosen, heir)!, detail: `${why}: ${heir} leads` })
@@ -302,11 +325,9 @@ function restore(at: Situation): Planned {
   const { members, wanted, group } = chosen
   const roomy = healthyServers(chosen, at.detector, at.now).filter((id) => !members.includes(id))
   const healthy = [...preferredSpares(at, roomy), ...returningFull(chosen, at.detector, at.now)]
-  // M6: a replica cannot copy from an epoch below its own. It has such an epoch only if the register was rolled back.
-  const ahead = healthy.find(
-    (id) => at.detector.report(id)!.sealedFor > chosen.epoch || at.detector.report(id)!.epoch === chosen.epoch,
-  )
-  if (ahead !== undefined) return cure(at, { next: members, detail: `${ahead} can only join a later epoch` })
+  // This includes the replicas on probation, which must copy before any plan names them.
+  const first = laterEpochFor(at, healthy)
+  if (first !== undefined) return first
   // Members that are expected back are not replaced by spares.
   const away = [
     ...[...at.expected].filter(([id]) => !members.includes(id) && !healthy.includes(id)),
