@@ -70,6 +70,14 @@ test('after a rollback, only the skip of the log that was continued counts, even
   expect([399, 400, 1_402].map((index) => timeline.isSkipped(index))).toEqual([false, true, false])
 })
 
+test('a skip is still known after more later epochs than a timeline keeps', () => {
+  const epochs = Array.from({ length: 300 }, (_, i) => ({ epoch: i + 2, from: 1_400 + i, originMs: 0 }))
+  const timeline = timelineOf(withSkip([], 400, 1_400), lineageOf(1, ...epochs.map(({ from }) => from)), 0)
+  timeline.learn(epochs, 0)
+  expect(timeline.restoredIndex).toBe(1_399)
+  expect(timeline.update()).toEqual([...withSkip([], 400, 1_400), ...epochs.slice(-255)])
+})
+
 test('a new member gets the skipped indexes with its snapshot, before any health report and after a lost link', () => {
   const s = startCluster({ ids: ['a', 'b', 'c', 'd'], members: ['a', 'b', 'c'], snapshotEveryBytes: 500 })
   const skip = withSkip([], 2, 4)

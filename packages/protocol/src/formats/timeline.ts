@@ -2,7 +2,7 @@
 // log, and put it into backups.
 import * as z from 'zod/mini'
 
-/** @internal A timeline keeps this many of its newest spans. */
+/** @internal A timeline keeps at most this many spans. */
 export const MAX_TIMELINE_SPANS = 256
 
 const index = z.int().check(z.gte(0))

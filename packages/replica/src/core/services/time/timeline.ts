@@ -123,10 +123,12 @@ function withEnds(spans: readonly TimelineSpan[], lineage: Lineage): EndedSpan[]
     .filter(({ from, to }) => from < to)
 }
 
-/** A span of `newer` replaces the same span of `older`. */
+/** A span of `newer` replaces the same span of `older`. Old offsets make room before any skip does. */
 function merged(older: readonly TimelineSpan[], newer: readonly TimelineSpan[]): TimelineSpan[] {
   const byId = new Map([...older, ...newer].map((span) => [idOf(span), span]))
-  return [...byId.values()].sort((a, b) => a.from - b.from || a.epoch - b.epoch).slice(-MAX_TIMELINE_SPANS)
+  const all = [...byId.values()].sort((a, b) => a.from - b.from || a.epoch - b.epoch)
+  let excess = all.length - MAX_TIMELINE_SPANS
+  return all.filter(({ originMs }) => originMs === undefined || excess-- <= 0).slice(-MAX_TIMELINE_SPANS)
 }
 
 function shifted(spans: readonly TimelineSpan[], byMs: Millis): TimelineSpan[] {

@@ -28,7 +28,10 @@ export function readTimeline(dataDir: string, storeId: StoreId, warn?: (message:
 
 export function writeTimeline(dataDir: string, storeId: StoreId, spans: readonly TimelineSpan[]): Promise<void> {
   const flag = constants.O_WRONLY | constants.O_CREAT
-  return writeFile(join(dataDir, TIMELINE_FILE), `${lineOf(storeId, JSON.stringify(spans))}\n`, { flag, mode: 0o600 })
+  // Offsets only make dates more exact, but a skip must outlast a power loss, as the snapshot after it does.
+  const flush = spans.some(({ originMs }) => originMs === undefined)
+  const line = `${lineOf(storeId, JSON.stringify(spans))}\n`
+  return writeFile(join(dataDir, TIMELINE_FILE), line, { flag, flush, mode: 0o600 })
 }
 
 function lineOf(storeId: StoreId, json: string): string {
