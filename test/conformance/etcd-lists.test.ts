@@ -45,7 +45,9 @@ const namespace = (n: number) => Array.from({ length: 100 }, (_, i) => `pods/${n
 for (let n = 10; n < 50; n++) await put(namespace(n))
 
 test('lists of everything displace no value that gets use', async () => {
-  const get = () => Promise.all(namespace(30).map((key) => client.call('range', { key: b64(key) })))
+  // An etcd get that has to wait for the disk is executed twice, and would count as two misses.
+  const db = await cluster.connect({ silence: '1m' })
+  const get = () => Promise.all(namespace(30).map((key) => db.kv.get(key)))
   await expect.poll(() => missesOf(() => list('pods/30'))).toBeGreaterThan(0)
   expect(await missesOf(get)).toBe(100)
   for (let i = 0; i < 3; i++) await list('pods')

@@ -38,12 +38,15 @@ async function coppice(...args: string[]) {
   return { code, err, ...(out === '' ? {} : JSON.parse(out)) }
 }
 
-function damage({ dataDir }: ServerProcess, key: string, folder = 'values'): void {
-  const paths = readdirSync(join(dataDir, folder)).map((name) => join(dataDir, folder, name))
-  const path = paths.findLast((each) => readFileSync(each).includes(`<${key}>`))!
-  const fd = openSync(path, 'r+')
-  writeSync(fd, '!', readFileSync(path).lastIndexOf(`<${key}>`) + 99)
-  closeSync(fd)
+/** All places are found first, because one replica could repair itself from another while a search runs. */
+function damage(replicas: ServerProcess[], key: string, folder = 'values'): void {
+  const places = replicas.map(({ dataDir }) => {
+    const paths = readdirSync(join(dataDir, folder)).map((name) => join(dataDir, folder, name))
+    const path = paths.findLast((each) => readFileSync(each).includes(`<${key}>`))!
+    return { fd: openSync(path, 'r+'), at: readFileSync(path).lastIndexOf(`<${key}>`) + 99 }
+  })
+  for (const { fd, at } of places) writeSync(fd, '!', at)
+  for (const { fd } of places) closeSync(fd)
 }
 
 /** Writes enough for a snapshot of an idle replica, and waits for one that has all earlier writes. */
@@ -81,10 +84,10 @@ afterAll(async () => {
 })
 
 test('a backup is whole at the first attempt if each value and block is intact on some member', async () => {
-  damage(r1, 'first')
-  damage(r2, 'second')
-  damage(r1, 'in r1', 'journal')
-  damage(r2, 'in r2', 'journal')
+  damage([r1], 'first')
+  damage([r2], 'second')
+  damage([r1], 'in r1', 'journal')
+  damage([r2], 'in r2', 'journal')
   expect(await coppice('backup', file)).toMatchObject({ code: 0, err: expect.not.stringContaining('damage') })
   expect(await coppice('backup', 'verify', file)).toMatchObject({ code: 0, whole: true })
   const chunks: Buffer[] = []
@@ -96,7 +99,7 @@ test('a backup is whole at the first attempt if each value and block is intact o
 
 test('a backup and verify say so if no member has a block of the history, until it is purged', async () => {
   expect(await coppice('verify')).toMatchObject({ code: 0 })
-  for (const each of [r1, r2]) damage(each, 'in both', 'journal')
+  damage([r1, r2], 'in both', 'journal')
   expect(await coppice('backup', file)).toMatchObject({
     code: 0,
     err: expect.stringContaining('the key history is dropped'),
@@ -110,7 +113,7 @@ test('a backup and verify say so if no member has a block of the history, until 
 })
 
 test('a value that is lost everywhere costs a backup and its restore only that key, which they name', async () => {
-  for (const each of [r1, r2]) damage(each, ODD_KEY)
+  damage([r1, r2], ODD_KEY)
   const partial = { code: 8, lost: itemsOf(ODD_KEY), err: expect.stringContaining(JSON.stringify(ODD_KEY)) }
   const written = await coppice('backup', dir, '--sequence', '1')
   expect(written).toMatchObject({ ...partial, file: expect.stringMatching(/-partial\.backup$/) })
@@ -158,11 +161,11 @@ test('a recovery replays a log that needs lost values, and keeps what its dry ru
 
   const recover = (...flags: string[]) => coppice('recover', config.dataDir, r1.dataDir, ...flags)
   // The log has cured this key, so only the history is lost.
-  damage(r1, 'replaced')
+  damage([r1], 'replaced')
   expect(await recover('--dry-run')).toMatchObject({ code: 0, withoutHistory: ['main'] })
   expect(await recover()).toMatchObject({ code: 2, err: expect.stringContaining('the key history is dropped') })
 
-  for (const key of [...IN_TAIL, 'merged']) damage(r1, key)
+  for (const key of [...IN_TAIL, 'merged']) damage([r1], key)
   const write = { group: 'main', write: expect.any(Number) }
   const plan = await recover('--dry-run')
   const lost = [...itemsOf('copied', 'merged', 'ordered', 'returned'), write, write, write]
