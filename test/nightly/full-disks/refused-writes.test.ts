@@ -1,5 +1,5 @@
 // Every kind of write on a full disk, with small and large stores.
-import { test } from 'vitest'
+import { expect, test } from 'vitest'
 import { canMount, expectToOutlastFullDisk } from '../../process/support/full-disk.js'
 
 test.runIf(canMount).each([
@@ -12,10 +12,15 @@ test.runIf(canMount).each([
   { timeout: 600_000 },
   async ({ replicas, dataMib }) => {
     const kinds = ['metadata', 'log', 'journal', 'values', 'snapshot'] as const
-    const { cluster, db, model } = await expectToOutlastFullDisk(replicas, dataMib, [...kinds])
+    const { cluster, db, model, starts } = await expectToOutlastFullDisk(replicas, dataMib, [...kinds])
     await Promise.all(cluster.replicas.map((replica) => replica.kill().then(() => replica.start())))
     await model.check(db)
-    // A full disk keeps 40 MiB of history, which covers the rounds and at least the last 8 MiB before them.
-    await model.checkHistory(db, { newest: 256, every: 1 })
+    // A full disk keeps 40 MiB of history, which covers five rounds and the last 256 values before them. Each repeated
+    // round deletes and restores 100 values, and so displaces 200.
+    const key = model.keyOf(0)
+    for (const at of starts.slice(-kinds.length))
+      expect((await db.kv.get(key, { at })) === model.valueOf(model.current.get(key)!), `at ${at}`).toBe(true)
+    const newest = 256 - 200 * (starts.length - kinds.length)
+    if (newest > 0) await model.checkHistory(db, { newest, every: 1 })
   },
 )

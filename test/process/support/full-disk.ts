@@ -96,7 +96,10 @@ export const WRITES = {
   },
 } satisfies Record<string, Kind>
 
-/** Runs one round for each kind of write, on a cluster whose servers all share one disk. */
+/**
+ * Runs one round for each kind of write, on a cluster whose servers all share one disk. A round may have to be repeated.
+ * `starts` has the version at which each round began.
+ */
 export async function expectToOutlastFullDisk(replicas: number, dataMib: number, kinds: (keyof typeof WRITES)[]) {
   const disk = mountDisk(400 + replicas * (100 + 4 * dataMib))
   const cluster = await Cluster.start({
@@ -123,9 +126,11 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   const ample = join(cluster.dir, 'ample')
 
   const rounds = [...kinds]
+  const starts: number[] = []
   for (const name of rounds) {
     const kind: Kind = WRITES[name]
     const { version } = await db.kv.put('round', name)
+    starts.push(version)
     if (kind.isUnforeseen) writeFileSync(ample, '')
     refused.length = 0
     // The other program also takes the ballast, and whatever a server gives up.
@@ -175,5 +180,5 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   for (const replica of cluster.replicas)
     expect(countOf(replica, 'historyLost') + countOf(replica, 'historyDamaged')).toBe(0)
   expect(errors, 'the errors that the servers have printed').toEqual([])
-  return { cluster, db, model }
+  return { cluster, db, model, starts }
 }
