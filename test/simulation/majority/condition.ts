@@ -35,7 +35,7 @@ export class Condition {
     const circles = running.filter(({ isVoter }) => isVoter).map((anchor) => this.#knowing(anchor, running))
     const quorums = circles.filter((hosts) => this.isQuorum(hosts))
     const isCalled = (host: SupervisedHost): boolean =>
-      quorums.some((hosts) => this.#knowing(host, hosts).length === hosts.length)
+      !this.#seemsMoved(host) && quorums.some((hosts) => this.#knowing(host, hosts).length === hosts.length)
     return running.filter((host) => quorums.flat().includes(host) || isCalled(host))
   }
 
@@ -74,6 +74,11 @@ export class Condition {
   onCopied(original: Directory, copy: Directory): void {
     this.#known.set(copy, new Map(this.#known.get(original)))
     this.outdated.add(copy)
+  }
+
+  /** M2: a disk from before the host's last move must reach the leader by itself, to have that move admitted. */
+  #seemsMoved(host: SupervisedHost): boolean {
+    return this.outdated.has(host.directory) && (this.#known.get(host.directory)?.get(host) ?? 0) !== host.moves
   }
 
   #intact(hosts: readonly SupervisedHost[]): SupervisedHost[] {

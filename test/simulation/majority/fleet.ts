@@ -1,6 +1,6 @@
 // The hosts of one sequence and their network. They form their cluster in the steps of `init` and `join`.
 import { AdminClient } from '@coppice/clerk/core'
-import { DEFAULT_GROUP, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
+import { CoppiceError, DEFAULT_GROUP, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
 import { hostOfAddress, needsConfigServer } from '@coppice/protocol/internal/helpers'
 import type { AdminResult, ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import {
@@ -194,6 +194,11 @@ export class Fleet {
     await this.#reach('a config leader', () => this.chosen(DEFAULT_GROUP) !== undefined)
     const isNeeded = needsConfigServer(id, this.chosen(DEFAULT_GROUP)!)
     const getsVote = isNeeded && !host.isVoter
+    // A look finds nothing to do until the host's config server has heard that it lost its vote.
+    if (!isNeeded && host.isVoter)
+      await this.#reach(`${id} to hear of its removal`, () => {
+        return host.config.view?.chosen(DEFAULT_GROUP)?.configServers.some((voter) => voter.id === id) !== true
+      })
     await this.complete(host.reconcile())
     host.isVoter = isNeeded
     if (getsVote && this.layout.crashAtVote === host.number) {
@@ -230,7 +235,11 @@ export class Fleet {
   }
 
   async #change(ask: (admin: AdminClient, adminId: string) => Promise<AdminResult>): Promise<void> {
-    const { ok, message } = await this.complete(this.ask((admin) => ask(admin, `change-${++this.#changes}`)))
+    const asking = this.ask((admin) => ask(admin, `change-${++this.#changes}`))
+    const { ok, message } = await this.complete(asking).catch((error: unknown) => {
+      if (!(error instanceof CoppiceError)) throw error
+      return { ok: false, message: error.message }
+    })
     check(ok, 'resize', () => message)
   }
 }

@@ -70,6 +70,8 @@ export class Judge {
     }
     for (const writes of this.groups.filter((_, i) => served[i])) await this.#checkEvidence(writes)
     if (served.every(Boolean)) await this.#settle()
+    for (const host of fleet.hosts)
+      if (this.#isFencedByOutdatedLeader(host)) this.condition.outdated.add(host.directory)
     if (!this.groups.some(({ hasUsedOutdatedDisk }) => hasUsedOutdatedDisk))
       for (const { hasGivenUp, directory, number } of fleet.hosts)
         check(
@@ -78,6 +80,13 @@ export class Judge {
           () => `intact host ${number} has stopped`,
         )
     return served.includes(true)
+  }
+
+  /** M6: a leader that was elected with an outdated disk fences the hosts whose epochs its register lacks. */
+  #isFencedByOutdatedLeader(host: SupervisedHost): boolean {
+    const isAhead = ({ group }: Writes): boolean =>
+      host.replica(group).store.meta.epoch > (this.#fleet.chosen(group)?.epoch ?? Infinity)
+    return host.hasGivenUp && this.condition.dependsOnOutdatedDisk && this.groups.some(isAhead)
   }
 
   #writesTo(group: string): Writes {

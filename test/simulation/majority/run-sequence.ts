@@ -134,6 +134,8 @@ class Player {
       this.#onHost({ text: '', kind, host: number, nextAfterMs: 0 })
     switch (event.kind) {
       case 'size':
+        // Hosts that have lost each other cannot be resized.
+        if (!this.judge.condition.holds) return
         this.judge.condition.onMembers([])
         return fleet.resize(event.size)
       case 'fillAll':
