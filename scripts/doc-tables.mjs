@@ -3,10 +3,10 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { format, resolveConfig } from 'prettier'
-import { alertRules } from '../packages/cli/dist/alerts/rules.js'
-import { SERVER_SETTINGS } from '../packages/cli/dist/settings/table.js'
-import { AUDIT_ACTIONS } from '../packages/protocol/dist/monitoring/audit-actions.js'
-import { DEFAULT_PARAMS } from '../packages/protocol/dist/index.js'
+import { alertRules } from '../packages/cli/src/alerts/rules.ts'
+import { SERVER_SETTINGS } from '../packages/cli/src/settings/table.ts'
+import { AUDIT_ACTIONS } from '../packages/protocol/src/monitoring/audit-actions.ts'
+import { DEFAULT_PARAMS } from '../packages/protocol/src/index.ts'
 
 /** Replaces the first table below a heading. */
 function withTable(page, heading, columns, rows) {

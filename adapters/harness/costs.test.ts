@@ -8,7 +8,7 @@ import { CoppiceSaver } from '@coppice/langgraph'
 import { connect } from '@coppice/vkv'
 import { Annotation, START, StateGraph } from '@langchain/langgraph'
 import { afterAll, describe, expect, test } from 'vitest'
-import { fresh } from './differential.js'
+import { fresh } from './differential.ts'
 
 const db = await connect()
 afterAll(() => db.close())

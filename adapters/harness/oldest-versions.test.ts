@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { connect } from '@coppice/vkv'
 import express from 'express'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { fresh, HOUR_MS } from './differential.js'
-import { oldestOf, projectWith } from './versions.js'
+import { fresh, HOUR_MS } from './differential.ts'
+import { oldestOf, projectWith } from './versions.ts'
 
 const db = await connect()
 afterAll(() => db.close())

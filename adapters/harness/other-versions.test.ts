@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test } from 'vitest'
-import { oldestOf, projectWith } from './versions.js'
+import { oldestOf, projectWith } from './versions.ts'
 
 const db = await connect()
 afterAll(() => db.close())

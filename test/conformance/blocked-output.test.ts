@@ -89,7 +89,7 @@ test('a command that has finished ends although a write to its log file never re
 })
 
 test("a command that supervises a user's program is not stopped by a full socket under stderr", async () => {
-  const program = `import('./packages/cli/dist/hold/note-aside.js').then(({ noteAside }) => {
+  const program = `import('./packages/cli/src/hold/note-aside.ts').then(({ noteAside }) => {
     noteAside('first')
     child_process.spawnSync('true', { stdio: 'inherit' })
     for (let n = 0; n < ${LINES}; n++) noteAside('x'.repeat(500))
@@ -100,7 +100,7 @@ test("a command that supervises a user's program is not stopped by a full socket
 })
 
 test.runIf(process.getuid?.() === 0)("a supervising command writes its messages to another user's pipe", () => {
-  const program = `import('./packages/cli/dist/hold/note-aside.js').then(({ noteAside }) => {
+  const program = `import('./packages/cli/src/hold/note-aside.ts').then(({ noteAside }) => {
     process.setuid(65534)
     noteAside('waiting for the lock')
   })`
@@ -109,7 +109,7 @@ test.runIf(process.getuid?.() === 0)("a supervising command writes its messages 
 })
 
 test("a slow reader does not set the pace of a machine's process, and learns how many lines were dropped", async () => {
-  const program = `import('./packages/machine/dist/shell/isolation/output.js').then(({ writeOutputSynchronously }) => {
+  const program = `import('./packages/machine/src/shell/isolation/output.ts').then(({ writeOutputSynchronously }) => {
     writeOutputSynchronously(() => undefined)
     for (let n = 0; n < ${4 * LINES}; n++) console.error('x'.repeat(500))
     process.on('message', () => setTimeout(() => (console.error('last'), process.disconnect()), 500)).send('printed')
@@ -135,7 +135,7 @@ test.each(['is stuck', 'has gone'])(
   'the notes of an embedded replica do not stop a program whose reader %s',
   async (how) => {
     // Each update fails with a note, because the directory does not exist.
-    const program = `import('./packages/server/dist/start/placement.js').then(({ Placement }) => {
+    const program = `import('./packages/server/src/start/placement.ts').then(({ Placement }) => {
     const placement = new Placement('no-such-directory/' + 'x'.repeat(200), [])
     void process.stderr
     child_process.spawnSync('true', { stdio: 'inherit' })

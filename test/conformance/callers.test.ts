@@ -12,9 +12,9 @@ import { secureTransport } from '@coppice/runtime/server'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
-import { overHttp1, overHttp2 } from './http-kit.js'
-import { startSecured } from './secured-kit.js'
-import { TestCa } from './tls-kit.js'
+import { overHttp1, overHttp2 } from './http-kit.ts'
+import { startSecured } from './secured-kit.ts'
+import { TestCa } from './tls-kit.ts'
 
 const OK = { header: expect.anything() }
 const PATIENCE = { timeout: 60_000 }

@@ -3,10 +3,10 @@
 import { Credentials, secureDial, wsDialer, type Dial } from '@coppice/runtime'
 import { createLogger, plainTransport, secureTransport } from '@coppice/runtime/server'
 import { afterEach, expect, test } from 'vitest'
-import { ChangingTransport } from '../../packages/server/src/security/changing-transport.js'
-import { ServerSecurity } from '../../packages/server/src/security/server-security.js'
-import { newDataDir, TestCa } from './tls-kit.js'
-import { startReplicaWire, stopAllWires } from './wire-kit.js'
+import { ChangingTransport } from '../../packages/server/src/security/changing-transport.ts'
+import { ServerSecurity } from '../../packages/server/src/security/server-security.ts'
+import { newDataDir, TestCa } from './tls-kit.ts'
+import { startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

@@ -5,7 +5,7 @@ import type { ClientToConfig, ConfigToClient } from '@coppice/protocol'
 import { ClusterChoice, wsDialer } from '@coppice/runtime'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { freePort } from '../kit/index.mjs'
-import { Inbox, startConfigWire, stopAllWires } from './wire-kit.js'
+import { Inbox, startConfigWire, stopAllWires } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

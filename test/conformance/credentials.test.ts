@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { Credentials, parseCertificateName, secureDial, wsDialer } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { afterEach, beforeAll, expect, test } from 'vitest'
-import { newDataDir, TestCa } from './tls-kit.js'
-import { startReplicaWire, stopAllWires } from './wire-kit.js'
+import { newDataDir, TestCa } from './tls-kit.ts'
+import { startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

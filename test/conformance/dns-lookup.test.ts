@@ -7,7 +7,7 @@ import { createServer, isIP, type AddressInfo } from 'node:net'
 import { plainConnect, wsDialer } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { startReplicaWire, stopAllWires } from './wire-kit.js'
+import { startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 const THREADS = 2
 /** The look-ups that the system's resolver has been given and has not finished. */

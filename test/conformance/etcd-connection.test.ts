@@ -8,12 +8,12 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { startEmbedded } from '@coppice/embedded'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { encodeFrame, FrameReader } from '../../packages/etcd-api/src/grpc/frames.js'
-import { StatusResponse } from '../../packages/etcd-api/src/schema/cluster.js'
-import * as pb from '../../packages/etcd-api/src/schema/kv.js'
+import { encodeFrame, FrameReader } from '../../packages/etcd-api/src/grpc/frames.ts'
+import { StatusResponse } from '../../packages/etcd-api/src/schema/cluster.ts'
+import * as pb from '../../packages/etcd-api/src/schema/kv.ts'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
 import { isInstalled, run } from '../kit/servers.mjs'
-import { onSession } from './http-kit.js'
+import { onSession } from './http-kit.ts'
 
 type Json = any // oxlint-disable-line typescript/no-explicit-any
 

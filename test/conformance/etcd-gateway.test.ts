@@ -6,12 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import { watchMemory } from '@coppice/runtime/internal/helpers'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { encodeFrame } from '../../packages/etcd-api/src/grpc/frames.js'
-import { WatchRequest } from '../../packages/etcd-api/src/schema/kv.js'
+import { encodeFrame } from '../../packages/etcd-api/src/grpc/frames.ts'
+import { WatchRequest } from '../../packages/etcd-api/src/schema/kv.ts'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
-import { overHttp1 } from './http-kit.js'
-import { startSecured } from './secured-kit.js'
-import { TestCa } from './tls-kit.js'
+import { overHttp1 } from './http-kit.ts'
+import { startSecured } from './secured-kit.ts'
+import { TestCa } from './tls-kit.ts'
 
 const PATIENCE = { timeout: 60_000 }
 const OK = { header: expect.anything() }

@@ -5,7 +5,7 @@ import { connect } from 'node:http2'
 import { startEmbedded } from '@coppice/embedded'
 import { Renewer } from '@coppice/protocol'
 import { afterAll, expect, test, vi } from 'vitest'
-import { Connections } from '../../packages/etcd-api/src/store/connections.js'
+import { Connections } from '../../packages/etcd-api/src/store/connections.ts'
 
 const cluster = await startEmbedded({ listen: true })
 const db = await cluster.connect()

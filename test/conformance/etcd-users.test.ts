@@ -8,10 +8,10 @@ import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../kit/index.mjs'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
-import { overHttp1 } from './http-kit.js'
-import { openJsonSocket } from './json-socket-kit.js'
-import { addRoot, serverOptions, startSecured } from './secured-kit.js'
-import { TestCa, type Issued } from './tls-kit.js'
+import { overHttp1 } from './http-kit.ts'
+import { openJsonSocket } from './json-socket-kit.ts'
+import { addRoot, serverOptions, startSecured } from './secured-kit.ts'
+import { TestCa, type Issued } from './tls-kit.ts'
 
 const DENIED = { error: { code: 7, message: 'etcdserver: permission denied' } }
 const INVALID_TOKEN = { error: { code: 16 } }

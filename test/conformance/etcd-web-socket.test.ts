@@ -3,7 +3,7 @@ import { startEmbedded } from '@coppice/embedded'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { findEtcd35, NO_ETCD_35, startEtcd } from '../kit/servers.mjs'
 import { b64, jsonClient } from '../oracles/etcd/clients.mjs'
-import { openJsonSocket } from './json-socket-kit.js'
+import { openJsonSocket } from './json-socket-kit.ts'
 
 const cluster = await startEmbedded({ listen: true, replicas: 1 })
 const { address } = (await cluster.connect()).clerk.configuration!.servers[0]!

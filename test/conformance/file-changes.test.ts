@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { FileChanges } from '../../packages/runtime/src/disk/file-changes.js'
+import { FileChanges } from '../../packages/runtime/src/disk/file-changes.ts'
 
 function watched(name: string, answers: boolean[] = []) {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-changes-'))

@@ -1,8 +1,8 @@
 // The rules for origins and methods that hold for every path of a server's port.
 import { startEmbedded } from '@coppice/embedded'
 import { afterAll, expect, test } from 'vitest'
-import { senderOf } from '../../packages/runtime/src/network/http/origin.js'
-import { overHttp1, overHttp2 } from './http-kit.js'
+import { senderOf } from '../../packages/runtime/src/network/http/origin.ts'
+import { overHttp1, overHttp2 } from './http-kit.ts'
 
 const cluster = await startEmbedded({ listen: true, replicas: 1 })
 afterAll(() => cluster.close())

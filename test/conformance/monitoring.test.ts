@@ -10,8 +10,8 @@ import { Credentials } from '@coppice/runtime'
 import { createLogger, secureTransport } from '@coppice/runtime/server'
 import { startConfigServer } from '@coppice/server/configsvc'
 import { afterAll, afterEach, expect, test } from 'vitest'
-import { TestCa } from './tls-kit.js'
-import { startConfigWire, stopAllWires } from './wire-kit.js'
+import { TestCa } from './tls-kit.ts'
+import { startConfigWire, stopAllWires } from './wire-kit.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-monitoring-'))
 const running: { stop(): Promise<void> }[] = []

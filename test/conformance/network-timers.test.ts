@@ -5,12 +5,12 @@ import { promisify } from 'node:util'
 import { Authority, changeNames } from '@coppice/server/authority'
 import { startEmbedded } from '@coppice/embedded'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { encodeFrame } from '../../packages/etcd-api/src/grpc/frames.js'
-import { PutRequest } from '../../packages/etcd-api/src/schema/kv.js'
-import { equip, TestCluster } from '../integration/authority/kit.js'
+import { encodeFrame } from '../../packages/etcd-api/src/grpc/frames.ts'
+import { PutRequest } from '../../packages/etcd-api/src/schema/kv.ts'
+import { equip, TestCluster } from '../integration/authority/kit.ts'
 
 const pending = vi.hoisted(() => new Map<unknown, { readonly run: () => void; readonly delayMs: number }>())
-vi.mock(import('../../packages/runtime/src/process/time/timers.js'), async (load) => {
+vi.mock(import('../../packages/runtime/src/process/time/timers.ts'), async (load) => {
   const real = await load()
   return {
     ...real,

@@ -37,7 +37,7 @@ function pretend(platform: string): string {
 test('on macOS, the log flushes the drive before it acknowledges a small or a large write', async () => {
   await import('@coppice/runtime/server')
   const dir = pretend('darwin')
-  const { DurableWriter } = await import('../../packages/replica/src/shell/log/durable-write.js')
+  const { DurableWriter } = await import('../../packages/replica/src/shell/log/durable-write.ts')
   const fd = openSync(join(dir, 'log'), constants.O_RDWR | constants.O_CREAT)
   for (const bytes of [10, 1_000_000]) {
     calls.length = 0
@@ -64,8 +64,8 @@ test('on macOS, the store flushes the drive before it acknowledges a commit', as
 })
 
 test('on Windows, which cannot replace an open file, the store closes its file before it shrinks it', async () => {
-  const { ShrinkableLmdb } = await import('../../packages/replica/src/shell/store/lmdb/shrinkable-lmdb.js')
-  const { TABLES } = await import('../../packages/replica/src/shell/store/lmdb/store-tables.js')
+  const { ShrinkableLmdb } = await import('../../packages/replica/src/shell/store/lmdb/shrinkable-lmdb.ts')
+  const { TABLES } = await import('../../packages/replica/src/shell/store/lmdb/store-tables.ts')
   const onFailure = vi.fn()
   const store = new ShrinkableLmdb(join(pretend('win32'), 'store.lmdb'), { tables: TABLES, onFailure })
   store.commit(

@@ -8,7 +8,7 @@ import { serveConfig, serveReplica, type ServeReplicaOptions } from '@coppice/se
 import { freeAddress, until } from '../kit/index.mjs'
 import type { jsonClient } from '../oracles/etcd/clients.mjs'
 import { ROOT_LOGIN } from '../oracles/etcd/random-users.mjs'
-import { newDataDir, TestCa, type Issued } from './tls-kit.js'
+import { newDataDir, TestCa, type Issued } from './tls-kit.ts'
 
 export async function serverOptions(role: 'config' | 'replica', id: string, { key, chain, roots }: Issued) {
   const dir = newDataDir()

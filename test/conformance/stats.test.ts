@@ -3,7 +3,7 @@ import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@copp
 import type { ServerStats } from '@coppice/monitoring'
 import type { ProcessStatus } from '@coppice/protocol'
 import { afterEach, expect, test } from 'vitest'
-import { completeStatus } from '../kit/embedded.js'
+import { completeStatus } from '../kit/embedded.ts'
 import { until } from '../kit/index.mjs'
 
 const open: EmbeddedCluster[] = []

@@ -2,8 +2,8 @@
 import { secureConnect, secureDial, tokenHash, wsDialer, type Credentials, type Dial } from '@coppice/runtime'
 import { plainTransport, secureTransport, wsTransport } from '@coppice/runtime/server'
 import { afterEach, beforeAll, expect, test } from 'vitest'
-import { TestCa } from './tls-kit.js'
-import { startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
+import { TestCa } from './tls-kit.ts'
+import { startReplicaWire, stopAllWires, type TestServer } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

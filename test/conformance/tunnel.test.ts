@@ -4,11 +4,11 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import type { Channel } from '@coppice/runtime'
 import { plainTransport, secureTransport } from '@coppice/runtime/server'
 import { expect, onTestFinished, test } from 'vitest'
-import { CHANNEL_WINDOW_BYTES } from '../../packages/runtime/src/network/tunnel/tunnel-channel.js'
-import { dialTunnel, secureDialForCallers } from '../../packages/runtime/src/network/websocket/secure-dial.js'
-import { dialWs } from '../../packages/runtime/src/network/websocket/ws-channel.js'
+import { CHANNEL_WINDOW_BYTES } from '../../packages/runtime/src/network/tunnel/tunnel-channel.ts'
+import { dialTunnel, secureDialForCallers } from '../../packages/runtime/src/network/websocket/secure-dial.ts'
+import { dialWs } from '../../packages/runtime/src/network/websocket/ws-channel.ts'
 import { until } from '../kit/index.mjs'
-import { TestCa } from './tls-kit.js'
+import { TestCa } from './tls-kit.ts'
 
 const PATIENCE = { timeout: 30_000 }
 

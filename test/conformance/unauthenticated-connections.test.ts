@@ -5,9 +5,9 @@ import { connect as connectTls } from 'node:tls'
 import { secureDial, wsDialer, type Dial } from '@coppice/runtime'
 import { plainTransport, secureTransport, type ListenOptions } from '@coppice/runtime/server'
 import { afterEach, expect, test, vi } from 'vitest'
-import { accepted } from '../../packages/runtime/src/process/open-files.js'
-import { TestCa } from './tls-kit.js'
-import { RawClient, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
+import { accepted } from '../../packages/runtime/src/process/open-files.ts'
+import { TestCa } from './tls-kit.ts'
+import { RawClient, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

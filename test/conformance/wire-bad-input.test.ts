@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, PROTOCOL_VERSION } from '@coppice/protocol'
 import { wsDialer } from '@coppice/runtime'
 import { afterEach, expect, test } from 'vitest'
-import { Inbox, jsonOf, RawClient, startReplicaWire, stopAllWires } from './wire-kit.js'
+import { Inbox, jsonOf, RawClient, startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

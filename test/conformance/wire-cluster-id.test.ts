@@ -3,7 +3,7 @@
 import type { ClientToReplica, ReplicaToClient } from '@coppice/protocol'
 import { wsDialer, type WsDialerOptions } from '@coppice/runtime'
 import { afterEach, expect, test } from 'vitest'
-import { Inbox, startReplicaWire, stopAllWires } from './wire-kit.js'
+import { Inbox, startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

@@ -3,7 +3,7 @@ import { FRAGMENT_BYTES, NEWEST_PROTOCOL, type ReplicaToReplica, type Sender } f
 import { wsDialer } from '@coppice/runtime'
 import { createLogger, type HostWire, type WireMessages } from '@coppice/runtime/server'
 import { afterEach, expect, test } from 'vitest'
-import { Inbox, startConfigWire, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
+import { Inbox, startConfigWire, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

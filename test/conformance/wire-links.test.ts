@@ -9,7 +9,7 @@ import {
 } from '@coppice/protocol'
 import { wsDialer } from '@coppice/runtime'
 import { afterEach, expect, test } from 'vitest'
-import { Inbox, RawClient, startConfigWire, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
+import { Inbox, RawClient, startConfigWire, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

@@ -7,8 +7,8 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { until } from '../kit/index.mjs'
-import { newDataDir, TestCa } from './tls-kit.js'
-import { RawClient, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
+import { newDataDir, TestCa } from './tls-kit.ts'
+import { RawClient, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

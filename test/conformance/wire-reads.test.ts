@@ -7,8 +7,8 @@ import { encodeMessage, FRAGMENT_BYTES, type Message } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { TestCa } from './tls-kit.js'
-import { helloFrame, startReplicaWire, stopAllWires } from './wire-kit.js'
+import { TestCa } from './tls-kit.ts'
+import { helloFrame, startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

@@ -4,8 +4,8 @@ import { connect, createServer, type AddressInfo } from 'node:net'
 import { secureDial, wsDialer } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { afterAll, test } from 'vitest'
-import { TestCa } from './tls-kit.js'
-import { startReplicaWire, stopAllWires } from './wire-kit.js'
+import { TestCa } from './tls-kit.ts'
+import { startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 afterAll(stopAllWires)
 

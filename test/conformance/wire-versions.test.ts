@@ -1,7 +1,7 @@
 // Ends of different versions of the protocol meet on one link: it speaks the lower one, unless that is too old.
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL, PROTOCOL_VERSION } from '@coppice/protocol'
 import { afterEach, expect, test } from 'vitest'
-import { jsonOf, RawClient, startConfigWire, startReplicaWire, stopAllWires } from './wire-kit.js'
+import { jsonOf, RawClient, startConfigWire, startReplicaWire, stopAllWires } from './wire-kit.ts'
 
 afterEach(stopAllWires)
 

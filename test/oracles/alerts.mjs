@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DEFAULT_PARAMS } from '@coppice/protocol'
-import { rulesYaml } from '../../packages/cli/dist/alerts/rules-file.js'
-import { alertRules } from '../../packages/cli/dist/alerts/rules.js'
+import { rulesYaml } from '../../packages/cli/src/alerts/rules-file.ts'
+import { alertRules } from '../../packages/cli/src/alerts/rules.ts'
 
 /** The scrape interval. */
 const EVERY_S = 30

@@ -2,7 +2,7 @@
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { runSeed, type Plan } from '@coppice/sim'
 import { expect } from 'vitest'
-import type { Scenario } from './kit/scenario.js'
+import type { Scenario } from './kit/scenario.ts'
 
 const ports = { bytes: nodeBytes, text: nodeText }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { StateMachine } from '@coppice/replica'
 import { expect, onTestFinished, test } from 'vitest'
 import { rounds } from '../kit/index.mjs'
-import { checkDeployments } from '../oracles/machine/deployments.js'
+import { checkDeployments } from '../oracles/machine/deployments.ts'
 
 function runSeeds(mutate?: (machine: StateMachine) => void): string[] {
   const root = mkdtempSync(join(tmpdir(), 'coppice-deployments-'))

@@ -1,6 +1,6 @@
 // Runs sequences of events on simulated hosts inside a test.
 import { expect, test } from 'vitest'
-import { runSequences, sliceOf } from './majority/run-many.js'
+import { runSequences, sliceOf } from './majority/run-many.ts'
 
 /** This many keep a test within its timeout, also in the background. */
 const PER_TEST = 250

@@ -1,10 +1,10 @@
 // An intact majority serves without an operator, and writes that a group lacks are kept and reported.
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { allSequences } from './majority/generate.js'
-import { NAMED_SEQUENCES } from './majority/named.js'
-import { runSequence } from './majority/run-sequence.js'
-import { runCleanSequences } from './majority-tests.js'
+import { allSequences } from './majority/generate.ts'
+import { NAMED_SEQUENCES } from './majority/named.ts'
+import { runSequence } from './majority/run-sequence.ts'
+import { runCleanSequences } from './majority-tests.ts'
 
 const ports = { bytes: nodeBytes, text: nodeText }
 

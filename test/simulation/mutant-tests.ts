@@ -1,8 +1,8 @@
 // Defines the tests of mutants. A mutant is a copy of the built packages in which one rule of the protocol is disabled.
 import { beforeAll, describe, expect, test } from 'vitest'
-import { runCleanScenario } from './clean-run.js'
-import { MUTANTS } from './mutants/index.js'
-import { MUTANT_SCENARIOS } from './scenarios/index.js'
+import { runCleanScenario } from './clean-run.ts'
+import { MUTANTS } from './mutants/index.ts'
+import { MUTANT_SCENARIOS } from './scenarios/index.ts'
 
 interface Result {
   readonly name: string

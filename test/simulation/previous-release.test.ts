@@ -5,9 +5,9 @@ import { nodeBytes } from '@coppice/runtime'
 import { machineVersionsOf, planOf, Prng, VERSIONS } from '@coppice/sim/internal/kit'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { SCENARIOS } from './directed/index.js'
-import { runCleanScenario, runCleanSeed } from './clean-run.js'
-import { VERSION_SCENARIOS } from './scenarios/versions.js'
+import { SCENARIOS } from './directed/index.ts'
+import { runCleanScenario, runCleanSeed } from './clean-run.ts'
+import { VERSION_SCENARIOS } from './scenarios/versions.ts'
 
 const { versions } = new KvMachine(nodeBytes)
 

@@ -1,7 +1,7 @@
 // Queues against their model, with workers that fail, pause and crash, through restarts and random faults.
 import { expect, test } from 'vitest'
-import { runCleanScenario, runCleanSeed } from './clean-run.js'
-import { QUEUE_SCENARIOS } from './scenarios/queues.js'
+import { runCleanScenario, runCleanSeed } from './clean-run.ts'
+import { QUEUE_SCENARIOS } from './scenarios/queues.ts'
 
 test.each(QUEUE_SCENARIOS)('queues hold while members restart from snapshots: $name', async (scenario) => {
   const { coverage } = await runCleanScenario(scenario, 1)

@@ -1,7 +1,7 @@
 // Clients that predict the usage and the refusals of their quotas, through restarts and random faults.
 import { expect, test } from 'vitest'
-import { runCleanScenario, runCleanSeed } from './clean-run.js'
-import { QUOTA_SCENARIOS } from './scenarios/quotas.js'
+import { runCleanScenario, runCleanSeed } from './clean-run.ts'
+import { QUOTA_SCENARIOS } from './scenarios/quotas.ts'
 
 test('quotas hold while members restart from snapshots', async () => {
   expect((await runCleanScenario(QUOTA_SCENARIOS[0]!, 1)).coverage.quotaRefusals).toBeGreaterThanOrEqual(30)

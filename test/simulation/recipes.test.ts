@@ -5,7 +5,7 @@ import { CoppiceError } from '@coppice/protocol'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { runSeed, type RunOptions } from '@coppice/sim'
 import { Db, type HeldLock, type HeldLocks, type Mirror, type Registration } from '@coppice/vkv/core'
-import { OP_ACQUIRE_PERMIT } from '../../packages/vkv/src/core/wire/operations/operations.js'
+import { OP_ACQUIRE_PERMIT } from '../../packages/vkv/src/core/wire/operations/operations.ts'
 import { rounds } from '../kit/rounds.mjs'
 
 const SEEDS = Array.from({ length: rounds(4, 200) }, (_, i) => i + 1)

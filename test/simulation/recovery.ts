@@ -6,8 +6,8 @@ import type { Epoch, Index } from '@coppice/protocol'
 import { claimOf, firstIndexAbove, type StoreContent, type SurvivorClaim } from '@coppice/replica'
 import { checkHistory, type Operation, runSeed, type RunResult } from '@coppice/sim'
 import { type Cluster, type SimPorts, Prng, check, type Workload } from '@coppice/sim/internal/kit'
-import { found, stateIn } from './kit/rebuild.js'
-import { scripted, type Script } from './kit/script.js'
+import { found, stateIn } from './kit/rebuild.ts'
+import { scripted, type Script } from './kit/script.ts'
 
 /** The outcome of one simulated recovery. */
 export interface RecoveryResult {

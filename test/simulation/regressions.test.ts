@@ -2,13 +2,13 @@
 // code can lead a seed elsewhere, so each checks that its situation still occurs. If it does not, find another seed for
 // that situation, or direct it in a scenario.
 import { expect, test } from 'vitest'
-import { SCENARIOS } from './directed/index.js'
-import { randomSickness } from './directed/sickness.js'
-import type { Scenario } from './kit/scenario.js'
-import { runCleanScenario } from './clean-run.js'
-import { MUTANT_SCENARIOS } from './scenarios/index.js'
-import { OLD_ROLLBACK_SCENARIOS } from './scenarios/old-rollbacks.js'
-import { THIN_SPARE } from './scenarios/thin-spare.js'
+import { SCENARIOS } from './directed/index.ts'
+import { randomSickness } from './directed/sickness.ts'
+import type { Scenario } from './kit/scenario.ts'
+import { runCleanScenario } from './clean-run.ts'
+import { MUTANT_SCENARIOS } from './scenarios/index.ts'
+import { OLD_ROLLBACK_SCENARIOS } from './scenarios/old-rollbacks.ts'
+import { THIN_SPARE } from './scenarios/thin-spare.ts'
 
 /** Runs a scenario, whose events must match these patterns in order. An event is a line: server, name, values of its fields. */
 async function expectSituation({ plan, play }: Scenario, seed: number, patterns: readonly RegExp[]): Promise<void> {

@@ -1,7 +1,7 @@
 // The round trips, messages and disk writes of a put, in virtual time.
 import { test } from 'vitest'
-import { runCleanScenario } from './clean-run.js'
-import { MUTANT_SCENARIOS } from './scenarios/index.js'
+import { runCleanScenario } from './clean-run.ts'
+import { MUTANT_SCENARIOS } from './scenarios/index.ts'
 
 test.each([
   'puts-cross-zones-in-one-round-trip',

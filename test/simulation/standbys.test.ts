@@ -1,9 +1,9 @@
 // Standbys that an operator has asked for keep their rules (PROTOCOL 2.9).
 import { test } from 'vitest'
-import { SCENARIOS } from './directed/index.js'
-import { runCleanScenario } from './clean-run.js'
-import { MUTANTS } from './mutants/index.js'
-import { MUTANT_SCENARIOS } from './scenarios/index.js'
+import { SCENARIOS } from './directed/index.ts'
+import { runCleanScenario } from './clean-run.ts'
+import { MUTANTS } from './mutants/index.ts'
+import { MUTANT_SCENARIOS } from './scenarios/index.ts'
 
 const names = MUTANTS.filter(({ rule }) => rule.startsWith('F') || rule === 'P10').map(({ scenario }) => scenario)
 

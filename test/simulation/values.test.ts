@@ -1,10 +1,10 @@
 // The simulator with large values in value files, behind a cache that holds two or three of them (V1 to V5).
 import { expect, test } from 'vitest'
 import { rounds } from '../kit/index.mjs'
-import { runCleanScenario, runCleanSeed } from './clean-run.js'
-import { MUTANT_SCENARIOS } from './scenarios/index.js'
-import { JOURNAL_SCENARIOS } from './scenarios/journal.js'
-import { withValueFiles } from './scenarios/values.js'
+import { runCleanScenario, runCleanSeed } from './clean-run.ts'
+import { MUTANT_SCENARIOS } from './scenarios/index.ts'
+import { JOURNAL_SCENARIOS } from './scenarios/journal.ts'
+import { withValueFiles } from './scenarios/values.ts'
 
 test.each(Array.from({ length: rounds(3, 300) }, (_, i) => i + 1))('seed %i holds every invariant', async (seed) => {
   expect((await runCleanSeed(seed, { valueFiles: true })).journalReads).toBeGreaterThan(0)

@@ -2,9 +2,9 @@
 import { MAX_SESSIONS } from '@coppice/protocol'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_GRANT } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { WRITE_FULL, WRITE_OK } from '../../packages/vkv/src/core/wire/replies/replies.js'
-import { encodeOpenSession } from '../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { bytes, DrivenMachine } from '../unit/vkv/machine-help.js'
+import { WRITE_FULL, WRITE_OK } from '../../packages/vkv/src/core/wire/replies/replies.ts'
+import { encodeOpenSession } from '../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { bytes, DrivenMachine } from '../unit/vkv/machine-help.ts'
 
 const grant = (m: DrivenMachine, id: number) =>
   decodeEtcdReply(m.apply(encodeEtcdRequest({ kind: OP_ETCD_GRANT, id: BigInt(id), ttlSeconds: 60 }))).status

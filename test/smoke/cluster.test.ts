@@ -3,7 +3,7 @@ import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../kit/cluster.mjs'
 import { pause, until } from '../kit/index.mjs'
-import { Load } from '../process/support/load.js'
+import { Load } from '../process/support/load.ts'
 
 /** A holder keeps its lock through any failover and any stall of the host. */
 const LONG_TTL = '2m'

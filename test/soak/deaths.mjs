@@ -9,8 +9,8 @@
 import { writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { isMainThread, parentPort, Worker } from 'node:worker_threads'
-import { nodeBytes, nodeText } from '../../packages/runtime/dist/index.js'
-import { runSeed } from '../../packages/sim/dist/index.js'
+import { nodeBytes, nodeText } from '../../packages/runtime/src/index.ts'
+import { runSeed } from '../../packages/sim/src/index.ts'
 import { importTypeScript } from '../kit/typescript.mjs'
 
 const { ARROWS, DEATHS, DISTURBANCES } = await importTypeScript(

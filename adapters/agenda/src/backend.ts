@@ -2,8 +2,8 @@
 import { openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
 import { requireLibrary } from '@coppice/vkv/adapter'
 import type { AgendaBackend } from 'agenda'
-import { CoppiceJobs } from './jobs.js'
-import { CoppiceNotifications } from './notifications.js'
+import { CoppiceJobs } from './jobs.ts'
+import { CoppiceNotifications } from './notifications.ts'
 
 /** The options of the backend, in addition to those of `connect`. */
 export interface CoppiceBackendOptions extends DbOptions {

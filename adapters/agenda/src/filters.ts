@@ -1,6 +1,6 @@
 // Selects jobs by the rules of Agenda's own backends.
 import type { RemoveJobsOptions } from 'agenda'
-import type { Job } from './records.js'
+import type { Job } from './records.ts'
 
 /** A filter in which every field that is present restricts the result. */
 export interface Filter {

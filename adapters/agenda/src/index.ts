@@ -1,4 +1,4 @@
 // @coppice/agenda: a backend that keeps Agenda's jobs and notifications in the KV store.
-export { CoppiceBackend, type CoppiceBackendOptions } from './backend.js'
-export type { CoppiceJobs } from './jobs.js'
-export type { CoppiceNotifications } from './notifications.js'
+export { CoppiceBackend, type CoppiceBackendOptions } from './backend.ts'
+export type { CoppiceJobs } from './jobs.ts'
+export type { CoppiceNotifications } from './notifications.ts'

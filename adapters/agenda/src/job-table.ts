@@ -1,10 +1,10 @@
 // Reads and writes jobs together with their index entries. Each write is one transaction that checks the job's version,
 // so only one process can lock a job.
 import type { Kv, KvEntry } from '@coppice/vkv'
-import { passes, type Filter } from './filters.js'
-import { isBy, jobCodec, Keys, type Job } from './records.js'
-import { SerialQueues } from './serial-queues.js'
-import { queryHash, UniqueIndex, type Query } from './unique-index.js'
+import { passes, type Filter } from './filters.ts'
+import { isBy, jobCodec, Keys, type Job } from './records.ts'
+import { SerialQueues } from './serial-queues.ts'
+import { queryHash, UniqueIndex, type Query } from './unique-index.ts'
 
 /** The number of jobs that are read at a time. */
 const PAGE_SIZE = 1_000

@@ -14,12 +14,12 @@ import {
   type RemoveJobsOptions,
 } from 'agenda'
 import { CoppiceError, type Db } from '@coppice/vkv'
-import { filterOf, isEmpty, passes, type Filter } from './filters.js'
-import { JobTable, type Change } from './job-table.js'
-import { isBy, isSet, type Job } from './records.js'
-import { savedAgain, savedFirst, savedSingle, savedUnique } from './saving.js'
-import { inOrder } from './sorting.js'
-import { matches } from './unique-index.js'
+import { filterOf, isEmpty, passes, type Filter } from './filters.ts'
+import { JobTable, type Change } from './job-table.ts'
+import { isBy, isSet, type Job } from './records.ts'
+import { savedAgain, savedFirst, savedSingle, savedUnique } from './saving.ts'
+import { inOrder } from './sorting.ts'
+import { matches } from './unique-index.ts'
 
 const CONNECT_RETRY_MS = 250
 

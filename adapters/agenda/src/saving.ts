@@ -1,6 +1,6 @@
 // Agenda's rules for saving a job, depending on whether and how it matches a stored one.
 import type { JobParameters } from 'agenda'
-import { isSet, type Job } from './records.js'
+import { isSet, type Job } from './records.ts'
 
 type Given = JobParameters<unknown>
 

@@ -7,8 +7,8 @@
 //   shapes/NAME                   the registered shapes
 //   match/SHAPE/VALUES/ID         a job; SHAPE hashes the name and the fields, and VALUES hashes the fields' values
 import type { Kv } from '@coppice/vkv'
-import { canonicalJson } from './filters.js'
-import { hashOf, type Job, type Keys } from './records.js'
+import { canonicalJson } from './filters.ts'
+import { hashOf, type Job, type Keys } from './records.ts'
 
 /**
  * The maximum number of shapes per name, because each shape adds a key for every job. A query with any other shape

@@ -3,7 +3,7 @@ import { RedisJobRepository } from '@agendajs/redis-backend'
 import { CoppiceBackend } from '@coppice/agenda'
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, onTestFinished, test } from 'vitest'
-import { expectSameResults, fresh, HOUR_MS, REDIS_URL, SEEDS } from '../../harness/differential.js'
+import { expectSameResults, fresh, HOUR_MS, REDIS_URL, SEEDS } from '../../harness/differential.ts'
 
 const db = await connect()
 afterAll(() => db.close())

@@ -2,7 +2,7 @@
 import { CoppiceBackend } from '@coppice/agenda'
 import { connect, type Kv } from '@coppice/vkv'
 import { afterAll, describe, expect, test, vi } from 'vitest'
-import { fresh } from '../../harness/differential.js'
+import { fresh } from '../../harness/differential.ts'
 
 const db = await connect()
 afterAll(() => db.close())

@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { connect } from '@coppice/vkv'
 import express from 'express'
 import { afterAll, describe, onTestFinished, test, vi } from 'vitest'
-import { AWKWARD_KEYS, expectSameResults, fresh, HOUR_MS, inHours, SEEDS } from '../../harness/differential.js'
-import { projectWith } from '../../harness/versions.js'
+import { AWKWARD_KEYS, expectSameResults, fresh, HOUR_MS, inHours, SEEDS } from '../../harness/differential.ts'
+import { projectWith } from '../../harness/versions.ts'
 
 const db = await connect()
 afterAll(() => db.close())

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events'
 import { CoppiceError, openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
 import { AdapterStore, requireLibrary } from '@coppice/vkv/adapter'
 import Keyv from 'keyv'
-import { keyv5Layout, keyv6Layout } from './layout.js'
+import { keyv5Layout, keyv6Layout } from './layout.ts'
 
 /** The options of the adapter, in addition to those of `connect`. */
 export interface KeyvCoppiceOptions extends DbOptions {

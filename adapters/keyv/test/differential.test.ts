@@ -10,8 +10,8 @@ import {
   REDIS_URL,
   SEEDS,
   YEAR_MS,
-} from '../../harness/differential.js'
-import { projectWith } from '../../harness/versions.js'
+} from '../../harness/differential.ts'
+import { projectWith } from '../../harness/versions.ts'
 
 const db = await connect()
 afterAll(() => db.close())

@@ -9,7 +9,7 @@
 // A run is also overtaken by the pending writes of another, because a delta channel is rebuilt from those. Each write of a
 // run therefore records the run as the thread's writer, on the condition that no other run has done so since its read.
 import { randomUUID } from 'node:crypto'
-import type { Place } from './records.js'
+import type { Place } from './records.ts'
 
 /** The size of each table. A run writes soon after it has read, so old entries can be dropped. */
 const MAX_ENTRIES = 10_000

@@ -17,7 +17,7 @@ import {
 } from '@langchain/langgraph-checkpoint'
 import { CoppiceError, openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
 import { AdapterStore, isHashedKey, requireLibrary } from '@coppice/vkv/adapter'
-import { Fence } from './fence.js'
+import { Fence } from './fence.ts'
 import {
   checkpointOf,
   decode,
@@ -27,8 +27,8 @@ import {
   type AboutCheckpoint,
   type Place,
   type Stored,
-} from './records.js'
-import { PendingWrites, type Guard } from './writes.js'
+} from './records.ts'
+import { PendingWrites, type Guard } from './writes.ts'
 
 type RunnableConfig = Parameters<BaseCheckpointSaver['getTuple']>[0]
 

@@ -8,7 +8,7 @@ import {
   type PendingWrite,
   type SerializerProtocol,
 } from '@langchain/langgraph-checkpoint'
-import { decode, encode, keys, type AboutWrite, type Place } from './records.js'
+import { decode, encode, keys, type AboutWrite, type Place } from './records.ts'
 
 /**
  * The maximum number of a task's writes that are stored as separate keys. Each takes a check and a put, and a

@@ -5,7 +5,7 @@ import { connect } from '@coppice/vkv'
 import { Annotation, Command, interrupt, MemorySaver, Send, START, StateGraph } from '@langchain/langgraph'
 import { emptyCheckpoint } from '@langchain/langgraph-checkpoint'
 import { afterAll, describe, expect, test } from 'vitest'
-import { expectSameResults, fresh, LARGE_BATCH, SEEDS } from '../../harness/differential.js'
+import { expectSameResults, fresh, LARGE_BATCH, SEEDS } from '../../harness/differential.ts'
 
 const db = await connect()
 afterAll(() => db.close())

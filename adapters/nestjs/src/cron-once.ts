@@ -4,8 +4,8 @@ import { CoppiceError, type Db } from '@coppice/vkv'
 import { Inject, Injectable, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common'
 import { DiscoveryService } from '@nestjs/core'
 import cron, { type ScheduledTask, type TaskOptions } from 'node-cron'
-import { running } from './running.js'
-import { COPPICE } from './tokens.js'
+import { running } from './running.ts'
+import { COPPICE } from './tokens.ts'
 
 /** The options of a node-cron task. `name` identifies the job across processes; the default is `Class.method`. */
 export type CronOnceOptions = Omit<TaskOptions, 'distributed' | 'runCoordinator'>

@@ -3,8 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Db, Lock, LockOptions } from '@coppice/vkv'
 import { storedKey } from '@coppice/vkv/adapter'
 import { Inject } from '@nestjs/common'
-import { running } from './running.js'
-import { COPPICE } from './tokens.js'
+import { running } from './running.ts'
+import { COPPICE } from './tokens.ts'
 
 /** The options of `db.withLock`. */
 export type LockedOptions = LockOptions

@@ -10,9 +10,9 @@ import {
   type OnApplicationShutdown,
 } from '@nestjs/common'
 import { DiscoveryModule } from '@nestjs/core'
-import { CronOnceJobs } from './cron-once.js'
-import { runningEnded } from './running.js'
-import { COPPICE } from './tokens.js'
+import { CronOnceJobs } from './cron-once.ts'
+import { runningEnded } from './running.ts'
+import { COPPICE } from './tokens.ts'
 
 /** The options of the module, in addition to those of `connect`. */
 export interface CoppiceModuleOptions extends DbOptions {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { connect } from '@coppice/vkv'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { projectWith } from '../../harness/versions.js'
+import { projectWith } from '../../harness/versions.ts'
 
 const TSC = join(import.meta.dirname, '../../node_modules/typescript-5/bin/tsc')
 const run = promisify(execFile)

@@ -11,7 +11,7 @@ import {
   REDIS_URL,
   SEEDS,
   YEAR_MS,
-} from '../../harness/differential.js'
+} from '../../harness/differential.ts'
 
 const db = await connect()
 afterAll(() => db.close())

@@ -2,8 +2,8 @@
 import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
 import { AdapterStore, requireLibrary } from '@coppice/vkv/adapter'
 import type { Driver } from 'unstorage'
-import { decodeRaw, decodeText, encodeRaw } from './values.js'
-import { watchItems } from './watch.js'
+import { decodeRaw, decodeText, encodeRaw } from './values.ts'
+import { watchItems } from './watch.ts'
 
 /** The options of the driver, in addition to those of `connect`. */
 export interface CoppiceDriverOptions extends DbOptions {

@@ -5,7 +5,7 @@ import { createStorage } from 'unstorage'
 import memoryDriver from 'unstorage/drivers/memory'
 import redisDriver from 'unstorage/drivers/redis'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { AWKWARD_KEYS, expectSameResults, fresh, LARGE_BATCH, REDIS_URL, SEEDS } from '../../harness/differential.js'
+import { AWKWARD_KEYS, expectSameResults, fresh, LARGE_BATCH, REDIS_URL, SEEDS } from '../../harness/differential.ts'
 
 const db = await connect()
 afterAll(() => db.close())

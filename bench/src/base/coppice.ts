@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { COPPICE_STORE } from '@coppice/cli/bench'
 import type { CoppiceOptions } from '@coppice/cli/bench'
-import { kit } from './kit.js'
-import type { Side } from './side.js'
-import type { AtEnd } from './tool.js'
+import { kit } from './kit.ts'
+import type { Side } from './side.ts'
+import type { AtEnd } from './tool.ts'
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 

@@ -2,12 +2,12 @@
 // all of them alike.
 import { cpuMicrosPerOp, latencyMs, MIX_NAMES } from '@coppice/cli/bench'
 import type { BenchResult, LatencyMs, MixName } from '@coppice/cli/bench'
-import { short, whole } from './markdown.js'
-import { fill, measure } from './side.js'
-import type { Side } from './side.js'
-import { inOrderOf, median, pairRatios, spreadOf } from './stats.js'
-import type { Spread } from './stats.js'
-import { namesOf, note, numberOf, numbersOf } from './tool.js'
+import { short, whole } from './markdown.ts'
+import { fill, measure } from './side.ts'
+import type { Side } from './side.ts'
+import { inOrderOf, median, pairRatios, spreadOf } from './stats.ts'
+import type { Spread } from './stats.ts'
+import { namesOf, note, numberOf, numbersOf } from './tool.ts'
 
 export interface Run {
   readonly system: string

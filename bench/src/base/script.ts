@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { AtEnd } from './tool.js'
+import type { AtEnd } from './tool.ts'
 
 export function startScript(atEnd: AtEnd, script: URL, ...args: readonly (string | number)[]): ChildProcess {
   const child = fork(fileURLToPath(script), args.map(String))

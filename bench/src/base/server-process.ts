@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { kit } from './kit.js'
-import type { AtEnd } from './tool.js'
+import { kit } from './kit.ts'
+import type { AtEnd } from './tool.ts'
 
 const READY_MS = 20_000
 const TERM_GRACE_MS = 5_000

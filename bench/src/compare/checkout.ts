@@ -3,8 +3,8 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ROOT } from '../base/coppice.js'
-import { note, UsageError } from '../base/tool.js'
+import { ROOT } from '../base/coppice.ts'
+import { note, UsageError } from '../base/tool.ts'
 
 export interface Commit {
   readonly hash: string

@@ -1,10 +1,10 @@
 // npm run bench -- compare BASE: is this checkout faster or slower than another commit? Each side has its own servers and its own SDK.
 import { join } from 'node:path'
-import { coppiceSide } from '../base/coppice.js'
-import { fillAll, roundsOf, runRounds } from '../base/rounds.js'
-import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.js'
-import { checkOut, commitOf } from './checkout.js'
-import { BASE, comparisonOf, NOW, tableOf } from './report.js'
+import { coppiceSide } from '../base/coppice.ts'
+import { fillAll, roundsOf, runRounds } from '../base/rounds.ts'
+import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
+import { checkOut, commitOf } from './checkout.ts'
+import { BASE, comparisonOf, NOW, tableOf } from './report.ts'
 
 const HELP = `Compares this checkout, as it is built, with the commit BASE, which is checked out and built in a temporary directory. One cluster of
 each runs; both are measured in turn (base, now, base, now, …), each through its own SDK, under this checkout's generator.

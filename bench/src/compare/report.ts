@@ -1,9 +1,9 @@
 // Reports two commits side by side: the medians of each, and the ratios of consecutive runs.
-import { markdownTable, short, whole } from '../base/markdown.js'
-import { byCell, cellOf, isSameLoad, ratiosOf } from '../base/rounds.js'
-import type { Cell, Ratio, Rounds, Run } from '../base/rounds.js'
-import { machine } from '../base/machine.js'
-import type { Commit } from './checkout.js'
+import { markdownTable, short, whole } from '../base/markdown.ts'
+import { byCell, cellOf, isSameLoad, ratiosOf } from '../base/rounds.ts'
+import type { Cell, Ratio, Rounds, Run } from '../base/rounds.ts'
+import { machine } from '../base/machine.ts'
+import type { Commit } from './checkout.ts'
 
 export const NOW = 'now'
 export const BASE = 'base'

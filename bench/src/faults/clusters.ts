@@ -2,11 +2,11 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
-import { ROOT } from '../base/coppice.js'
-import { kit } from '../base/kit.js'
-import { untilReady } from '../base/server-process.js'
-import type { AtEnd } from '../base/tool.js'
-import type { Network } from './network.js'
+import { ROOT } from '../base/coppice.ts'
+import { kit } from '../base/kit.ts'
+import { untilReady } from '../base/server-process.ts'
+import type { AtEnd } from '../base/tool.ts'
+import type { Network } from './network.ts'
 
 /** A call that takes longer than this many ms counts as failed. */
 export const TIMEOUT_MS = 5_000

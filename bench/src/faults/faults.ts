@@ -1,8 +1,8 @@
 // The faults that this benchmark injects.
-import { startServer } from '../base/server-process.js'
-import type { AtEnd } from '../base/tool.js'
-import type { Cluster } from './clusters.js'
-import { farApart, lossyLink, slowLink, type Delay } from './network.js'
+import { startServer } from '../base/server-process.ts'
+import type { AtEnd } from '../base/tool.ts'
+import type { Cluster } from './clusters.ts'
+import { farApart, lossyLink, slowLink, type Delay } from './network.ts'
 
 export interface Fault {
   /** A lasting fault is judged by the 99th percentile after ten seconds, and a sudden one by the longest put. */

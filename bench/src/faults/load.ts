@@ -1,5 +1,5 @@
 // A steady stream of calls, and their latencies.
-import { TIMEOUT_MS } from './clusters.js'
+import { TIMEOUT_MS } from './clusters.ts'
 
 export const PUTS_PER_S = 100
 const KEYS = 100

@@ -1,15 +1,15 @@
 // npm run bench -- faults: what a writer notices when one host is sick or dead, in Coppice and in etcd.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { markdownTable, whole } from '../base/markdown.js'
-import { findProgram } from '../base/server-process.js'
-import { namesOf, note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base/tool.js'
-import { coppiceUnderFaults, etcdUnderFaults, type Cluster } from './clusters.js'
-import { BUSY_LOOPS, FAULT_NAMES, FAULTS, type Fault, type FaultName } from './faults.js'
-import { load, percentile, PUTS_PER_S, type Timed } from './load.js'
-import { Network } from './network.js'
-import { measureOverload, overloadTable } from './overload.js'
-import { measureSeries, SERIES, seriesTable } from './series.js'
-import { measureStarved, starvedTable } from './starved.js'
+import { markdownTable, whole } from '../base/markdown.ts'
+import { findProgram } from '../base/server-process.ts'
+import { namesOf, note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base/tool.ts'
+import { coppiceUnderFaults, etcdUnderFaults, type Cluster } from './clusters.ts'
+import { BUSY_LOOPS, FAULT_NAMES, FAULTS, type Fault, type FaultName } from './faults.ts'
+import { load, percentile, PUTS_PER_S, type Timed } from './load.ts'
+import { Network } from './network.ts'
+import { measureOverload, overloadTable } from './overload.ts'
+import { measureSeries, SERIES, seriesTable } from './series.ts'
+import { measureStarved, starvedTable } from './starved.ts'
 
 const HELP = `Starts 100 puts a second, injects one fault, and reports the latency of the puts. Each fault gets a new cluster of
 Coppice (three members, a spare, three config servers) and one of etcd (three members, if etcd is on the PATH). For a

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { readFileSync, readdirSync, readlinkSync } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
-import type { AtEnd } from '../base/tool.js'
+import type { AtEnd } from '../base/tool.ts'
 
 /** TCP's shortest retransmission timeout. A lost packet holds up everything behind it for this many ms. */
 const RETRANSMIT_MS = 200

@@ -1,10 +1,10 @@
 // Offers a cluster of Coppice ten times the load that it can sustain, and measures how it copes and recovers.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type Db } from '@coppice/vkv'
-import { markdownTable, whole } from '../base/markdown.js'
-import type { AtEnd } from '../base/tool.js'
-import { coppiceUnderFaults, TIMEOUT_MS } from './clusters.js'
-import { load, percentile } from './load.js'
+import { markdownTable, whole } from '../base/markdown.ts'
+import type { AtEnd } from '../base/tool.ts'
+import { coppiceUnderFaults, TIMEOUT_MS } from './clusters.ts'
+import { load, percentile } from './load.ts'
 
 const CLIENTS = 8
 const CALLERS_PER_CLIENT = 16

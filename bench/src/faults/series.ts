@@ -1,11 +1,11 @@
 // Kills and freezes the members of one cluster in turn, each soon after the previous one has returned.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '@coppice/vkv'
-import { kit } from '../base/kit.js'
-import { markdownTable, whole } from '../base/markdown.js'
-import { note, type AtEnd } from '../base/tool.js'
-import { TIMEOUT_MS, VALUE } from './clusters.js'
-import { load, percentile } from './load.js'
+import { kit } from '../base/kit.ts'
+import { markdownTable, whole } from '../base/markdown.ts'
+import { note, type AtEnd } from '../base/tool.ts'
+import { TIMEOUT_MS, VALUE } from './clusters.ts'
+import { load, percentile } from './load.ts'
 
 export const SERIES = ['backup-killed', 'backup-freezes', 'primary-killed', 'primary-freezes'] as const
 const LARGE_VALUE = 'x'.repeat(1024 * 1024)

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { connectAdmin } from '@coppice/clerk'
 import { connect } from '@coppice/vkv'
-import { markdownTable, whole } from '../base/markdown.js'
-import type { AtEnd } from '../base/tool.js'
-import { COMMAND, coppiceUnderFaults } from './clusters.js'
-import { startBusyLoops } from './faults.js'
+import { markdownTable, whole } from '../base/markdown.ts'
+import type { AtEnd } from '../base/tool.ts'
+import { COMMAND, coppiceUnderFaults } from './clusters.ts'
+import { startBusyLoops } from './faults.ts'
 
 const GROUPS = ['main', 'second', 'third']
 const CALLERS = 256

@@ -2,12 +2,12 @@
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { ROOT } from '../base/coppice.js'
-import { markdownTable, whole } from '../base/markdown.js'
-import { freePorts, startServer } from '../base/server-process.js'
-import { median, pairRatios } from '../base/stats.js'
-import { note, tempDir, type AtEnd } from '../base/tool.js'
-import { usageOf } from '../idle/usage.js'
+import { ROOT } from '../base/coppice.ts'
+import { markdownTable, whole } from '../base/markdown.ts'
+import { freePorts, startServer } from '../base/server-process.ts'
+import { median, pairRatios } from '../base/stats.ts'
+import { note, tempDir, type AtEnd } from '../base/tool.ts'
+import { usageOf } from '../idle/usage.ts'
 
 /** The module is written beside each checkout's packages, so that it imports those. */
 const MODULE = `import { command, defineMachine } from '@coppice/machine'

@@ -1,9 +1,9 @@
 // The client process. For the requested time it sends puts to the KV store, or equivalent commands to the state
 // machine.
 import { connect } from '@coppice/vkv'
-import { reportOwnUsage, type Question } from './self.js'
-import { shelf } from './shelf.js'
-import { GROUP, type Done, type Kind, type Work } from './work.js'
+import { reportOwnUsage, type Question } from './self.ts'
+import { shelf } from './shelf.ts'
+import { GROUP, type Done, type Kind, type Work } from './work.ts'
 
 const VALUE = 'v'.repeat(100)
 const KEYS = Array.from({ length: 10_000 }, (_, i) => `user${String(i).padStart(8, '0')}`)

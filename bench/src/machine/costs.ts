@@ -4,8 +4,8 @@ import { Writer } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import type { StateMachine } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
-import { markdownTable, whole } from '../base/markdown.js'
-import { median } from '../base/stats.js'
+import { markdownTable, whole } from '../base/markdown.ts'
+import { median } from '../base/stats.ts'
 
 interface State {
   readonly map: Map<string, { n: number }>

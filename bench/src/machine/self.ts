@@ -1,6 +1,6 @@
 // The report of each process of this benchmark about itself: its CPU time, in total and by part.
 import { Session } from 'node:inspector/promises'
-import { BY_PLACE, timesOf, type Part } from '../profile/parts.js'
+import { BY_PLACE, timesOf, type Part } from '../profile/parts.ts'
 
 /** The parts that only commands have, in addition to those of every operation. */
 export const MACHINE_PARTS = [

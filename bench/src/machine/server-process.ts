@@ -5,7 +5,7 @@ import { createLogger } from '@coppice/runtime/server'
 import { startConfigServer } from '@coppice/server/configsvc'
 import { startReplica } from '@coppice/server/replica'
 import { vkvParts } from '@coppice/vkv/server'
-import { reportOwnUsage, type Question } from './self.js'
+import { reportOwnUsage, type Question } from './self.ts'
 
 const [id = '', dataDir = '', configServer = ''] = process.argv.slice(2)
 const configServers = [{ id: 'c1', address: configServer }]

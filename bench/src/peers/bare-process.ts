@@ -2,7 +2,7 @@
 // replied. Arguments: FILE BACKUP_PORT…
 import { constants, openSync, writeSync } from 'node:fs'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
-import { dial, OPERATION_HEAD_BYTES, receive, send } from './bare-wire.js'
+import { dial, OPERATION_HEAD_BYTES, receive, send } from './bare-wire.ts'
 
 /** The log is a ring in a file that has been written once, so that an append changes no metadata. */
 const LOG_BYTES = 64 * 1024 * 1024

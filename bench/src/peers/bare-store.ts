@@ -1,6 +1,6 @@
 // The client of the bare processes. The puts of a turn form one batch, and so do its gets.
 import type { Dataset, Store } from '@coppice/cli/bench'
-import { dial, OPERATION_HEAD_BYTES } from './bare-wire.js'
+import { dial, OPERATION_HEAD_BYTES } from './bare-wire.ts'
 
 const NO_VALUE = new Uint8Array(0)
 

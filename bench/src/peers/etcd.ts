@@ -1,10 +1,10 @@
 // etcd as one side of a comparison: three members, each with its log on disk.
 import { mkdirSync } from 'node:fs'
-import { kit } from '../base/kit.js'
-import type { Side } from '../base/side.js'
-import type { AtEnd } from '../base/tool.js'
+import { kit } from '../base/kit.ts'
+import type { Side } from '../base/side.ts'
+import type { AtEnd } from '../base/tool.ts'
 
-const STORE = new URL('./etcd-store.js', import.meta.url).href
+const STORE = new URL('./etcd-store.ts', import.meta.url).href
 const MEMBERS = 3
 
 export async function etcdSide(atEnd: AtEnd, dir: string): Promise<Side> {

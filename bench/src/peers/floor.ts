@@ -1,11 +1,11 @@
 // Measures one caller's put and get with three replicas, beside the host's lower bounds: a durable append of the same
 // record by three processes at once, and one WebSocket round trip.
 import { join } from 'node:path'
-import { startScript, nextMessage } from '../base/script.js'
-import { measure } from '../base/side.js'
-import type { Measurement, Side } from '../base/side.js'
-import { median } from '../base/stats.js'
-import type { AtEnd } from '../base/tool.js'
+import { startScript, nextMessage } from '../base/script.ts'
+import { measure } from '../base/side.ts'
+import type { Measurement, Side } from '../base/side.ts'
+import { median } from '../base/stats.ts'
+import type { AtEnd } from '../base/tool.ts'
 
 const RECORD_BYTES = 200
 const PROCESSES = 3
@@ -38,7 +38,7 @@ async function appendsAtOnce(atEnd: AtEnd, dir: string): Promise<number> {
   const children = Array.from({ length: PROCESSES }, (_, i) =>
     startScript(
       atEnd,
-      new URL('./append-process.js', import.meta.url),
+      new URL('./append-process.ts', import.meta.url),
       join(dir, `append-${i}`),
       RECORD_BYTES,
       begin,
@@ -51,9 +51,9 @@ async function appendsAtOnce(atEnd: AtEnd, dir: string): Promise<number> {
 }
 
 async function roundTrips(atEnd: AtEnd, bytes: number): Promise<number> {
-  const server = startScript(atEnd, new URL('./echo-process.js', import.meta.url))
+  const server = startScript(atEnd, new URL('./echo-process.ts', import.meta.url))
   const port = await nextMessage<number>(server)
-  const client = startScript(atEnd, new URL('./echo-process.js', import.meta.url), port, bytes, SECONDS * 1_000)
+  const client = startScript(atEnd, new URL('./echo-process.ts', import.meta.url), port, bytes, SECONDS * 1_000)
   const took = await nextMessage<number[]>(client)
   for (const child of [client, server]) child.disconnect()
   return median(took)

@@ -1,13 +1,13 @@
 // npm run bench -- peers: Coppice beside Redis and etcd on this host, under the same load generator.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { namesOf, note, numbersOf, optionsOf, runTool, tempDir } from '../base/tool.js'
-import { whole } from '../base/markdown.js'
-import { installClients } from './clients.js'
-import { measureFloor } from './floor.js'
-import { reportOf, tableOf } from './report.js'
-import { fillAll, roundsOf, runRounds } from '../base/rounds.js'
-import { startSystems, SYSTEMS } from './systems.js'
+import { namesOf, note, numbersOf, optionsOf, runTool, tempDir } from '../base/tool.ts'
+import { whole } from '../base/markdown.ts'
+import { installClients } from './clients.ts'
+import { measureFloor } from './floor.ts'
+import { reportOf, tableOf } from './report.ts'
+import { fillAll, roundsOf, runRounds } from '../base/rounds.ts'
+import { startSystems, SYSTEMS } from './systems.ts'
 
 const HELP = `Compares Coppice with Redis (appendonly, appendfsync always) and etcd (three members), each started fresh with data on disk. Redis is
 there alone and, as three-redis, with two replicas: then each pipeline of its client ends with WAIT 2, so that a put is answered once both have

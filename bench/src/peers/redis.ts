@@ -3,14 +3,14 @@
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { mkdirSync } from 'node:fs'
-import { freePorts, startServer, untilReady, type Started } from '../base/server-process.js'
-import type { Side } from '../base/side.js'
-import type { AtEnd } from '../base/tool.js'
-import type { RedisOptions } from './redis-store.js'
-import type { ReplicatedOptions } from './replicated-redis-store.js'
+import { freePorts, startServer, untilReady, type Started } from '../base/server-process.ts'
+import type { Side } from '../base/side.ts'
+import type { AtEnd } from '../base/tool.ts'
+import type { RedisOptions } from './redis-store.ts'
+import type { ReplicatedOptions } from './replicated-redis-store.ts'
 
-const STORE = new URL('./redis-store.js', import.meta.url).href
-const REPLICATED_STORE = new URL('./replicated-redis-store.js', import.meta.url).href
+const STORE = new URL('./redis-store.ts', import.meta.url).href
+const REPLICATED_STORE = new URL('./replicated-redis-store.ts', import.meta.url).href
 const DURABLE = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', '']
 const COPIES = 2
 

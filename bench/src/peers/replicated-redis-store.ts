@@ -1,8 +1,8 @@
 // Redis with replicas, through ioredis. The puts of a turn are sent in one pipeline that ends with a WAIT for the
 // replicas. WAIT blocks later commands on its connection, so gets use a separate one.
 import type { Dataset, Store } from '@coppice/cli/bench'
-import { openRedis, valuesOf } from './redis-store.js'
-import type { Pipeline, Redis } from './redis-store.js'
+import { openRedis, valuesOf } from './redis-store.ts'
+import type { Pipeline, Redis } from './redis-store.ts'
 
 export interface ReplicatedOptions {
   readonly port: number

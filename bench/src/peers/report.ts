@@ -1,9 +1,9 @@
 // The report of a comparison: a table, a line with the host's lower bounds, and all results as JSON.
-import { machine } from '../base/machine.js'
-import { markdownTable, short, whole } from '../base/markdown.js'
-import { byCell, cellOf, isSameLoad, ratiosOf } from '../base/rounds.js'
-import type { Cell, Ratio, Rounds, Run } from '../base/rounds.js'
-import type { Floor } from './floor.js'
+import { machine } from '../base/machine.ts'
+import { markdownTable, short, whole } from '../base/markdown.ts'
+import { byCell, cellOf, isSameLoad, ratiosOf } from '../base/rounds.ts'
+import type { Cell, Ratio, Rounds, Run } from '../base/rounds.ts'
+import type { Floor } from './floor.ts'
 
 export interface Report {
   readonly machine: Readonly<Record<string, string | number>>

@@ -2,14 +2,14 @@
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CLERK_WINDOW } from '@coppice/protocol'
-import { coppiceSide } from '../base/coppice.js'
-import { findProgram } from '../base/server-process.js'
-import type { Side } from '../base/side.js'
-import { note } from '../base/tool.js'
-import type { AtEnd } from '../base/tool.js'
-import { bareSide } from './bare.js'
-import { etcdSide } from './etcd.js'
-import { startRedis, startThreeRedis } from './redis.js'
+import { coppiceSide } from '../base/coppice.ts'
+import { findProgram } from '../base/server-process.ts'
+import type { Side } from '../base/side.ts'
+import { note } from '../base/tool.ts'
+import type { AtEnd } from '../base/tool.ts'
+import { bareSide } from './bare.ts'
+import { etcdSide } from './etcd.ts'
+import { startRedis, startThreeRedis } from './redis.ts'
 
 export const SYSTEMS = ['coppice', 'redis', 'three-redis', 'etcd', 'bare'] as const
 export type System = (typeof SYSTEMS)[number]

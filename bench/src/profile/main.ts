@@ -4,14 +4,14 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:f
 import type { Profiler } from 'node:inspector'
 import { join } from 'node:path'
 import type { BenchResult, MixName } from '@coppice/cli/bench'
-import { coppiceSide, type CoppiceSide } from '../base/coppice.js'
-import { markdownTable, short, whole } from '../base/markdown.js'
-import { fill, measure } from '../base/side.js'
-import { namesOf, note, numberOf, optionsOf, runTool, tempDir } from '../base/tool.js'
+import { coppiceSide, type CoppiceSide } from '../base/coppice.ts'
+import { markdownTable, short, whole } from '../base/markdown.ts'
+import { fill, measure } from '../base/side.ts'
+import { namesOf, note, numberOf, optionsOf, runTool, tempDir } from '../base/tool.ts'
 import { MIX_NAMES } from '@coppice/cli/bench'
-import { PARTS, sharesOf, type Shares } from './parts.js'
-import { PROFILES } from './places.js'
-import { relay } from './relay.js'
+import { PARTS, sharesOf, type Shares } from './parts.ts'
+import { PROFILES } from './places.ts'
+import { relay } from './relay.ts'
 
 const HELP = `Says where the processor time of an operation goes: by process, and by part of the program. Beside it stands what three
 processes need that do nothing but pass a batch on, append it durably and acknowledge it.

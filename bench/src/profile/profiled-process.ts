@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { join } from 'node:path'
-import { PROFILES } from './places.js'
+import { PROFILES } from './places.ts'
 
 const EVERY_US = 250
 const dir = process.env[PROFILES]

@@ -4,7 +4,7 @@
 // per batch.
 import { constants, openSync, writeSync } from 'node:fs'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
-import { whole } from './whole-batches.js'
+import { whole } from './whole-batches.ts'
 
 const [, , file, size, ...ports] = process.argv
 const bytes = Number(size)

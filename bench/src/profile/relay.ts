@@ -3,8 +3,8 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { startScript, nextMessage } from '../base/script.js'
-import type { AtEnd } from '../base/tool.js'
+import { startScript, nextMessage } from '../base/script.ts'
+import type { AtEnd } from '../base/tool.ts'
 
 const BACKUPS = 2
 const IN_FLIGHT = 2

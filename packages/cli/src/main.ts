@@ -1,4 +1,4 @@
 // Entry of the coppice command, when it is not bundled.
-import { runProcess } from './run-process.js'
+import { runProcess } from './run-process.ts'
 
 await runProcess()

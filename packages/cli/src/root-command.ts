@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { withoutSecrets } from '@coppice/protocol'
 import { forTerminal } from '@coppice/server/internal/base'
 import { Command, Help, type Option } from 'commander'
-import { withArgumentsOnOneLine } from './base/arguments.js'
-import { paint } from './base/output.js'
+import { withArgumentsOnOneLine } from './base/arguments.ts'
+import { paint } from './base/output.ts'
 
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as { version: string }
 

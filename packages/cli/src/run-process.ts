@@ -1,7 +1,7 @@
 // Runs the coppice command with the arguments of this process, and sets its exit code.
 import { EXIT } from '@coppice/server/internal/base'
-import { flushed, onLostReader } from './base/output.js'
-import { run } from './run.js'
+import { flushed, onLostReader } from './base/output.ts'
+import { run } from './run.ts'
 
 export async function runProcess(): Promise<void> {
   onLostReader()

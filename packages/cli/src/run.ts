@@ -1,16 +1,16 @@
 // Runs the coppice command and turns a failure into a message and an exit code.
 import { EXIT, exitCodeOf, failureJson, messageOf, sendResult } from '@coppice/server/internal/base'
 import { CommanderError, type Command } from 'commander'
-import { checkArguments, withArgumentsOnOneLine } from './base/arguments.js'
-import { isJsonWanted, note, paint } from './base/output.js'
-import { holdWarnings, takeWarnings, warn } from './base/warnings.js'
-import { refuseDoubts } from './convention/doubts.js'
-import { hintsFor } from './convention/hints.js'
-import { applyConvention } from './convention/index.js'
-import { readLine } from './convention/line.js'
-import { withPrefixAsOption } from './convention/prefix.js'
-import { COMMAND_LOADERS, commandNameIn } from './lazy-commands.js'
-import { rootCommand } from './root-command.js'
+import { checkArguments, withArgumentsOnOneLine } from './base/arguments.ts'
+import { isJsonWanted, note, paint } from './base/output.ts'
+import { holdWarnings, takeWarnings, warn } from './base/warnings.ts'
+import { refuseDoubts } from './convention/doubts.ts'
+import { hintsFor } from './convention/hints.ts'
+import { applyConvention } from './convention/index.ts'
+import { readLine } from './convention/line.ts'
+import { withPrefixAsOption } from './convention/prefix.ts'
+import { COMMAND_LOADERS, commandNameIn } from './lazy-commands.ts'
+import { rootCommand } from './root-command.ts'
 
 /** The errors of a line that may have been typed as for another program. */
 const MISSPELLINGS = ['unknownCommand', 'unknownOption', 'excessArguments', 'missingArgument', 'invalidArgument'].map(
@@ -57,7 +57,7 @@ async function programFor(args: readonly string[]): Promise<Command> {
   const program = rootCommand()
   if (args.length === 1 && args[0] === '--version') return program
   const load = COMMAND_LOADERS.get(commandNameIn(args, program) ?? '')
-  if (load === undefined) return (await import('./program.js')).buildProgram()
+  if (load === undefined) return (await import('./program.ts')).buildProgram()
   const add = await load()
   add(program)
   return applyConvention(program)

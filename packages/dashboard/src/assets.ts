@@ -15,18 +15,18 @@ const TYPES: Readonly<Record<string, string>> = {
 /** A name has at most one folder. It has no dot before its extension, so it cannot leave the dashboard's files. */
 const NAME = /^([a-z]{1,64}\/)?[a-z-]{1,64}\.(js|css|svg)$/
 
-/** @internal A file and its media type. */
+/** A file and its media type. */
 export interface Asset {
   readonly type: string
   readonly bytes: Uint8Array
 }
 
-/** @internal The HTML document, which loads the other files from `page/NAME`. */
+/** The HTML document, which loads the other files from `page/NAME`. */
 export function readStartPage(): Promise<Asset | undefined> {
   return read(join(STATIC, 'index.html'))
 }
 
-/** @internal Returns a script, style sheet or image, or undefined if the dashboard has none of this name. */
+/** Returns a script, style sheet or image, or undefined if the dashboard has none of this name. */
 export async function readAsset(name: string): Promise<Asset | undefined> {
   if (!NAME.test(name)) return undefined
   if (!name.startsWith('uplot.')) return read(join(name.endsWith('.js') ? COMPILED : STATIC, name))

@@ -4,8 +4,8 @@ import type { GroupAccess } from '@coppice/replica/server'
 import { certificateFrom, isCertificateToken, userOfToken } from '@coppice/runtime'
 import { proofOf, presentedIn } from '@coppice/runtime/internal/helpers'
 import type { CallerCredentials } from '@coppice/runtime/server'
-import { invalidToken } from './errors.js'
-import type { Socket } from './node-types.js'
+import { invalidToken } from './errors.ts'
+import type { Socket } from './node-types.ts'
 
 /** The connections whose client certificate has been reported. */
 const reported = new WeakSet<Socket>()

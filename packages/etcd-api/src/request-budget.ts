@@ -1,7 +1,7 @@
 // Limits the memory used by requests that are still arriving. The limit is needed because the senders of these requests
 // may not be authenticated yet.
 import { MAX_VALUE_BYTES } from '@coppice/protocol'
-import { tooManyRequests, type EtcdError } from './errors.js'
+import { tooManyRequests, type EtcdError } from './errors.ts'
 
 /** The largest request over gRPC: the largest value, with room for its key and the other fields. */
 export const MAX_REQUEST_BYTES = MAX_VALUE_BYTES + 64 * 1024

@@ -1,5 +1,5 @@
 // Types that let the compiler infer a machine's state from `initial`, and reject mistakes in a definition.
-import type { Command, Query } from './core/definition.js'
+import type { Command, Query } from './core/definition.ts'
 
 // oxlint-disable-next-line typescript/no-explicit-any
 type Any = any

@@ -1,9 +1,9 @@
 // Encodes a string as pieces of another string with literal text between them. The encoder makes one
 // pass, and a long string with small edits in several places has a short delta. Stores keep deltas
 // in their replicated state, so the encoder's output for given inputs must never change.
-import { invalid, MergeError } from './errors.js'
-import { MESSAGES } from './messages.js'
-import type { Chars } from './structure/chars.js'
+import { invalid, MergeError } from './errors.ts'
+import { MESSAGES } from './messages.ts'
+import type { Chars } from './structure/chars.ts'
 
 /** The parts of a string, in order: literal text, or `[from, length]` for a piece of the base string. */
 export type Delta = readonly (string | readonly [from: number, length: number])[]
@@ -139,7 +139,6 @@ export function isDeltaOf(delta: unknown, baseLength: number, longest: number): 
 /**
  * Combines one or more valid deltas, which apply one after another, into a single delta. It splits the list in halves
  * recursively, so that each piece is copied only a logarithmic number of times.
- * @internal
  */
 export function composeDeltas(deltas: readonly Delta[]): Delta {
   if (deltas.length === 1) return deltas[0]!
@@ -165,10 +164,7 @@ export function composeDeltas(deltas: readonly Delta[]): Delta {
   return result
 }
 
-/**
- * The position of the first number in an ascending array that is greater than `value`.
- * @internal
- */
+/** The position of the first number in an ascending array that is greater than `value`. */
 export function firstAbove(sorted: readonly number[], value: number): number {
   let low = 0
   let high = sorted.length

@@ -1,8 +1,8 @@
 // Derives the merge of a custom type from its relations (Kaki et al., OOPSLA'19): a value is
 // decomposed into relations, each relation is merged as a set, and the value is rebuilt from them.
-import { diamond } from './elements/diamond.js'
-import type { Element } from './elements/element.js'
-import { sortedUnique } from './elements/order.js'
+import { diamond } from './elements/diamond.ts'
+import type { Element } from './elements/element.ts'
+import { sortedUnique } from './elements/order.ts'
 
 /** Named relations. Each is an array of elements, usually of tuples. */
 export type Relations = { readonly [name: string]: readonly Element[] }

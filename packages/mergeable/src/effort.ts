@@ -1,7 +1,7 @@
 // Bounds the CPU time of merges in a server, where a merge blocks all other requests. A merge with
 // quadratic cost declares its steps before it takes them. Steps are counted rather than timed, so
 // that every replica rejects the same merges.
-import { MergeError } from './errors.js'
+import { MergeError } from './errors.ts'
 
 let remaining = Infinity
 

@@ -39,7 +39,6 @@ const isOfThisCopy = (type: object, value: unknown): boolean => Function.prototy
 /**
  * Whether this copy of the package has made the error. Replicas evaluate merges with this test, because stored log
  * entries must replay with the replies that they had when no other copy was recognized.
- * @internal
  */
 export const isOwnMergeError = (error: unknown): error is MergeError => isOfThisCopy(MergeError, error)
 

@@ -1,8 +1,8 @@
 // Checks the laws of a three-way merge on random values of a type, for the tests of custom types.
-import type { Element } from './elements/element.js'
-import { keyOf } from './elements/order.js'
-import type { MergeType } from './merge-type.js'
-import { traitsOf } from './structure/traits.js'
+import type { Element } from './elements/element.ts'
+import { keyOf } from './elements/order.ts'
+import type { MergeType } from './merge-type.ts'
+import { traitsOf } from './structure/traits.ts'
 
 /** Returns a number from 0 up to but not including 1. Seed it, so that a failure can be reproduced. */
 export type Random = () => number

@@ -1,9 +1,9 @@
 // The interface of a mergeable type. Values are immutable: a merge or an edit returns a new value.
-import type { Json } from './elements/element.js'
-import { textOf } from './elements/order.js'
-import { invalid } from './errors.js'
-import { MESSAGES } from './messages.js'
-import { setTraits, type Traits, traitsOf } from './structure/traits.js'
+import type { Json } from './elements/element.ts'
+import { textOf } from './elements/order.ts'
+import { invalid } from './errors.ts'
+import { MESSAGES } from './messages.ts'
+import { setTraits, type Traits, traitsOf } from './structure/traits.ts'
 
 /** Supplies an edit with the identity of its writer and with unique tokens. */
 export interface Stamps {

@@ -1,7 +1,7 @@
 // Error messages that reading or merging a value can produce. A store keeps the answer to a merge for retries, so these
 // messages are replicated state: changing one needs a new version of the state machine. The second wording of each
 // message is the one that versions vkv/4 to vkv/6 use.
-import { isLegacy } from './replay/legacy-rules.js'
+import { isLegacy } from './replay/legacy-rules.ts'
 
 const worded = (current: string, legacy: string): string => (isLegacy() ? legacy : current)
 

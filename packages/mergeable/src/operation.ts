@@ -1,6 +1,6 @@
 // The requests and answers between working copies and a store of mergeable values.
-import type { Delta } from './delta.js'
-import type { Conflict, MergeErrorCode } from './errors.js'
+import type { Delta } from './delta.ts'
+import type { Conflict, MergeErrorCode } from './errors.ts'
 
 /**
  * Identifies one version of a key in one history of the store. A restore from a backup file starts a

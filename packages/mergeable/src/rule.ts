@@ -1,5 +1,5 @@
 // Rules that a store checks before it accepts a merged value, such as a budget or a capacity.
-import type { MergeType } from './merge-type.js'
+import type { MergeType } from './merge-type.ts'
 
 /** The input of a rule. */
 export interface Judged<View = unknown> {

@@ -2,14 +2,14 @@
 // are replaced.
 import { CoppiceError } from '@coppice/protocol'
 
-export { holdProcess, systemClock } from './process/time/clock.js'
-export { wsDialer } from './network/link/dialer.js'
-export { nodeText } from './process/browser/bytes.js'
-export { randomId, randomSecret, systemRandom } from './process/browser/random.js'
-export { diagnostics, environment, newAsyncContext, processName } from './process/browser/this-process.js'
-export { ClusterChoice } from './network/link/cluster-choice.js'
-export { Routes } from './network/link/routes.js'
-export { secureDial, secureDial as proxyDial } from './network/browser/web-socket.js'
+export { holdProcess, systemClock } from './process/time/clock.ts'
+export { wsDialer } from './network/link/dialer.ts'
+export { nodeText } from './process/browser/bytes.ts'
+export { randomId, randomSecret, systemRandom } from './process/browser/random.ts'
+export { diagnostics, environment, newAsyncContext, processName } from './process/browser/this-process.ts'
+export { ClusterChoice } from './network/link/cluster-choice.ts'
+export { Routes } from './network/link/routes.ts'
+export { secureDial, secureDial as proxyDial } from './network/browser/web-socket.ts'
 
 /**
  * Finds the certificate headers in a PEM text, so that callers can tell whether it contains any certificates. The

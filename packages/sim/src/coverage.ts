@@ -1,7 +1,7 @@
 // Counts the situations, such as failovers, that a run reached. Each situation must occur within a few hundred seeds. A
 // situation that does not occur shows that the simulator has stopped exercising it.
-import type { Cluster } from './cluster.js'
-import type { Workload } from './workload/workload.js'
+import type { Cluster } from './cluster.ts'
+import type { Workload } from './workload/workload.ts'
 
 /**
  * The situations that every large set of seeds must reach. The fuzz tests and the simulator's CLI command check this.

@@ -1,26 +1,23 @@
 // The nemesis is the simulator's fault injector. It injects faults at random times, undoes each fault after a while,
 // and heals everything at the end. The nemesis never destroys what the protocol needs to recover: one intact store of
 // the active epoch, and enough hosts.
-import type { Cluster } from './cluster.js'
+import type { Cluster } from './cluster.ts'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import type { ConfigServerEntry } from '@coppice/protocol'
-import type { ConfigHost } from './hosts/config-host.js'
-import type { Host } from './hosts/host.js'
-import { FREE_BYTES } from './hosts/replica-host.js'
-import type { ReplicaHost } from './hosts/replica-host.js'
-import { resetSomeLink } from './kernel/links.js'
-import type { Fault } from './plan.js'
-import { ZONES } from './zones.js'
+import type { ConfigHost } from './hosts/config-host.ts'
+import type { Host } from './hosts/host.ts'
+import { FREE_BYTES } from './hosts/replica-host.ts'
+import type { ReplicaHost } from './hosts/replica-host.ts'
+import { resetSomeLink } from './kernel/links.ts'
+import type { Fault } from './plan.ts'
+import { ZONES } from './zones.ts'
 
 /** The maximum number of config servers in a run, including removed ones. */
 const MAX_CONFIGS = 9
 /** The faults that end a store for good. Together with an outdated copy, they can exceed what a cluster survives. */
 const LOSES_STORE = /^(wipe|retire|replace|twoConfigOperators|crashInConfigChange)/
 
-/**
- * The fault injector of a run, as scenarios see it.
- * @internal
- */
+/** The fault injector of a run, as scenarios see it. */
 export class Nemesis {
   readonly #cluster: Cluster
   #healed = false

@@ -11,8 +11,8 @@ export {
   someStep,
   spanContains,
   spanOf,
-} from './core/wire/etcd/model.js'
-export { CompareResult, CompareTarget, ListForm, SORT_DESCEND, SortTarget } from './core/wire/etcd/model.js'
+} from './core/wire/etcd/model.ts'
+export { CompareResult, CompareTarget, ListForm, SORT_DESCEND, SortTarget } from './core/wire/etcd/model.ts'
 export type {
   Compare,
   DeleteRangeRequest,
@@ -24,7 +24,7 @@ export type {
   RequestOp,
   Revision,
   TxnRequest,
-} from './core/wire/etcd/model.js'
+} from './core/wire/etcd/model.ts'
 export {
   encodeEtcdRequest,
   OP_ETCD_BEGIN_IMPORT,
@@ -42,7 +42,7 @@ export {
   QUERY_ETCD_TXN,
   writeEtcdRequest,
   type EtcdRequest,
-} from './core/wire/etcd/requests.js'
+} from './core/wire/etcd/requests.ts'
 export {
   decodeEtcdReply,
   EtcdStatus,
@@ -60,11 +60,11 @@ export {
   type KeyEvent,
   type StepResult,
   type TxnResult,
-} from './core/wire/etcd/replies.js'
-export { holdsFor } from './core/etcd/comparisons.js'
-export { MAX_QUERY_KEYS } from './core/etcd/parts.js'
-export { KVS_FIELD, protobufBytes, writeProtobuf } from './core/wire/etcd/protobuf.js'
-export { writeEvent, type EventFilter } from './core/wire/etcd/events.js'
-export { EventHub, WatchMemoryFull, type Subscription } from './client/etcd/event-hub.js'
-export { FeedMemory } from './client/etcd/feed-memory.js'
-export type { EventBatch } from './client/etcd/feed.js'
+} from './core/wire/etcd/replies.ts'
+export { holdsFor } from './core/etcd/comparisons.ts'
+export { MAX_QUERY_KEYS } from './core/etcd/parts.ts'
+export { KVS_FIELD, protobufBytes, writeProtobuf } from './core/wire/etcd/protobuf.ts'
+export { writeEvent, type EventFilter } from './core/wire/etcd/events.ts'
+export { EventHub, WatchMemoryFull, type Subscription } from './client/etcd/event-hub.ts'
+export { FeedMemory } from './client/etcd/feed-memory.ts'
+export type { EventBatch } from './client/etcd/feed.ts'

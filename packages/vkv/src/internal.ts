@@ -1,10 +1,10 @@
 // Internals of the store for this repository's own programs: the command, the simulator and the tests. They may change
 // at any time.
-export { decodeSession } from './core/store/lifetimes/session-table.js'
-export { decodeLock } from './core/store/locks/lock-record.js'
-export { MAX_PARSED_BYTES } from './core/native/json/json-comparer.js'
-export { usageUnder, type Usage } from './client/kv/reads/usage.js'
-export { GRANT_MS } from './core/store/locks/lock-table.js'
+export { decodeSession } from './core/store/lifetimes/session-table.ts'
+export { decodeLock } from './core/store/locks/lock-record.ts'
+export { MAX_PARSED_BYTES } from './core/native/json/json-comparer.ts'
+export { usageUnder, type Usage } from './client/kv/reads/usage.ts'
+export { GRANT_MS } from './core/store/locks/lock-table.ts'
 export {
   OP_ACQUIRE,
   OP_ACQUIRE_PERMIT,
@@ -13,7 +13,7 @@ export {
   OP_PUT,
   ParsedOperation,
   FLAG_PATTERN,
-} from './core/wire/operations/operations.js'
+} from './core/wire/operations/operations.ts'
 export {
   OP_END_SESSION,
   OP_KEEP_ALIVE,
@@ -23,8 +23,8 @@ export {
   encodeEndSession,
   encodeKeepAlive,
   encodeOpenSession,
-} from './core/wire/operations/session-operations.js'
-export { encodeDeleteRange } from './core/wire/operations/delete-range.js'
+} from './core/wire/operations/session-operations.ts'
+export { encodeDeleteRange } from './core/wire/operations/delete-range.ts'
 export {
   encodePastOfKey,
   encodePastRange,
@@ -33,11 +33,11 @@ export {
   QUERY_RANGE_AT,
   QUERY_VERSIONS,
   encodeIndexAgo,
-} from './core/wire/queries/past-queries.js'
-export { decodePastStatus, readKey, readPage, readState, type PastState } from './core/wire/replies/past-replies.js'
-export { encodeExpire, OP_EXPIRE } from './core/wire/operations/expire.js'
-export { encodeIncrement, OP_INCREMENT } from './core/wire/operations/increment.js'
-export { encodeMerge, OP_MERGE } from './core/wire/operations/merge-operations.js'
+} from './core/wire/queries/past-queries.ts'
+export { decodePastStatus, readKey, readPage, readState, type PastState } from './core/wire/replies/past-replies.ts'
+export { encodeExpire, OP_EXPIRE } from './core/wire/operations/expire.ts'
+export { encodeIncrement, OP_INCREMENT } from './core/wire/operations/increment.ts'
+export { encodeMerge, OP_MERGE } from './core/wire/operations/merge-operations.ts'
 export {
   boundsOf,
   encodeEntries,
@@ -45,7 +45,7 @@ export {
   encodeGetMergeable,
   QUERY_GET_MANY,
   TABLE_SESSIONS,
-} from './core/wire/queries/queries.js'
+} from './core/wire/queries/queries.ts'
 export {
   decodeAcquireReply,
   decodeDone,
@@ -53,7 +53,7 @@ export {
   decodeOpenReply,
   FULL_IDEMPOTENCY_KEYS,
   FULL_SESSION_KEYS,
-} from './core/wire/replies/replies.js'
+} from './core/wire/replies/replies.ts'
 export {
   KEEP_DONE,
   KEEP_REVOKED,
@@ -71,7 +71,7 @@ export {
   encodeCacheKeep,
   encodeCacheLease,
   encodeCacheOpen,
-} from './core/wire/operations/cache-operations.js'
+} from './core/wire/operations/cache-operations.ts'
 export {
   CHANGE_LOCK_FREE,
   CHANGE_LOCK_GRANTED,
@@ -86,7 +86,7 @@ export {
   STREAM_SESSIONS,
   decodeLockChange,
   writeLockTopic,
-} from './core/wire/changes.js'
+} from './core/wire/changes.ts'
 export {
   type Comparison,
   EXISTS,
@@ -108,7 +108,7 @@ export {
   VERSION_EQUAL,
   VERSION_NOT_EQUAL,
   encodeTxn,
-} from './core/wire/operations/txn-operations.js'
+} from './core/wire/operations/txn-operations.ts'
 export {
   KEPT_TTL,
   STEP_DELETE,
@@ -116,33 +116,33 @@ export {
   STEP_PUT,
   STEP_PUT_KEEPING,
   STEP_PUT_LASTING,
-} from './core/wire/operations/step-cursor.js'
-export { decodeTxnReply, TXN_DONE, type TxnReply } from './core/wire/replies/txn-reply.js'
-export { encodeAcquire, encodeRelease, encodeRenew } from './core/wire/operations/lock-operations.js'
-export { acquireLock, withLock } from './client/locks/lock.js'
-export { listLocks } from './client/locks/list-locks.js'
-export { safeSessionMs } from './client/calls/safe-time.js'
-export { Bank } from './client/bank/bank.js'
-export { CRASH_POINTS } from './client/bank/bank-records.js'
-export { indexesAgo, purgeHistory } from './client/kv/history-admin.js'
-export { encodeRevokeLeases } from './core/wire/operations/revoke-leases.js'
-export { workDone } from './core/table/work.js'
-export { leaseOfSession } from './core/etcd/lease-text.js'
+} from './core/wire/operations/step-cursor.ts'
+export { decodeTxnReply, TXN_DONE, type TxnReply } from './core/wire/replies/txn-reply.ts'
+export { encodeAcquire, encodeRelease, encodeRenew } from './core/wire/operations/lock-operations.ts'
+export { acquireLock, withLock } from './client/locks/lock.ts'
+export { listLocks } from './client/locks/list-locks.ts'
+export { safeSessionMs } from './client/calls/safe-time.ts'
+export { Bank } from './client/bank/bank.ts'
+export { CRASH_POINTS } from './client/bank/bank-records.ts'
+export { indexesAgo, purgeHistory } from './client/kv/history-admin.ts'
+export { encodeRevokeLeases } from './core/wire/operations/revoke-leases.ts'
+export { workDone } from './core/table/work.ts'
+export { leaseOfSession } from './core/etcd/lease-text.ts'
 export {
   STEP_CANCEL,
   STEP_COMPLETE,
   STEP_ENQUEUE,
   STEP_INCREMENT,
   STEP_RETRY,
-} from './core/wire/operations/step-cursor.js'
-export { jobName } from './core/wire/queues/job-names.js'
+} from './core/wire/operations/step-cursor.ts'
+export { jobName } from './core/wire/queues/job-names.ts'
 export {
   encodeQueueQuery,
   QUERY_DEAD_JOBS,
   QUERY_JOB,
   QUERY_PAYLOAD,
   QUERY_QUEUES,
-} from './core/wire/queues/queue-queries.js'
+} from './core/wire/queues/queue-queries.ts'
 export {
   CHANGE_JOB_OFFERED,
   CHANGE_WORKER_ENDED,
@@ -157,7 +157,7 @@ export {
   type Claim,
   type RetryPolicy,
   type WorkRequest,
-} from './core/wire/queues/work.js'
-export { STREAM_QUEUES } from './core/wire/changes.js'
-export { recordsAt, recordsUnder } from './client/kv/reads/records.js'
-export type { KeyRecord } from './core/store/key-record.js'
+} from './core/wire/queues/work.ts'
+export { STREAM_QUEUES } from './core/wire/changes.ts'
+export { recordsAt, recordsUnder } from './client/kv/reads/records.ts'
+export type { KeyRecord } from './core/store/key-record.ts'

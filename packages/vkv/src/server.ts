@@ -1,2 +1,2 @@
 // Server side of the key-value store.
-export { startVkvReplica, vkvParts, type StartVkvReplicaOptions } from './shell/start-vkv-replica.js'
+export { startVkvReplica, vkvParts, type StartVkvReplicaOptions } from './shell/start-vkv-replica.ts'

@@ -4,7 +4,7 @@ import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { changeClientTrust } from '@coppice/server/internal/authority'
 import { expect, onTestFinished, test } from 'vitest'
-import { TestCluster } from './kit.js'
+import { TestCluster } from './kit.ts'
 
 test.each([
   [[2], 0],

@@ -3,7 +3,7 @@ import { Authority, enrol } from '@coppice/server/authority'
 import { Credentials } from '@coppice/runtime'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { equip, newDataDir, TestCluster } from './kit.js'
+import { equip, newDataDir, TestCluster } from './kit.ts'
 
 const BOTH = [
   { role: 'config', hosts: ['127.0.0.1'] },

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { askServer, changedNames, changeNames, currentNames, enrol, replaceAuthority } from '@coppice/server/authority'
 import { expect, test } from 'vitest'
-import { newDataDir, TestCluster } from './kit.js'
+import { newDataDir, TestCluster } from './kit.ts'
 
 async function joined(cluster: TestCluster) {
   const dir = newDataDir()

@@ -5,7 +5,7 @@ import { secureTransport } from '@coppice/runtime/server'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { DAY_MS, equip, newDataDir, TestCluster } from './kit.js'
+import { DAY_MS, equip, newDataDir, TestCluster } from './kit.ts'
 
 const HOSTS = ['127.0.0.1']
 

@@ -14,10 +14,10 @@ import { REPLICA_PORT_OFFSET } from '@coppice/protocol/internal/helpers'
 import { Credentials } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { exchange } from '../../../packages/server/src/security/authority/ca/hand-over.js'
-import { askToRenew } from '../../../packages/server/src/security/authority/issuing/renewal.js'
+import { exchange } from '../../../packages/server/src/security/authority/ca/hand-over.ts'
+import { askToRenew } from '../../../packages/server/src/security/authority/issuing/renewal.ts'
 import { until } from '../../kit/index.mjs'
-import { equip, TestCluster } from './kit.js'
+import { equip, TestCluster } from './kit.ts'
 
 const replicaBeside = (address: string): string =>
   address.replace(/\d+$/, (port) => String(Number(port) + REPLICA_PORT_OFFSET))

@@ -5,12 +5,12 @@ import { inspect } from 'node:util'
 import { connectClerk, parseClusterUrl } from '@coppice/clerk'
 import { EMPTY_BYTES, positiveDuration } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { type Call, newCall } from '../../../packages/clerk/src/client/calls/call.js'
-import { TimeoutQueue } from '../../../packages/clerk/src/client/calls/timeout-queue.js'
-import { targetOf } from '../../../packages/clerk/src/shell/target.js'
+import { type Call, newCall } from '../../../packages/clerk/src/client/calls/call.ts'
+import { TimeoutQueue } from '../../../packages/clerk/src/client/calls/timeout-queue.ts'
+import { targetOf } from '../../../packages/clerk/src/shell/target.ts'
 import { seeded } from '../../kit/random.mjs'
-import { FakeTime } from '../../unit/clerk/support/fake-time.js'
-import { errorOf } from '../../unit/clerk/support/fake-cluster.js'
+import { FakeTime } from '../../unit/clerk/support/fake-time.ts'
+import { errorOf } from '../../unit/clerk/support/fake-cluster.ts'
 
 test('parseClusterUrl reads addresses and the group', () => {
   expect(parseClusterUrl('coppice://a:1,b:2')).toEqual({ configServers: ['a:1', 'b:2'], group: 'main' })

@@ -2,9 +2,9 @@
 import { connectAdmin } from '@coppice/clerk'
 import { secureTransport } from '@coppice/runtime/server'
 import { afterEach, expect, test } from 'vitest'
-import { TestCa } from '../../conformance/tls-kit.js'
-import { startReplicaWire, stopAllWires } from '../../conformance/wire-kit.js'
-import { errorOf } from '../../unit/clerk/support/fake-cluster.js'
+import { TestCa } from '../../conformance/tls-kit.ts'
+import { startReplicaWire, stopAllWires } from '../../conformance/wire-kit.ts'
+import { errorOf } from '../../unit/clerk/support/fake-cluster.ts'
 
 afterEach(stopAllWires)
 

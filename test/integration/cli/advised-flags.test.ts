@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { Command } from 'commander'
 import { parseSync, Visitor, type Node } from 'oxc-parser'
 import { expect, test } from 'vitest'
-import { buildProgram } from '../../../packages/cli/src/program.js'
+import { buildProgram } from '../../../packages/cli/src/program.ts'
 
 const PACKAGES = fileURLToPath(new URL('../../../packages', import.meta.url))
 const FLAG = /(?<![\w-])--[a-z][a-z-]*[a-z](?![\w-])/g

@@ -1,10 +1,10 @@
 // promtool evaluates the alert rules for a cluster that stops reporting, alone and beside a healthy one.
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { describe, test } from 'vitest'
-import { rulesYaml } from '../../../packages/cli/src/alerts/rules-file.js'
-import { alertRules } from '../../../packages/cli/src/alerts/rules.js'
-import { expectRulesPass } from '../../process/support/prometheus.js'
-import { findTool } from '../../process/support/tools.js'
+import { rulesYaml } from '../../../packages/cli/src/alerts/rules-file.ts'
+import { alertRules } from '../../../packages/cli/src/alerts/rules.ts'
+import { expectRulesPass } from '../../process/support/prometheus.ts'
+import { findTool } from '../../process/support/tools.ts'
 
 const PROMTOOL = findTool('promtool')
 const rules = rulesYaml(alertRules({ params: DEFAULT_PARAMS, history: [] }))

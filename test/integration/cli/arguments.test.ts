@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { checkArguments } from '../../../packages/cli/src/base/arguments.js'
+import { checkArguments } from '../../../packages/cli/src/base/arguments.ts'
 
 test('an argument that is not valid text is refused by name', () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-arguments-'))

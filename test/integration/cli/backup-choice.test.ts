@@ -7,14 +7,14 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { encrypterFor, fileNameOf, newIdentity } from '@coppice/server/internal/backup'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { withBackups, withBackupToExamine } from '../../../packages/server/src/backup/read/read-backups.js'
-import { restoreHost } from '../../../packages/server/src/backup/restore/restore-host.js'
-import { ask, confirm } from '../../../packages/server/src/base/confirm.js'
-import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import { printBackups } from '../../../packages/cli/src/commands/backup/print-backups.js'
-import { clusterBytes, groupBytes, releasedName, type FileFacts } from '../../unit/cli/backup-files.js'
+import { withBackups, withBackupToExamine } from '../../../packages/server/src/backup/read/read-backups.ts'
+import { restoreHost } from '../../../packages/server/src/backup/restore/restore-host.ts'
+import { ask, confirm } from '../../../packages/server/src/base/confirm.ts'
+import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
+import { printBackups } from '../../../packages/cli/src/commands/backup/print-backups.ts'
+import { clusterBytes, groupBytes, releasedName, type FileFacts } from '../../unit/cli/backup-files.ts'
 
-vi.mock('../../../packages/server/src/base/confirm.js')
+vi.mock('../../../packages/server/src/base/confirm.ts')
 
 const FACTS = { cluster: 'shop', epoch: 1, index: 5, hasCaKey: true, isPartial: false, atMs: Date.UTC(2026, 5, 1) }
 const [key, otherKey] = [await newIdentity(), await newIdentity()]

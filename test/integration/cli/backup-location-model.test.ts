@@ -8,16 +8,16 @@ import { fileNameOf, Schedule, unrelatedClusters } from '@coppice/server/interna
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { makeDirectory } from '@coppice/runtime'
 import { afterEach, expect, test, vi } from 'vitest'
-import { withBackups } from '../../../packages/server/src/backup/read/read-backups.js'
-import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import type * as Files from '../../../packages/server/src/backup/storage/backup-file.js'
+import { withBackups } from '../../../packages/server/src/backup/read/read-backups.ts'
+import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
+import type * as Files from '../../../packages/server/src/backup/storage/backup-file.ts'
 import { rounds } from '../../kit/index.mjs'
-import { clusterBytes, releasedName, type FileFacts } from '../../unit/cli/backup-files.js'
-import fc from '../../unit/seeded-fast-check.js'
+import { clusterBytes, releasedName, type FileFacts } from '../../unit/cli/backup-files.ts'
+import fc from '../../unit/seeded-fast-check.ts'
 
 const KILLED = new Error('killed')
 const faults = vi.hoisted(() => ({ beforeRemoval: (): void => undefined }))
-vi.mock('../../../packages/server/src/backup/storage/backup-file.js', async (original) => {
+vi.mock('../../../packages/server/src/backup/storage/backup-file.ts', async (original) => {
   const real = await original<typeof Files>()
   return { ...real, removeFile: (path: string) => (faults.beforeRemoval(), real.removeFile(path)) }
 })

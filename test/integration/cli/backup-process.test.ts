@@ -1,6 +1,6 @@
 // The child process of a scheduled backup may hang, or die at any moment.
 import { expect, test } from 'vitest'
-import { BackupProcess } from '../../../packages/server/src/backup/schedule/backup-process.js'
+import { BackupProcess } from '../../../packages/server/src/backup/schedule/backup-process.ts'
 
 const { signal } = new AbortController()
 

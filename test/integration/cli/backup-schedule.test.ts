@@ -10,10 +10,10 @@ import {
   type ScheduleOptions,
 } from '@coppice/server/internal/backup'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { OwnBackups } from '../../../packages/server/src/backup/schedule/own-backups.js'
-import { holdAfterRelocation } from '../../../packages/server/src/backup/schedule/relocated-schedule.js'
-import { Placement } from '../../../packages/server/src/start/placement.js'
-import { clusterBytes, groupBytes, releasedName } from '../../unit/cli/backup-files.js'
+import { OwnBackups } from '../../../packages/server/src/backup/schedule/own-backups.ts'
+import { holdAfterRelocation } from '../../../packages/server/src/backup/schedule/relocated-schedule.ts'
+import { Placement } from '../../../packages/server/src/start/placement.ts'
+import { clusterBytes, groupBytes, releasedName } from '../../unit/cli/backup-files.ts'
 
 /** The schedule ends at its first wait, and `waits` receives the length of that wait. */
 const timers = vi.hoisted(() => ({ waits: [] as number[], ended: new AbortController() }))

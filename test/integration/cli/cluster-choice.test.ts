@@ -3,9 +3,9 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import type { Actor } from '../../../packages/cli/src/base/cluster-choice.js'
-import { configAddresses } from '../../../packages/cli/src/base/context.js'
-import { settingsOf } from '../../../packages/cli/src/base/settings.js'
+import type { Actor } from '../../../packages/cli/src/base/cluster-choice.ts'
+import { configAddresses } from '../../../packages/cli/src/base/context.ts'
+import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
 
 const [CA, OTHER_CA] = [`sha256:${'ab'.repeat(32)}`, `sha256:${'cd'.repeat(32)}`]
 /** The data directories: an open dev cluster, two secured ones, and an individual server of production. */
@@ -15,10 +15,10 @@ const dirs = vi.hoisted((): Record<string, { address?: string; ca?: string }> =>
   staging: { address: 's:1', ca: 'cd' },
   c1: { ca: 'ab' },
 }))
-vi.mock('../../../packages/server/src/host/cluster-file.js', () => ({
+vi.mock('../../../packages/server/src/host/cluster-file.ts', () => ({
   readClusterFile: (dir: string) => dirs[dir]?.address && { configServers: [{ address: dirs[dir].address }] },
 }))
-vi.mock('../../../packages/server/src/security/own-credentials.js', () => ({
+vi.mock('../../../packages/server/src/security/own-credentials.ts', () => ({
   credentialsIn: (dir: string) => dirs[dir]?.ca && { rootFingerprints: [`sha256:${dirs[dir].ca.repeat(32)}`] },
 }))
 

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { completionScript, SHELLS, type Shell } from '../../../packages/cli/src/completion/shells.js'
-import { completionsOf } from '../../../packages/cli/src/completion/words.js'
-import { buildProgram } from '../../../packages/cli/src/program.js'
+import { completionScript, SHELLS, type Shell } from '../../../packages/cli/src/completion/shells.ts'
+import { completionsOf } from '../../../packages/cli/src/completion/words.ts'
+import { buildProgram } from '../../../packages/cli/src/program.ts'
 
 const completions = completionsOf(buildProgram())
 const bash = completionScript('bash', completions)

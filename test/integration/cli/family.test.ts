@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { allProcesses } from '../../../packages/server/src/process/processes.js'
-import { ProcessTree } from '../../../packages/cli/src/hold/process-tree.js'
+import { allProcesses } from '../../../packages/server/src/process/processes.ts'
+import { ProcessTree } from '../../../packages/cli/src/hold/process-tree.ts'
 
 test('the tree of a process that does not exist is empty', () => {
   expect(new ProcessTree({ pid: 0, shared: undefined }).running()).toEqual([])

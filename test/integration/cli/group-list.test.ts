@@ -1,16 +1,16 @@
 // The list of groups, which a backup relies on, while the config leader changes.
 import type { GroupView } from '@coppice/clerk'
 import { expect, test, vi } from 'vitest'
-import { askRoute } from '../../../packages/server/src/base/ask-http.js'
-import { allGroups } from '../../../packages/cli/src/groups/ask-groups.js'
+import { askRoute } from '../../../packages/server/src/base/ask-http.ts'
+import { allGroups } from '../../../packages/cli/src/groups/ask-groups.ts'
 
 const viewWith = vi.hoisted(() => (leader: string) => {
   const configServers = ['c1', 'c2'].map((id) => ({ id, address: `${id}.test:7101` }))
   return { leader, state: { configServers } } as unknown as GroupView
 })
-vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askRoute: vi.fn() }))
-vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
-vi.mock('../../../packages/cli/src/base/context.js', () => ({
+vi.mock('../../../packages/server/src/base/ask-http.ts', () => ({ askRoute: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.ts', () => ({ httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/cli/src/base/context.ts', () => ({
   withAdmin: (_settings: unknown, _ms: number, work: (admin: object) => unknown) =>
     work({ getGroup: async () => viewWith('c2') }),
 }))

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { fileIn } from '../../../packages/server/src/machines/make-group.js'
+import { fileIn } from '../../../packages/server/src/machines/make-group.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-machines-'))
 const machines = join(dir, 'machines')

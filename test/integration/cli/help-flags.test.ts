@@ -1,7 +1,7 @@
 // The examples of --help use commands and flags that exist. The nightly tier runs them.
 import { expect, test } from 'vitest'
-import { buildProgram } from '../../../packages/cli/src/program.js'
-import { helpExamples } from '../../process/support/help-examples.js'
+import { buildProgram } from '../../../packages/cli/src/program.ts'
+import { helpExamples } from '../../process/support/help-examples.ts'
 
 const program = buildProgram()
 

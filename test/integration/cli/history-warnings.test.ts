@@ -1,18 +1,18 @@
 // The warnings of the commands that remove members, for given answers of the config leader.
 import { beforeEach, expect, test, vi } from 'vitest'
-import { askRoute, tryRoute } from '../../../packages/server/src/base/ask-http.js'
-import { askServers } from '../../../packages/server/src/base/ask-servers.js'
-import { withAdmin } from '../../../packages/cli/src/base/context.js'
-import { note, print } from '../../../packages/cli/src/base/output.js'
-import { changeMembers } from '../../../packages/cli/src/change/change-members.js'
-import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.js'
-import { historyFindings } from '../../../packages/monitoring/src/diagnosis/availability/history.js'
+import { askRoute, tryRoute } from '../../../packages/server/src/base/ask-http.ts'
+import { askServers } from '../../../packages/server/src/base/ask-servers.ts'
+import { withAdmin } from '../../../packages/cli/src/base/context.ts'
+import { note, print } from '../../../packages/cli/src/base/output.ts'
+import { changeMembers } from '../../../packages/cli/src/change/change-members.ts'
+import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.ts'
+import { historyFindings } from '../../../packages/monitoring/src/diagnosis/availability/history.ts'
 
-vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askRoute: vi.fn(), tryRoute: vi.fn() }))
-vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
-vi.mock('../../../packages/server/src/base/ask-servers.js')
-vi.mock('../../../packages/cli/src/base/context.js')
-vi.mock('../../../packages/cli/src/base/output.js')
+vi.mock('../../../packages/server/src/base/ask-http.ts', () => ({ askRoute: vi.fn(), tryRoute: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.ts', () => ({ httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/server/src/base/ask-servers.ts')
+vi.mock('../../../packages/cli/src/base/context.ts')
+vi.mock('../../../packages/cli/src/base/output.ts')
 vi.mock('@coppice/server/internal/base', async (original) => ({
   ...(await original<object>()),
   askNamedServer: async (_admin: unknown, _kind: unknown, { id }: { id: string }) =>

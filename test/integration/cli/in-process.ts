@@ -1,6 +1,6 @@
 // Runs the command in the test's own process, and captures what it prints.
 import { vi } from 'vitest'
-import { run } from '../../../packages/cli/src/run.js'
+import { run } from '../../../packages/cli/src/run.ts'
 
 /** `isTTY` makes stdout a terminal. */
 export async function runInProcess(args: readonly string[], isTTY = false) {

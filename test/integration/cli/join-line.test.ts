@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { joinLineFrom } from '../../../packages/cli/src/host/join-line.js'
+import { joinLineFrom } from '../../../packages/cli/src/host/join-line.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-join-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))

@@ -9,12 +9,12 @@ import { Credentials } from '@coppice/runtime'
 import { decrypted, encrypterFor, newIdentity } from '@coppice/server/internal/backup'
 import { Encrypter } from 'age-encryption'
 import { afterAll, expect, test } from 'vitest'
-import { readKeyFile } from '../../../packages/cli/src/base/text-file.js'
-import { addImport } from '../../../packages/cli/src/commands/kv/import.js'
-import { rootCommand } from '../../../packages/cli/src/root-command.js'
-import { existingAt } from '../../../packages/server/src/backup/take/replacement.js'
-import { TestCa } from '../../conformance/tls-kit.js'
-import { findTool } from '../../process/support/tools.js'
+import { readKeyFile } from '../../../packages/cli/src/base/text-file.ts'
+import { addImport } from '../../../packages/cli/src/commands/kv/import.ts'
+import { rootCommand } from '../../../packages/cli/src/root-command.ts'
+import { existingAt } from '../../../packages/server/src/backup/take/replacement.ts'
+import { TestCa } from '../../conformance/tls-kit.ts'
+import { findTool } from '../../process/support/tools.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-formats-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))

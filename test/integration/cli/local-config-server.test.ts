@@ -1,8 +1,8 @@
 // How the config server in the supervisor's process is stopped.
 import type { RunningConfigServer } from '@coppice/configsvc/server'
 import { afterEach, expect, test, vi } from 'vitest'
-import { LocalConfigServer } from '../../../packages/server/src/host/local-config-server.js'
-import { freshDir } from '../replica-shell/support.js'
+import { LocalConfigServer } from '../../../packages/server/src/host/local-config-server.ts'
+import { freshDir } from '../replica-shell/support.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()

@@ -1,10 +1,10 @@
 // `coppice lock` and `coppice elect`, started while the cluster cannot be reached.
 import { CoppiceError } from '@coppice/protocol'
 import { afterEach, expect, test, vi } from 'vitest'
-import { withDb } from '../../../packages/cli/src/base/context.js'
-import { run } from '../../../packages/cli/src/run.js'
+import { withDb } from '../../../packages/cli/src/base/context.ts'
+import { run } from '../../../packages/cli/src/run.ts'
 
-vi.mock('../../../packages/cli/src/base/context.js', async (original) => ({
+vi.mock('../../../packages/cli/src/base/context.ts', async (original) => ({
   ...(await original<object>()),
   withDb: vi.fn(),
 }))

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync } from 'node:zlib'
 import { nodeBytes } from '@coppice/runtime'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { loadMachine } from '../../../packages/server/src/machines/own-machine.js'
+import { loadMachine } from '../../../packages/server/src/machines/own-machine.ts'
 
 const inRepository = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
 const FIXTURES = inRepository('test/released/machine-bundles')
@@ -82,7 +82,7 @@ describe.each(['0.2.0', 'this release'])('a bundle stored by %s', { timeout: 120
     const undeclared = 'globalThis.absent = typeof defineMachine'
     fs.writeFileSync(
       join(machine, 'index.js'),
-      `export * from ${JSON.stringify(inRepository('packages/machine/dist/index.js'))}
+      `export * from ${JSON.stringify(inRepository('packages/machine/src/index.ts'))}
        var seats, clamp, state, n, format, command; globalThis.later = () => [seats, clamp, state, n, format, command]
        ${undeclared}`,
     )

@@ -5,15 +5,15 @@ import { join } from 'node:path'
 import { DEFAULT_PARAMS, type ConfigState } from '@coppice/protocol'
 import { needsConfigServer } from '@coppice/protocol/internal/helpers'
 import { expect, test } from 'vitest'
-import { nextStep } from '../../../packages/server/src/core/growth.js'
-import { readMachine, writeMachine, type Machine } from '../../../packages/server/src/host/machine-file.js'
-import { movedTo } from '../../../packages/cli/src/host/new-machine.js'
-import { placeOption } from '../../../packages/cli/src/host/place.js'
+import { nextStep } from '../../../packages/server/src/core/growth.ts'
+import { readMachine, writeMachine, type Machine } from '../../../packages/server/src/host/machine-file.ts'
+import { movedTo } from '../../../packages/cli/src/host/new-machine.ts'
+import { placeOption } from '../../../packages/cli/src/host/place.ts'
 import {
   configServerArguments,
   configServerOptions,
   replicaArguments,
-} from '../../../packages/server/src/host/server-arguments.js'
+} from '../../../packages/server/src/host/server-arguments.ts'
 
 const machine = (n: number, changes: Partial<Machine> = {}): Machine => ({
   format: 1,

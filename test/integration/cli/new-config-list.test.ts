@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { STORE_NAMES } from '@coppice/runtime/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { findConfigServers } from '../../../packages/server/src/start/find-config-servers.js'
-import { Placement } from '../../../packages/server/src/start/placement.js'
+import { findConfigServers } from '../../../packages/server/src/start/find-config-servers.ts'
+import { Placement } from '../../../packages/server/src/start/placement.ts'
 
 /** Each question takes ten seconds, and the config servers answer from the third one on. */
 vi.mock('@coppice/clerk', () => ({

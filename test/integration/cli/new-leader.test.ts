@@ -1,16 +1,16 @@
 // A new config leader lists a server as neither up nor down until it has heard from it or its timeout has passed. The
 // commands that change several groups must find all of them meanwhile, also with a token of `main` alone.
 import { beforeEach, expect, test, vi } from 'vitest'
-import { askRoute } from '../../../packages/server/src/base/ask-http.js'
-import { askServers } from '../../../packages/server/src/base/ask-servers.js'
-import { withAdmin } from '../../../packages/cli/src/base/context.js'
-import { groupsAlike } from '../../../packages/cli/src/change/standbys.js'
-import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.js'
+import { askRoute } from '../../../packages/server/src/base/ask-http.ts'
+import { askServers } from '../../../packages/server/src/base/ask-servers.ts'
+import { withAdmin } from '../../../packages/cli/src/base/context.ts'
+import { groupsAlike } from '../../../packages/cli/src/change/standbys.ts'
+import { planHostRemoval } from '../../../packages/cli/src/groups/remove-host.ts'
 
-vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askRoute: vi.fn() }))
-vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
-vi.mock('../../../packages/server/src/base/ask-servers.js')
-vi.mock('../../../packages/cli/src/base/context.js')
+vi.mock('../../../packages/server/src/base/ask-http.ts', () => ({ askRoute: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.ts', () => ({ httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/server/src/base/ask-servers.ts')
+vi.mock('../../../packages/cli/src/base/context.ts')
 vi.mock('@coppice/server/internal/base', async (original) => ({
   ...(await original<object>()),
   askNamedServer: async () => ({ silence: 'refused' }),

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { withCandidate } from '../../../packages/server/src/core/learned.js'
-import { readLearned } from '../../../packages/server/src/host/learned-servers.js'
-import { HostReconciler } from '../../../packages/server/src/host/reconciler.js'
+import { withCandidate } from '../../../packages/server/src/core/learned.ts'
+import { readLearned } from '../../../packages/server/src/host/learned-servers.ts'
+import { HostReconciler } from '../../../packages/server/src/host/reconciler.ts'
 
 test('a host that has taken the address of a lost replica does not propose that replica as a member', async () => {
   const configServers = [1, 2, 3].map((i) => ({ id: `c${i}`, address: `h${i}:7101` }))

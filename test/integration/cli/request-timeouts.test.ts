@@ -4,9 +4,9 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { messageOf } from '@coppice/server/internal/base'
 import { expect, onTestFinished, test } from 'vitest'
-import { askRoute } from '../../../packages/server/src/base/ask-http.js'
-import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import { groupsAt } from '../../../packages/cli/src/groups/ask-groups.js'
+import { askRoute } from '../../../packages/server/src/base/ask-http.ts'
+import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
+import { groupsAt } from '../../../packages/cli/src/groups/ask-groups.ts'
 
 async function serve(listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, '127.0.0.1')

@@ -6,11 +6,11 @@ import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { openRegisterStore } from '@coppice/configsvc/server'
 import { openReplicaStore } from '@coppice/replica/server'
 import { afterEach, expect, test } from 'vitest'
-import { run } from '../../../packages/cli/src/run.js'
-import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
-import { firstIndexAbove } from '../../../packages/replica/src/core/storage/restored.js'
-import { indexAfterRollback } from '../../../packages/replica/src/core/storage/rollback.js'
-import { skipIndexes } from '../../../packages/replica/src/shell/host/skip-indexes.js'
+import { run } from '../../../packages/cli/src/run.ts'
+import { genesisState } from '../../../packages/configsvc/src/core/register/formation.ts'
+import { firstIndexAbove } from '../../../packages/replica/src/core/storage/restored.ts'
+import { indexAfterRollback } from '../../../packages/replica/src/core/storage/rollback.ts'
+import { skipIndexes } from '../../../packages/replica/src/shell/host/skip-indexes.ts'
 
 const NEXT = `next-${Math.floor(Date.now() / 1_000)}`
 const dirs: string[] = []

@@ -1,12 +1,12 @@
 // The time that doctor gives a server for its answers.
 import { expect, test, vi } from 'vitest'
-import { askRoute, tryRoute } from '../../../packages/server/src/base/ask-http.js'
-import { ServerQueries } from '../../../packages/cli/src/inspection/server-queries.js'
+import { askRoute, tryRoute } from '../../../packages/server/src/base/ask-http.ts'
+import { ServerQueries } from '../../../packages/cli/src/inspection/server-queries.ts'
 
-vi.mock('../../../packages/server/src/base/ask-http.js', () => ({ askRoute: vi.fn(), tryRoute: vi.fn() }))
-vi.mock('../../../packages/cli/src/base/http-way.js', () => ({ httpWayTo: async () => ({}) }))
-vi.mock('../../../packages/cli/src/base/context.js', () => ({ wayTo: async () => ({ options: {} }) }))
-vi.mock('../../../packages/server/src/security/secure/ask-security.js', () => ({ authModeAt: async () => null }))
+vi.mock('../../../packages/server/src/base/ask-http.ts', () => ({ askRoute: vi.fn(), tryRoute: vi.fn() }))
+vi.mock('../../../packages/cli/src/base/http-way.ts', () => ({ httpWayTo: async () => ({}) }))
+vi.mock('../../../packages/cli/src/base/context.ts', () => ({ wayTo: async () => ({ options: {} }) }))
+vi.mock('../../../packages/server/src/security/secure/ask-security.ts', () => ({ authModeAt: async () => null }))
 vi.mock('@coppice/clerk', () => ({ connectAdmin: () => ({ status: async () => ({}) }) }))
 
 test('on a busy host, doctor waits as long for the events as for the other answers', async () => {

@@ -3,9 +3,9 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { ExitError, EXIT, exitCodeOf } from '../../../packages/server/src/base/exit.js'
-import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import { readFlags } from '../../../packages/cli/src/settings/stored-flags.js'
+import { ExitError, EXIT, exitCodeOf } from '../../../packages/server/src/base/exit.ts'
+import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
+import { readFlags } from '../../../packages/cli/src/settings/stored-flags.ts'
 import { CoppiceError, type ErrorCode, type Outcome } from '@coppice/protocol'
 
 function dirWith(config: string): string {

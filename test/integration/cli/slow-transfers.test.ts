@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { requestHandler } from '../../../packages/server/src/backup/storage/aws-transport.js'
+import { requestHandler } from '../../../packages/server/src/backup/storage/aws-transport.ts'
 
 const MiB = 1024 * 1024
 

@@ -4,8 +4,8 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import { linesOf, parseJsonText, textOfFile } from '../../../packages/cli/src/base/text-file.js'
+import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
+import { linesOf, parseJsonText, textOfFile } from '../../../packages/cli/src/base/text-file.ts'
 
 const TEXT = '{ "group": "höhe", "note": "№ 7 // no comment" }\n'
 const utf16be = (text: string): Buffer => Buffer.from(text, 'utf16le').swap16()

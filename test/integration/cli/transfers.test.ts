@@ -9,8 +9,8 @@ import { purgeHistory, recordsUnder } from '@coppice/vkv/internal'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../kit/command.mjs'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../../unit/seeded-fast-check.js'
-import { runInProcess } from './in-process.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { runInProcess } from './in-process.ts'
 
 const HOUR_MS = 3_600_000
 const dir = mkdtempSync(join(tmpdir(), 'coppice-transfers-'))

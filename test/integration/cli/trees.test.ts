@@ -3,11 +3,11 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkS
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { pathProblem, prepareExport } from '../../../packages/cli/src/kv/export.js'
-import { Pool } from '../../../packages/cli/src/kv/pool.js'
-import { jsonField, shownName } from '../../../packages/cli/src/kv/show.js'
-import { TreeDigest } from '../../../packages/cli/src/kv/tree-digest.js'
-import { under, walk } from '../../../packages/cli/src/kv/walk.js'
+import { pathProblem, prepareExport } from '../../../packages/cli/src/kv/export.ts'
+import { Pool } from '../../../packages/cli/src/kv/pool.ts'
+import { jsonField, shownName } from '../../../packages/cli/src/kv/show.ts'
+import { TreeDigest } from '../../../packages/cli/src/kv/tree-digest.ts'
+import { under, walk } from '../../../packages/cli/src/kv/walk.ts'
 
 test('no path may lead outside the directory', () => {
   const bad = ['', '/etc/passwd', '..', '../x', 'a/../../x', 'a/..', 'a//b', './a', 'a/.', 'a/', 'a\0b']

@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
 import { forTerminal, jsonText, onOneLine, shellWord } from '@coppice/server/internal/base'
 import { afterAll, expect, test, vi } from 'vitest'
-import { table } from '../../../packages/cli/src/base/output.js'
+import { table } from '../../../packages/cli/src/base/output.ts'
 import { rounds } from '../../kit/index.mjs'
-import { findTool } from '../../process/support/tools.js'
-import fc from '../../unit/seeded-fast-check.js'
-import { runInProcess } from './in-process.js'
+import { findTool } from '../../process/support/tools.ts'
+import fc from '../../unit/seeded-fast-check.ts'
+import { runInProcess } from './in-process.ts'
 
 const PIECES = [
   ...[

@@ -12,7 +12,7 @@ import { createLogger, wsTransport } from '@coppice/runtime/server'
 import { startConfigServer } from '@coppice/server/configsvc'
 import { afterEach, describe, expect, it } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { startConfigWire, stopAllWires } from '../../conformance/wire-kit.js'
+import { startConfigWire, stopAllWires } from '../../conformance/wire-kit.ts'
 
 const dirs: string[] = []
 const servers: RunningConfigServer[] = []

@@ -2,16 +2,16 @@
 import { PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { hasBacklog } from '../../../packages/runtime/src/process/time/backlog.js'
+import { hasBacklog } from '../../../packages/runtime/src/process/time/backlog.ts'
 import {
   afterInput,
   onAccepted,
   PacedReads,
   turnToReply,
-} from '../../../packages/runtime/src/process/time/paced-reads.js'
+} from '../../../packages/runtime/src/process/time/paced-reads.ts'
 
 const clock = vi.hoisted(() => ({ now: 1 }))
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => clock.now,
 }))

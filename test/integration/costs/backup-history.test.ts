@@ -1,10 +1,10 @@
 // The values that a backup reads for its key history.
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import type { Gap } from '../../../packages/replica/src/core/journal/values/packing.js'
-import { withHistory } from '../../../packages/replica/src/shell/backup/held-history.js'
-import { JournaledMachine } from '../../unit/vkv/journaled-machine.js'
-import { put } from '../../unit/vkv/watched-machine.js'
+import type { Gap } from '../../../packages/replica/src/core/journal/values/packing.ts'
+import { withHistory } from '../../../packages/replica/src/shell/backup/held-history.ts'
+import { JournaledMachine } from '../../unit/vkv/journaled-machine.ts'
+import { put } from '../../unit/vkv/watched-machine.ts'
 
 const [KEYS, VALUE_BYTES] = [300, 2_000]
 

@@ -4,12 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { startEmbedded } from '@coppice/embedded'
 import { DEFAULT_ELECTION, paramsOfNewGroup } from '@coppice/protocol'
 import { expect, test, vi } from 'vitest'
-import type * as Timers from '../../../packages/runtime/src/process/time/timers.js'
-import { freshDir, onCleanup } from '../replica-shell/support.js'
+import type * as Timers from '../../../packages/runtime/src/process/time/timers.ts'
+import { freshDir, onCleanup } from '../replica-shell/support.ts'
 
 const fired = vi.hoisted(() => ({ count: 0 }))
 
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => {
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => {
   const real = await original<typeof Timers>()
   const counted = (set: typeof real.setTimeout) => (run: () => void, ms: number) =>
     set(() => {

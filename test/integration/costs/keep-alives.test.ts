@@ -3,14 +3,14 @@ import { Socket } from 'node:net'
 import { Reader, Renewer, Writer } from '@coppice/protocol'
 import { EtcdStatus } from '@coppice/vkv/etcd'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.js'
-import { CallersAccess } from '../../../packages/replica/src/shell/host/callers-access.js'
-import { leaseMethods } from '../../../packages/etcd-api/src/services/lease.js'
-import type { StreamingMethod } from '../../../packages/etcd-api/src/services/method.js'
-import { hasBacklog } from '../../../packages/runtime/src/process/time/backlog.js'
-import { KeepAlives } from '../../../packages/etcd-api/src/store/keep-alives.js'
+import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.ts'
+import { CallersAccess } from '../../../packages/replica/src/shell/host/callers-access.ts'
+import { leaseMethods } from '../../../packages/etcd-api/src/services/lease.ts'
+import type { StreamingMethod } from '../../../packages/etcd-api/src/services/method.ts'
+import { hasBacklog } from '../../../packages/runtime/src/process/time/backlog.ts'
+import { KeepAlives } from '../../../packages/etcd-api/src/store/keep-alives.ts'
 
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => Date.now(),
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),

@@ -1,10 +1,10 @@
 // The cost of etcd's lists and searches, counted in the values that they read from the value files.
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test, vi } from 'vitest'
-import { readRange } from '../../../packages/etcd-api/src/store/read-range.js'
-import { checked } from '../../../packages/etcd-api/src/store/store.js'
-import { JournaledMachine } from '../../unit/vkv/journaled-machine.js'
-import { bytes, text } from '../../unit/vkv/machine-help.js'
+import { readRange } from '../../../packages/etcd-api/src/store/read-range.ts'
+import { checked } from '../../../packages/etcd-api/src/store/store.ts'
+import { JournaledMachine } from '../../unit/vkv/journaled-machine.ts'
+import { bytes, text } from '../../unit/vkv/machine-help.ts'
 
 const KEYS = 600
 const ALL = etcd.plainRange(bytes('k'), bytes('l'))

@@ -1,7 +1,7 @@
 // The cost of locks, counted in requests, round trips and signals.
 import type { Db } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { start, untilWaiters } from '../embedded/start.js'
+import { start, untilWaiters } from '../embedded/start.ts'
 
 /** No renewal is due within a test. */
 const HOUR = { ttl: '1h' }

@@ -3,8 +3,8 @@
 import { Socket } from 'node:net'
 import type { Channel, ChannelOwner, Transport } from '@coppice/runtime'
 import { vi } from 'vitest'
-import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.js'
-import { count } from './counts.js'
+import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.ts'
+import { count } from './counts.ts'
 
 const KINDS = new Map([
   [1, 'requests'],

@@ -2,12 +2,12 @@
 // revision is the reference for their results.
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { readRange } from '../../../packages/etcd-api/src/store/read-range.js'
-import { checked } from '../../../packages/etcd-api/src/store/store.js'
+import { readRange } from '../../../packages/etcd-api/src/store/read-range.ts'
+import { checked } from '../../../packages/etcd-api/src/store/store.ts'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../../unit/seeded-fast-check.js'
-import { JournaledMachine } from '../../unit/vkv/journaled-machine.js'
-import { bytes, text } from '../../unit/vkv/machine-help.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { JournaledMachine } from '../../unit/vkv/journaled-machine.ts'
+import { bytes, text } from '../../unit/vkv/machine-help.ts'
 
 function started(changeBytes: number) {
   const m = new JournaledMachine(changeBytes, 64 * 1024 * 1024)

@@ -8,19 +8,19 @@ import { nextTurn } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import type { Db } from '@coppice/vkv'
 import { beforeEach, expect, test, vi } from 'vitest'
-import { Network } from '../../../packages/embedded/src/shell/network.js'
-import { freshDir, onCleanup } from '../replica-shell/support.js'
-import { counts } from './counts.js'
-import { metered, watchProcess } from './meter.js'
-import { letTimeGo, stopTime } from './still-time.js'
+import { Network } from '../../../packages/embedded/src/shell/network.ts'
+import { freshDir, onCleanup } from '../replica-shell/support.ts'
+import { counts } from './counts.ts'
+import { metered, watchProcess } from './meter.ts'
+import { letTimeGo, stopTime } from './still-time.ts'
 
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => {
-  const { stillTimers } = await import('./still-time.js')
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => {
+  const { stillTimers } = await import('./still-time.ts')
   return stillTimers(await original())
 })
 
 vi.mock('node:fs', async (original) => {
-  const { count } = await import('./counts.js')
+  const { count } = await import('./counts.ts')
   const fs = await original<typeof Fs>()
   const counted = (what: string, names: (keyof typeof Fs)[]) =>
     names.map((name) => [

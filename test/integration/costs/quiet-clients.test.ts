@@ -1,7 +1,7 @@
 // The connections and questions with which a fleet of clerks reacts to a failure, in simulated time (PROTOCOL K2).
 import { writeU32 } from '@coppice/protocol'
 import { expect, test, vi } from 'vitest'
-import { bytesOf, FakeCluster } from '../../unit/clerk/support/fake-cluster.js'
+import { bytesOf, FakeCluster } from '../../unit/clerk/support/fake-cluster.ts'
 
 const CLIENTS = 60
 

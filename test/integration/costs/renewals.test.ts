@@ -1,14 +1,14 @@
 // The log records that the renewals of many native clients cost, on replica cores in simulated time.
 import { NEWEST_PROTOCOL, type ReplicaToClient } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { encodeRenew } from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
+import { encodeRenew } from '../../../packages/vkv/src/core/wire/operations/lock-operations.ts'
 import {
   encodeKeepAlive,
   encodeOpenSession,
-} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { packed } from '../../unit/replica-core/harness/clerk.js'
-import { change } from '../../unit/replica-core/harness/setup.js'
-import { StoreClient } from '../../unit/replica-core/harness/store-client.js'
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { packed } from '../../unit/replica-core/harness/clerk.ts'
+import { change } from '../../unit/replica-core/harness/setup.ts'
+import { StoreClient } from '../../unit/replica-core/harness/store-client.ts'
 
 const CLIENTS = 300
 const PERIOD_MS = 3_300

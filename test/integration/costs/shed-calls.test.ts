@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { refusedCall, SHED } from '../../../packages/clerk/src/client/calls/failures.js'
-import { named } from '../../../packages/clerk/src/client/calls/observed.js'
+import { refusedCall, SHED } from '../../../packages/clerk/src/client/calls/failures.ts'
+import { named } from '../../../packages/clerk/src/client/calls/observed.ts'
 
 test('a call that is shed creates only one error', async () => {
   const error = refusedCall('OVERLOADED', SHED)

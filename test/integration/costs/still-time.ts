@@ -1,6 +1,6 @@
 // Clocks and timers of the runtime that can stand still: then nothing happens because time passes, no
 // heartbeat, no renewal and no repetition, however slow the machine is.
-import type * as Timers from '../../../packages/runtime/src/process/time/timers.js'
+import type * as Timers from '../../../packages/runtime/src/process/time/timers.ts'
 
 let lostMs = 0
 let stoppedAt: number | undefined

@@ -1,8 +1,8 @@
 // The connections with which a client looks for a successor of its cluster, with a clock that the test controls.
 import { afterEach, expect, test, vi } from 'vitest'
-import { ClusterChoice } from '../../../packages/runtime/src/network/link/cluster-choice.js'
+import { ClusterChoice } from '../../../packages/runtime/src/network/link/cluster-choice.ts'
 
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),

@@ -2,11 +2,11 @@
 import { MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { Responses } from '../../../packages/etcd-api/src/watch/responses.js'
-import { KeptSearches } from '../../../packages/vkv/src/core/store/history/kept-searches.js'
-import { workDone } from '../../../packages/vkv/src/core/table/work.js'
-import { bytes } from '../../unit/vkv/machine-help.js'
-import { below, deleteBelow, EventReader, filterOf, put, WatchedMachine } from '../../unit/vkv/watched-machine.js'
+import { Responses } from '../../../packages/etcd-api/src/watch/responses.ts'
+import { KeptSearches } from '../../../packages/vkv/src/core/store/history/kept-searches.ts'
+import { workDone } from '../../../packages/vkv/src/core/table/work.ts'
+import { bytes } from '../../unit/vkv/machine-help.ts'
+import { below, deleteBelow, EventReader, filterOf, put, WatchedMachine } from '../../unit/vkv/watched-machine.ts'
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
 const sizeOf = ({ parts }: EventReader): number => parts.reduce((sum, { length }) => sum + length, 0)

@@ -1,7 +1,7 @@
 // `cluster.advance` moves the store's time forward, as if the clients had been frozen.
 import { command, defineMachine, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
-import { start, untilWaiters } from './start.js'
+import { start, untilWaiters } from './start.ts'
 
 const HOUR_MS = 3_600_000
 

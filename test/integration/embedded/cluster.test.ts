@@ -5,9 +5,9 @@ import { type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
 import { connect } from '@coppice/vkv'
 import { afterEach, expect, test, vi } from 'vitest'
-import { completeStatus } from '../../kit/embedded.js'
+import { completeStatus } from '../../kit/embedded.ts'
 import { until } from '../../kit/index.mjs'
-import { freshDir } from '../replica-shell/support.js'
+import { freshDir } from '../replica-shell/support.ts'
 
 const open: EmbeddedCluster[] = []
 

@@ -3,7 +3,7 @@
 import { counter, latest, option, queue, record, set } from '@coppice/mergeable'
 import { startEmbedded } from '@coppice/embedded'
 import { expect, test } from 'vitest'
-import { Device } from '../../unit/mergeable/device.js'
+import { Device } from '../../unit/mergeable/device.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const TYPE = record({ n: counter(), seen: set(), line: queue() })

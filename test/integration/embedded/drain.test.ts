@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { command, defineMachine } from '@coppice/machine'
 import { expect, test } from 'vitest'
-import { latch, start, untilWaiters } from './start.js'
+import { latch, start, untilWaiters } from './start.ts'
 
 const CLOSED = { code: 'CLOSED', outcome: 'not-applied' }
 const HOUR = { ttl: '1h' }

@@ -2,8 +2,8 @@
 import { CoppiceError } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { QUERY_WAITERS } from '../../../packages/vkv/src/core/wire/queries/waiters.js'
-import { start, untilWaiters } from './start.js'
+import { QUERY_WAITERS } from '../../../packages/vkv/src/core/wire/queries/waiters.ts'
+import { start, untilWaiters } from './start.ts'
 
 const OWN_NAME = expect.stringMatching(new RegExp(`/${process.pid}$`))
 const listed = async (db: Db, prefix: string) =>

@@ -5,9 +5,9 @@ import { formatMeta, StoreContent, type DiskWrite } from '@coppice/replica'
 import { openReplicaStore, type ReplicaStorage } from '@coppice/replica/server'
 import { nextTurn } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { MemoryRegister } from '../../../packages/embedded/src/shell/memory-register.js'
-import { MemoryStore } from '../../../packages/embedded/src/shell/memory-store.js'
-import { chunkOf, freshDir, headerOf, onCleanup, recordOf } from '../replica-shell/support.js'
+import { MemoryRegister } from '../../../packages/embedded/src/shell/memory-register.ts'
+import { MemoryStore } from '../../../packages/embedded/src/shell/memory-store.ts'
+import { chunkOf, freshDir, headerOf, onCleanup, recordOf } from '../replica-shell/support.ts'
 
 const meta = formatMeta({ id: 'r1', group: 'main', storeId: 's1' })
 const bytes = (n: number): Uint8Array => new Uint8Array(40).fill(n)

@@ -3,8 +3,8 @@
 import type { Channel } from '@coppice/runtime'
 import { nextTurn } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { Gate } from '../../../packages/embedded/src/shell/gate.js'
-import { Network } from '../../../packages/embedded/src/shell/network.js'
+import { Gate } from '../../../packages/embedded/src/shell/gate.ts'
+import { Network } from '../../../packages/embedded/src/shell/network.ts'
 
 /** One end, with all that it has received. */
 class End {

@@ -1,7 +1,7 @@
 // A connection that is made without waiting, and one that a library is lent.
 import { inspect } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { start } from './start.js'
+import { start } from './start.ts'
 import { type EmbeddedCluster, startEmbedded } from '@coppice/embedded'
 import { open, openOrUse } from '@coppice/vkv'
 

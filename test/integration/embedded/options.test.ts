@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine } from '@coppice/machine'
 import { openWorkspace, record, sharedText } from '@coppice/mergeable'
-import { Tokens } from '../../../packages/clerk/src/client/admin/tokens.js'
-import { start } from './start.js'
+import { Tokens } from '../../../packages/clerk/src/client/admin/tokens.ts'
+import { start } from './start.ts'
 
 type Calls = Record<string, (options: never) => unknown>
 

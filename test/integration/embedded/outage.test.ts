@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { open } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/ports.mjs'
-import { seats } from '../../unit/machine/seats.js'
-import { settlesAtOnce, start, untilWaiters } from './start.js'
+import { seats } from '../../unit/machine/seats.ts'
+import { settlesAtOnce, start, untilWaiters } from './start.ts'
 
 /** No call can end by this timeout within a test. */
 const PATIENT = { timeout: '1h' }

@@ -2,7 +2,7 @@
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { connect, type Db } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
-import { dialWs } from '../../../packages/runtime/src/network/websocket/ws-channel.js'
+import { dialWs } from '../../../packages/runtime/src/network/websocket/ws-channel.ts'
 
 async function started(options: { replicas: number; configServers: number }): Promise<EmbeddedCluster> {
   const cluster = await startEmbedded({ listen: true, ...options })

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import type { Job } from '@coppice/vkv'
 import { expect, test } from 'vitest'
-import { start } from './start.js'
+import { start } from './start.ts'
 
 const STEADY = { replicas: 3, params: { failMs: 30_000 } }
 const NONE = { ready: 0, delayed: 0, running: 0, dead: 0 }

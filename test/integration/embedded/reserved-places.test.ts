@@ -2,7 +2,7 @@
 import type { Options } from '@coppice/vkv'
 import { expect, test, vi } from 'vitest'
 import * as z from 'zod'
-import { start } from './start.js'
+import { start } from './start.ts'
 
 async function setUp() {
   const { db, other } = await start({}, { timeout: '50s' })

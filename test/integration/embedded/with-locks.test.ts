@@ -1,6 +1,6 @@
 // `db.withLocks` holds several locks at once.
 import { expect, test } from 'vitest'
-import { start, untilWaiters } from './start.js'
+import { start, untilWaiters } from './start.ts'
 
 test('callers that name the same locks in opposite orders neither deadlock nor overlap', async () => {
   const { db, other } = await start()

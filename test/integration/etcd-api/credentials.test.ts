@@ -9,8 +9,8 @@ import {
   restoredTrust,
   withdrawForFormer,
   type TrustItems,
-} from '../../../packages/server/src/security/authority/settings/client-trust.js'
-import { hashPassword, Passwords } from '../../../packages/etcd-api/src/auth/passwords.js'
+} from '../../../packages/server/src/security/authority/settings/client-trust.ts'
+import { hashPassword, Passwords } from '../../../packages/etcd-api/src/auth/passwords.ts'
 import {
   Code,
   loginFailed,
@@ -19,12 +19,12 @@ import {
   timedOut,
   TOO_MANY_LEASES,
   tooManyRequests,
-} from '../../../packages/etcd-api/src/errors.js'
-import { asRetried } from '../../../packages/etcd-api/src/grpc/retries.js'
-import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
-import { ClientCertificates } from '../../../packages/replica/src/shell/host/client-certificates.js'
-import { issuerOf } from '../../../packages/runtime/src/network/tls/user-cas.js'
-import { TestCa } from '../../conformance/tls-kit.js'
+} from '../../../packages/etcd-api/src/errors.ts'
+import { asRetried } from '../../../packages/etcd-api/src/grpc/retries.ts'
+import { METHODS } from '../../../packages/etcd-api/src/services/index.ts'
+import { ClientCertificates } from '../../../packages/replica/src/shell/host/client-certificates.ts'
+import { issuerOf } from '../../../packages/runtime/src/network/tls/user-cas.ts'
+import { TestCa } from '../../conformance/tls-kit.ts'
 
 test('equal passwords have different hashes', async () => {
   expect((await hashPassword('ann', 'same')).hash).not.toBe((await hashPassword('ann', 'same')).hash)

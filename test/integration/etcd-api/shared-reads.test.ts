@@ -1,7 +1,7 @@
 // Reads that the gateway makes once for many callers.
 import type { Clock } from '@coppice/protocol'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { SharedReads } from '../../../packages/etcd-api/src/store/shared-reads.js'
+import { SharedReads } from '../../../packages/etcd-api/src/store/shared-reads.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

@@ -1,10 +1,10 @@
 // One Watch stream of the gateway, over the watches of a replica.
 import { PassThrough } from 'node:stream'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { WatchRequest } from '../../../packages/etcd-api/src/schema/kv.js'
-import { Store } from '../../../packages/etcd-api/src/store/store.js'
-import { WatchStream } from '../../../packages/etcd-api/src/watch/watch-stream.js'
-import { put, WatchedMachine } from '../../unit/vkv/watched-machine.js'
+import { WatchRequest } from '../../../packages/etcd-api/src/schema/kv.ts'
+import { Store } from '../../../packages/etcd-api/src/store/store.ts'
+import { WatchStream } from '../../../packages/etcd-api/src/watch/watch-stream.ts'
+import { put, WatchedMachine } from '../../unit/vkv/watched-machine.ts'
 
 interface Result {
   readonly header: { readonly revision: string }

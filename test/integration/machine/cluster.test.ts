@@ -1,7 +1,7 @@
 // A defined machine on a cluster: typed calls, errors that reach their caller, time from the log.
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { seats } from '../../unit/machine/seats.js'
+import { seats } from '../../unit/machine/seats.ts'
 
 let cluster: EmbeddedCluster
 beforeAll(async () => {

@@ -4,7 +4,7 @@ import os from 'node:os'
 import { command, defineMachine, guardCapturedFunctions, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { hosted } from '../../unit/machine/hosted.js'
+import { hosted } from '../../unit/machine/hosted.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -3,15 +3,15 @@ import { command, defineMachine } from '@coppice/machine'
 import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test, vi } from 'vitest'
-import { sweepKeys } from '../../../packages/machine/src/core/replay/unindexed-work.js'
-import { ONCE, rememberReply } from '../../../packages/machine/src/core/work/idempotency.js'
-import { DefinedMachine } from '../../../packages/machine/src/core/machine.js'
-import type { Watchdog } from '../../../packages/machine/src/core/ports.js'
-import type { Root } from '../../../packages/machine/src/core/root.js'
-import { decodeReply, encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
-import { guard } from '../../../packages/machine/src/shell/guard.js'
+import { sweepKeys } from '../../../packages/machine/src/core/replay/unindexed-work.ts'
+import { ONCE, rememberReply } from '../../../packages/machine/src/core/work/idempotency.ts'
+import { DefinedMachine } from '../../../packages/machine/src/core/machine.ts'
+import type { Watchdog } from '../../../packages/machine/src/core/ports.ts'
+import type { Root } from '../../../packages/machine/src/core/root.ts'
+import { decodeReply, encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
+import { guard } from '../../../packages/machine/src/shell/guard.ts'
 
-vi.mock('../../../packages/machine/src/core/work/idempotency.js', async (original) => ({
+vi.mock('../../../packages/machine/src/core/work/idempotency.ts', async (original) => ({
   ...(await original<object>()),
   MAX_KEYS: 3,
 }))

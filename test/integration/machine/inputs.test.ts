@@ -7,11 +7,11 @@ import dayjs, { type Dayjs } from 'dayjs'
 import * as v from 'valibot'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
-import { callsTo } from '../../../packages/machine/src/client/calls.js'
-import { requestFor } from '../../../packages/machine/src/client/request.js'
-import { MARKED_INPUT } from '../../../packages/machine/src/core/wire.js'
-import { localTimeZone } from '../../../packages/machine/src/shell/time-zones.js'
-import { hosted } from '../../unit/machine/hosted.js'
+import { callsTo } from '../../../packages/machine/src/client/calls.ts'
+import { requestFor } from '../../../packages/machine/src/client/request.ts'
+import { MARKED_INPUT } from '../../../packages/machine/src/core/wire.ts'
+import { localTimeZone } from '../../../packages/machine/src/shell/time-zones.ts'
+import { hosted } from '../../unit/machine/hosted.ts'
 
 const shop = (version: number, order: z.ZodType<object, object>) => ({
   name: 'shop',

@@ -3,7 +3,7 @@ import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine, query, skipEntry } from '@coppice/machine'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { hosted } from '../../unit/machine/hosted.js'
+import { hosted } from '../../unit/machine/hosted.ts'
 
 const definition = {
   name: 'office',

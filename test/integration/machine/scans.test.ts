@@ -1,11 +1,11 @@
 // A query reads the frozen state directly, also beside byte arrays, and a scan in a command keeps few of its proxies.
 import { command, defineMachine, query } from '@coppice/machine'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Transaction } from '../../../packages/machine/src/core/state/transaction.js'
-import { decodeReply, encodeQuery } from '../../../packages/machine/src/core/wire.js'
+import { Transaction } from '../../../packages/machine/src/core/state/transaction.ts'
+import { decodeReply, encodeQuery } from '../../../packages/machine/src/core/wire.ts'
 import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import { newPair } from '../../unit/machine/pair.js'
+import { newPair } from '../../unit/machine/pair.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

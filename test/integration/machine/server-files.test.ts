@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { FatalCalls } from '../../../packages/machine/src/shell/isolation/fatal-calls.js'
-import { isCodeReplaceable, retainCode, storedVersions } from '../../../packages/machine/src/shell/stored-code.js'
+import { FatalCalls } from '../../../packages/machine/src/shell/isolation/fatal-calls.ts'
+import { isCodeReplaceable, retainCode, storedVersions } from '../../../packages/machine/src/shell/stored-code.ts'
 
 function newDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'coppice-machine-files-'))

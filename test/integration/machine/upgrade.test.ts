@@ -3,7 +3,7 @@ import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine, query } from '@coppice/machine'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { hosted } from '../../unit/machine/hosted.js'
+import { hosted } from '../../unit/machine/hosted.ts'
 
 interface First {
   count: number

@@ -3,8 +3,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type CallOptions, type CopyPorts, counter, type MergeStore, Workspace } from '@coppice/mergeable'
 import { CoppiceError } from '@coppice/protocol'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import { Device } from '../../unit/mergeable/device.js'
-import { FakeStore } from '../../unit/mergeable/fake-store.js'
+import { Device } from '../../unit/mergeable/device.ts'
+import { FakeStore } from '../../unit/mergeable/fake-store.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] }))
 afterEach(() => void vi.useRealTimers())

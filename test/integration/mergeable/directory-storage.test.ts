@@ -16,8 +16,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { counter, openWorkspace, set } from '@coppice/mergeable'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { directoryStorage } from '../../../packages/mergeable/src/shell/directory-storage.js'
-import { FakeStore } from '../../unit/mergeable/fake-store.js'
+import { directoryStorage } from '../../../packages/mergeable/src/shell/directory-storage.ts'
+import { FakeStore } from '../../unit/mergeable/fake-store.ts'
 
 let dir: string
 beforeEach(() => (dir = mkdtempSync(join(tmpdir(), 'coppice-copies-'))))

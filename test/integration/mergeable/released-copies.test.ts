@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import * as present from '@coppice/mergeable'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { RELEASES, unpackPackages } from '../../released/archive.mjs'
-import { DirectStore } from '../../unit/mergeable/direct-store.js'
+import { DirectStore } from '../../unit/mergeable/direct-store.ts'
 
 /** The first release has no mergeable values. */
 const WRITERS = RELEASES.slice(1)

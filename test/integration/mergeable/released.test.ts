@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { counter, openWorkspace, record, set, text } from '@coppice/mergeable'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import { encodeMerge } from '../../../packages/vkv/src/core/wire/operations/merge-operations.js'
-import { bytes } from '../../unit/vkv/machine-help.js'
-import { DirectStore } from '../../unit/mergeable/direct-store.js'
+import { encodeMerge } from '../../../packages/vkv/src/core/wire/operations/merge-operations.ts'
+import { bytes } from '../../unit/vkv/machine-help.ts'
+import { DirectStore } from '../../unit/mergeable/direct-store.ts'
 
 type Log = readonly (readonly [operation: string, reply: string])[]
 const recorded: {

@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net'
 import type { Liveness } from '@coppice/protocol'
 import { plainConnect } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { Adoption } from '../../../packages/replica/src/core/adoption.js'
-import { GroupAdoption } from '../../../packages/replica/src/shell/groups/adopt-groups.js'
+import { Adoption } from '../../../packages/replica/src/core/adoption.ts'
+import { GroupAdoption } from '../../../packages/replica/src/shell/groups/adopt-groups.ts'
 import { until } from '../../kit/index.mjs'
-import { onCleanup } from './support.js'
+import { onCleanup } from './support.ts'
 
 const group = (up: string[], members: string[]) => ({ up, down: [], members, wanted: 2, eligible: [] })
 

@@ -12,13 +12,13 @@ import {
 import { startReplica } from '@coppice/server/replica'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import fc from '../../unit/seeded-fast-check.js'
-import { successorId } from '../../../packages/protocol/src/identity/cluster-id.js'
-import { firstIndexAbove, foundingTime } from '../../../packages/replica/src/core/storage/restored.js'
-import { BLOCK_HEAD, encodeBlock, firstLine } from '../../../packages/replica/src/shell/backup/blocks.js'
-import { takeBackup } from '../../../packages/replica/src/shell/backup/take-backup.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { successorId } from '../../../packages/protocol/src/identity/cluster-id.ts'
+import { firstIndexAbove, foundingTime } from '../../../packages/replica/src/core/storage/restored.ts'
+import { BLOCK_HEAD, encodeBlock, firstLine } from '../../../packages/replica/src/shell/backup/blocks.ts'
+import { takeBackup } from '../../../packages/replica/src/shell/backup/take-backup.ts'
 import { pause } from '../../kit/index.mjs'
-import { chunkOf, freshDir, headerOf, openStore, recordOf, readBackupHead, type TestStore } from './support.js'
+import { chunkOf, freshDir, headerOf, openStore, recordOf, readBackupHead, type TestStore } from './support.ts'
 
 const RECORDS = 20
 const point = { takenAt: '2026-12-21T05:00:00.000Z', index: RECORDS + 1, committed: true, version: 'vkv/3' }

@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { Ballast, BALLAST_BYTES, ballastPathIn } from '../../../packages/replica/src/shell/monitor/ballast.js'
-import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.js'
-import { freshDir, openStore } from './support.js'
+import { Ballast, BALLAST_BYTES, ballastPathIn } from '../../../packages/replica/src/shell/monitor/ballast.ts'
+import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.ts'
+import { freshDir, openStore } from './support.ts'
 
 const MiB = 2 ** 20
 

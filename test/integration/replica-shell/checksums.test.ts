@@ -1,7 +1,7 @@
 // Stored checksums do not depend on which implementation computes them.
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { crc32, storeBytes } from '../../../packages/replica/src/shell/store/checksums.js'
+import { crc32, storeBytes } from '../../../packages/replica/src/shell/store/checksums.ts'
 import { seeded } from '../../kit/random.mjs'
 
 test('short and long inputs have the checksums of zlib', () => {

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { LOG_DIR } from '@coppice/replica/server'
 import { expect, test } from 'vitest'
-import { freshDir, headerOf, openStore, recordOf, soon } from './support.js'
+import { freshDir, headerOf, openStore, recordOf, soon } from './support.ts'
 
 test('a store closes while a write fails', async () => {
   const t = await openStore(freshDir())

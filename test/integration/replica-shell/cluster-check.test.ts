@@ -1,6 +1,6 @@
 // When a replica concludes that its data directory is another cluster's.
 import { expect, test } from 'vitest'
-import { ClusterCheck } from '../../../packages/replica/src/shell/host/cluster-check.js'
+import { ClusterCheck } from '../../../packages/replica/src/shell/host/cluster-check.ts'
 
 const refusal = { peer: 'c1', reason: 'cluster b met cluster a', code: 'WRONG_CLUSTER' }
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { expect, test } from 'vitest'
-import { freshDir, openStore, recordOf, startWriter } from './support.js'
+import { freshDir, openStore, recordOf, startWriter } from './support.ts'
 
 // After kill -9 in the middle of writes, whatever was reported durable is there, each effect wholly
 // or not at all.

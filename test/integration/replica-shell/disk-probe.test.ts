@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { DiskProbe } from '../../../packages/replica/src/shell/monitor/disk-probe.js'
+import { DiskProbe } from '../../../packages/replica/src/shell/monitor/disk-probe.ts'
 
 test('the disk probe has a typical time again after a failure has passed', async () => {
   const base = mkdtempSync(join(tmpdir(), 'coppice-probe-'))

@@ -3,8 +3,8 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readRecordHeader } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { setAside } from '../../../packages/replica/src/shell/store/set-aside.js'
-import { crashed, freshDir, openStore, recordOf, reopen } from './support.js'
+import { setAside } from '../../../packages/replica/src/shell/store/set-aside.ts'
+import { crashed, freshDir, openStore, recordOf, reopen } from './support.ts'
 
 const filesIn = (dir: string) => readdirSync(join(dir, 'set-aside')).sort()
 const tailOf = (...indexes: number[]) =>

@@ -1,6 +1,6 @@
 // The time limit of a stop's last snapshot.
 import { afterEach, expect, test, vi } from 'vitest'
-import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-snapshot.js'
+import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-snapshot.ts'
 
 const clock = vi.hoisted(() => ({ now: 0 }))
 vi.mock('@coppice/runtime', () => ({ monotonicMs: () => clock.now }))

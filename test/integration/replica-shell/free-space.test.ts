@@ -1,8 +1,8 @@
 import { statfsSync } from 'node:fs'
 import type * as Fs from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
-import { FreeSpace } from '../../../packages/replica/src/shell/monitor/free-space.js'
-import { freshDir } from './support.js'
+import { FreeSpace } from '../../../packages/replica/src/shell/monitor/free-space.ts'
+import { freshDir } from './support.ts'
 
 // As ZFS answers, and some disks of virtual machines: counted in small blocks, best read in large
 // ones.

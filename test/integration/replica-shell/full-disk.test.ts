@@ -1,6 +1,6 @@
 import type * as Runtime from '@coppice/runtime/server'
 import { expect, test, vi } from 'vitest'
-import { freshDir, openStore } from './support.js'
+import { freshDir, openStore } from './support.ts'
 
 let full = false
 

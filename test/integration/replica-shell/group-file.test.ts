@@ -10,7 +10,7 @@ import {
   putAside,
   readGroup,
   writeGroup,
-} from '../../../packages/replica/src/shell/groups/group-file.js'
+} from '../../../packages/replica/src/shell/groups/group-file.ts'
 
 const dataDir = mkdtempSync(join(tmpdir(), 'coppice-groups-'))
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }))

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { groupsIn, putAside, writeGroup } from '../../../packages/replica/src/shell/groups/group-file.js'
+import { groupsIn, putAside, writeGroup } from '../../../packages/replica/src/shell/groups/group-file.ts'
 
 vi.mock('@coppice/runtime', async (original) => {
   const runtime = await original<{ makeDirectory: typeof makeDirectory }>()

@@ -1,7 +1,7 @@
 // A replica whose memory is almost full returns the unused part of its heap, which would otherwise make it refuse writes.
 import { getHeapSpaceStatistics } from 'node:v8'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { FreeMemory } from '../../../packages/replica/src/shell/monitor/free-memory.js'
+import { FreeMemory } from '../../../packages/replica/src/shell/monitor/free-memory.ts'
 
 const MiB = 2 ** 20
 const GROWN_BYTES = 16 * MiB

@@ -1,6 +1,6 @@
 // Tests a backup that cannot leave out old values at once.
 import { expect, test, vi } from 'vitest'
-import { cutHistory, type SnapshotSource } from '../../../packages/replica/src/shell/backup/history-cut.js'
+import { cutHistory, type SnapshotSource } from '../../../packages/replica/src/shell/backup/history-cut.ts'
 
 const clock = vi.hoisted(() => ({ ms: 0 }))
 vi.mock('@coppice/runtime', () => ({

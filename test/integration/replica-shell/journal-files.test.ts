@@ -3,12 +3,12 @@ import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CHANGE_LOG_BYTES } from '@coppice/protocol'
 import { JournalContent } from '@coppice/replica'
-import type { BlockRequest } from '../../../packages/replica/src/core/journal/requests.js'
+import type { BlockRequest } from '../../../packages/replica/src/core/journal/requests.ts'
 import { expect, test } from 'vitest'
-import { JournalFiles } from '../../../packages/replica/src/shell/store/journal/journal-files.js'
+import { JournalFiles } from '../../../packages/replica/src/shell/store/journal/journal-files.ts'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../../unit/seeded-fast-check.js'
-import { chunkOf, freshDir, headerOf, onCleanup, openStore, reopen } from './support.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { chunkOf, freshDir, headerOf, onCleanup, openStore, reopen } from './support.ts'
 
 const MiB = 1024 * 1024
 

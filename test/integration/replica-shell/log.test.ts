@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { freshDir, headerOf, openStore, recordOf, reopen, soon } from './support.js'
+import { freshDir, headerOf, openStore, recordOf, reopen, soon } from './support.ts'
 
 test('writes complete in order', async () => {
   const t = await openStore(freshDir())

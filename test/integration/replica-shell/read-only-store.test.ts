@@ -3,7 +3,7 @@ import { appendFileSync, lstatSync, mkdirSync, readdirSync, writeFileSync } from
 import { join } from 'node:path'
 import { readBackup, readStoppedStore } from '@coppice/replica/server'
 import { expect, test } from 'vitest'
-import { chunkOf, crashed, freshDir, headerOf, openStore, recordOf } from './support.js'
+import { chunkOf, crashed, freshDir, headerOf, openStore, recordOf } from './support.ts'
 
 /** Any write, and any change of a name or a mode, changes one of these times. */
 const timesIn = (dir: string) =>

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { RECORD_HEADER_BYTES } from '@coppice/protocol'
 import { FRAME_BYTES, HEADER_BYTES, LOG_DIR, STORE_FILE } from '@coppice/replica/server'
 import { expect, test } from 'vitest'
-import { chunkOf, freshDir, headerOf, openStore, recordOf, startWriter } from './support.js'
+import { chunkOf, freshDir, headerOf, openStore, recordOf, startWriter } from './support.ts'
 
 const PAYLOAD = 3_000
 

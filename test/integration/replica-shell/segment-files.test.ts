@@ -4,9 +4,9 @@ import { open, type FileHandle } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.js'
-import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.js'
-import { freshDir, openStore, recordOf } from './support.js'
+import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.ts'
+import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.ts'
+import { freshDir, openStore, recordOf } from './support.ts'
 
 const MiB = 1024 * 1024
 const FULL_SIZE_NUMBER = 5

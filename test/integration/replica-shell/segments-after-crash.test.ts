@@ -5,7 +5,7 @@ import type { DiskWrite } from '@coppice/replica'
 import { RECORD_HEADER_BYTES } from '@coppice/protocol'
 import { FRAME_BYTES, HEADER_BYTES, LOG_DIR, STORE_FILE } from '@coppice/replica/server'
 import { expect, test } from 'vitest'
-import { crashed, freshDir, openStore, recordOf, reopen, soon, type TestStore } from './support.js'
+import { crashed, freshDir, openStore, recordOf, reopen, soon, type TestStore } from './support.ts'
 
 const marked = (t: TestStore, claim: number): DiskWrite => ({ kind: 'meta', meta: { ...t.store.meta, claim } })
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { RecoveryProgress } from '@coppice/replica/server'
-import { chunkOf, freshDir, headerOf, openStore, recordOf } from './support.js'
+import { chunkOf, freshDir, headerOf, openStore, recordOf } from './support.ts'
 
 /** Stands for a machine that takes its time over each piece. */
 function work(ms: number): void {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { chunkOf, freshDir, headerOf, openStore, recordOf, reopen } from './support.js'
+import { chunkOf, freshDir, headerOf, openStore, recordOf, reopen } from './support.ts'
 
 const pieces = (n: number, fill: number): Uint8Array[] =>
   Array.from({ length: n }, (_, i) => new Uint8Array(1_000 + i).fill(fill))

@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { startConfigServer } from '@coppice/server/configsvc'
 import { expect, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { freshDir, onCleanup } from './support.js'
+import { freshDir, onCleanup } from './support.ts'
 
 /** A logger that remembers, and promises of events to come. */
 class Journal implements Logger {

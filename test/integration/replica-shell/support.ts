@@ -9,7 +9,7 @@ import type { DiskWrite, SnapshotHeader } from '@coppice/replica'
 import { openReplicaStore, openBackupFile, type DiskStore, type RecoveryProgress } from '@coppice/replica/server'
 import { afterEach } from 'vitest'
 
-export { recordOf } from './records.js'
+export { recordOf } from './records.ts'
 
 const cleanups: (() => Promise<void> | void)[] = []
 

@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib'
 import { RECORD_HEADER_BYTES } from '@coppice/protocol'
 import { FRAME_BYTES, HEADER_BYTES, LOG_DIR } from '@coppice/replica/server'
 import { expect, test } from 'vitest'
-import { chunkOf, freshDir, headerOf, openStore, recordOf, reopen, soon, type TestStore } from './support.js'
+import { chunkOf, freshDir, headerOf, openStore, recordOf, reopen, soon, type TestStore } from './support.ts'
 
 function keysIn(t: TestStore, table: 'chunks'): number {
   return [...t.store.tables[table].keys()].length

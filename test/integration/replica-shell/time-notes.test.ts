@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createLogger, machineTime, msBetween } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
-import { TIME_FILE, TimeFile } from '../../../packages/replica/src/shell/store/time/time-notes.js'
-import { freshDir } from './support.js'
+import { TIME_FILE, TimeFile } from '../../../packages/replica/src/shell/store/time/time-notes.ts'
+import { freshDir } from './support.ts'
 
 const logger = createLogger({ id: 'r1', role: 'replica', level: 'silent' })
 

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { readTimeline, TimelineFile } from '../../../packages/replica/src/shell/store/time/timeline-file.js'
+import { readTimeline, TimelineFile } from '../../../packages/replica/src/shell/store/time/timeline-file.ts'
 
 vi.mock('node:fs/promises', { spy: true })
 

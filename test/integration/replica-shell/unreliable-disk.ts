@@ -1,7 +1,7 @@
 // One directory of a file system in memory, which knows what a power cut may undo: any unsynced write, in part or in
 // whole, and any unsynced change of the directory.
 import { basename } from 'node:path'
-import type { FileSystem } from '../../../packages/replica/src/shell/values/value-file.js'
+import type { FileSystem } from '../../../packages/replica/src/shell/values/value-file.ts'
 
 interface Inode {
   bytes: Buffer

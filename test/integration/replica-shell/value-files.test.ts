@@ -1,15 +1,15 @@
 // The value files against a plain map, with a power cut before every step of appending, restarting and reclaiming, and
 // with a disk that is full at random steps (V2, V4).
 import { expect, test } from 'vitest'
-import { Journal } from '../../../packages/replica/src/core/journal/journal.js'
-import { encodeMark } from '../../../packages/replica/src/core/journal/mark.js'
-import { bytesIn, withList } from '../../../packages/replica/src/core/journal/values/packing.js'
-import type { HeldStore } from '../../../packages/replica/src/shell/store/storage.js'
-import { markFiles } from '../../../packages/replica/src/shell/values/marking.js'
-import { ValueFiles } from '../../../packages/replica/src/shell/values/value-files.js'
+import { Journal } from '../../../packages/replica/src/core/journal/journal.ts'
+import { encodeMark } from '../../../packages/replica/src/core/journal/mark.ts'
+import { bytesIn, withList } from '../../../packages/replica/src/core/journal/values/packing.ts'
+import type { HeldStore } from '../../../packages/replica/src/shell/store/storage.ts'
+import { markFiles } from '../../../packages/replica/src/shell/values/marking.ts'
+import { ValueFiles } from '../../../packages/replica/src/shell/values/value-files.ts'
 import { rounds } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
-import { UnreliableDisk } from './unreliable-disk.js'
+import { UnreliableDisk } from './unreliable-disk.ts'
 
 const FILE_BYTES = 1_000
 

@@ -3,7 +3,7 @@ import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { encodeIndex, nameOf, ValueFile } from '../../../packages/replica/src/shell/values/value-file.js'
+import { encodeIndex, nameOf, ValueFile } from '../../../packages/replica/src/shell/values/value-file.ts'
 
 const RUNS = [
   { address: 100, length: 40 },

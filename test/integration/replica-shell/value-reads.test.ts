@@ -1,10 +1,10 @@
 // The reads of values, on a model of a disk with a page cache. The clock counts only the disk's time.
 import { randomBytes } from 'node:crypto'
 import { expect, test, vi } from 'vitest'
-import { ValueReads } from '../../../packages/replica/src/shell/values/value-reads.js'
+import { ValueReads } from '../../../packages/replica/src/shell/values/value-reads.ts'
 
 const clock = vi.hoisted(() => ({ now: 1 }))
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => clock.now,
 }))

@@ -3,7 +3,7 @@
 import { writeSync } from 'node:fs'
 import type { DiskWrite } from '@coppice/replica'
 import { openReplicaStore } from '@coppice/replica/server'
-import { recordOf } from './records.js'
+import { recordOf } from './records.ts'
 
 const AHEAD = 6
 const dir = process.argv[2]!

@@ -2,7 +2,7 @@
 // from there: what counts at the end of a store is written once more when it is opened.
 import type * as Fs from 'node:fs'
 import { expect, test, vi } from 'vitest'
-import { freshDir, openStore, recordOf } from './support.js'
+import { freshDir, openStore, recordOf } from './support.ts'
 
 const disk = vi.hoisted(() => ({ written: [] as Buffer[], broken: undefined as Buffer | undefined }))
 

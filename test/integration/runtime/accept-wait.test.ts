@@ -2,11 +2,11 @@
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { hasLeases, hasStorm, noteLease, noteWait } from '../../../packages/runtime/src/process/time/backlog.js'
-import { AcceptWait } from '../../../packages/runtime/src/network/websocket/accept-wait.js'
+import { hasLeases, hasStorm, noteLease, noteWait } from '../../../packages/runtime/src/process/time/backlog.ts'
+import { AcceptWait } from '../../../packages/runtime/src/network/websocket/accept-wait.ts'
 
 const clock = vi.hoisted(() => ({ now: 0 }))
-vi.mock('../../../packages/runtime/src/process/time/timers.js', () => ({ monotonicMs: () => clock.now }))
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', () => ({ monotonicMs: () => clock.now }))
 
 test.each([
   { queued: 10, expected: false },

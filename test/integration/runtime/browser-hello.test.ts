@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
 import { expect, test } from 'vitest'
-import { isBrowserHello } from '../../../packages/runtime/src/network/tls/client-handshakes.js'
+import { isBrowserHello } from '../../../packages/runtime/src/network/tls/client-handshakes.ts'
 
 test('only a ClientHello whose first cipher suite is reserved counts as that of a browser', async () => {
   const socket: Duplex = new Duplex({ read: () => undefined, write: (chunk) => void socket.emit('sent', chunk) })

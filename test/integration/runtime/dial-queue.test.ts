@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
-import { queueDial } from '../../../packages/runtime/src/network/link/dial-queue.js'
+import { queueDial } from '../../../packages/runtime/src/network/link/dial-queue.ts'
 
 const clock = vi.hoisted(() => ({ ms: 0 }))
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => clock.ms,
 }))

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { Writable } from 'node:stream'
 import { expect, test } from 'vitest'
 import * as wsModule from 'ws'
-import { writeFrame } from '../../../packages/runtime/src/network/websocket/frame-writer.js'
+import { writeFrame } from '../../../packages/runtime/src/network/websocket/frame-writer.ts'
 
 const { Sender } = wsModule as unknown as { Sender: { frame(data: Buffer, options: object): Buffer[] } }
 /** The sizes on both sides of each change in the header's layout, and of the limit for copying. */

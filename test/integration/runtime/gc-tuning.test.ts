@@ -5,11 +5,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { runInNewContext } from 'node:vm'
 import { Worker } from 'node:worker_threads'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { cpuLoad } from '../../../packages/runtime/src/process/cpu-load.js'
-import { tuneCollector } from '../../../packages/runtime/src/process/gc-tuning.js'
+import { cpuLoad } from '../../../packages/runtime/src/process/cpu-load.ts'
+import { tuneCollector } from '../../../packages/runtime/src/process/gc-tuning.ts'
 
 const state = vi.hoisted(() => ({ now: 0, clockReads: 0, waitedNs: 0, flags: [] as string[] }))
-vi.mock('../../../packages/runtime/src/process/time/timers.js', () => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', () => ({
   monotonicMs: () => {
     state.clockReads++
     return state.now

@@ -1,7 +1,7 @@
 // The heap from which the memory for watches is derived. V8 sizes the young generation by the host's memory.
 import { getHeapStatistics } from 'node:v8'
 import { expect, test, vi } from 'vitest'
-import { heapLimitBytes } from '../../../packages/runtime/src/process/watch-memory.js'
+import { heapLimitBytes } from '../../../packages/runtime/src/process/watch-memory.ts'
 
 vi.mock('node:v8', () => ({ getHeapStatistics: vi.fn(() => ({ heap_size_limit: 0 })) }))
 

@@ -8,15 +8,15 @@ import { isRegisterFile } from '@coppice/configsvc/server'
 import { isReplicaFile } from '@coppice/replica/server'
 import { fenceKindOf, fenceOf, setFence } from '@coppice/runtime/server'
 import { afterAll, expect, test, vi } from 'vitest'
-import { readyRoutes } from '../../../packages/monitoring/src/routes/health.js'
-import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.js'
-import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.js'
-import { FreeSpace } from '../../../packages/replica/src/shell/monitor/free-space.js'
-import { DiskProbe } from '../../../packages/replica/src/shell/monitor/disk-probe.js'
-import { startTimeFromPs } from '../../../packages/server/src/process/processes.js'
+import { readyRoutes } from '../../../packages/monitoring/src/routes/health.ts'
+import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.ts'
+import { StoreSpace } from '../../../packages/replica/src/shell/store/store-space.ts'
+import { FreeSpace } from '../../../packages/replica/src/shell/monitor/free-space.ts'
+import { DiskProbe } from '../../../packages/replica/src/shell/monitor/disk-probe.ts'
+import { startTimeFromPs } from '../../../packages/server/src/process/processes.ts'
 import { unpackReleased } from '../../released/archive.mjs'
 
-vi.mock('../../../packages/monitoring/src/routes/liveness.js', async (original) => ({
+vi.mock('../../../packages/monitoring/src/routes/liveness.ts', async (original) => ({
   ...(await original<object>()),
   livenessOf: async () => ({
     configServers: { up: ['c2', 'c3'], down: ['c1'] },

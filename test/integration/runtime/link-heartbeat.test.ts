@@ -1,10 +1,10 @@
 // The heartbeat timer of links, with a clock that the test controls.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { beatEarly, joinHeartbeat, leaveHeartbeat } from '../../../packages/runtime/src/network/link/heartbeat.js'
+import { beatEarly, joinHeartbeat, leaveHeartbeat } from '../../../packages/runtime/src/network/link/heartbeat.ts'
 
 const stall = vi.hoisted(() => ({ ms: 0 }))
 
-vi.mock('../../../packages/runtime/src/process/time/timers.js', () => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', () => ({
   monotonicMs: () => Date.now() + stall.ms,
   setInterval: (run: () => void, ms: number) => setInterval(run, ms),
   setImmediate: (run: () => void) => setTimeout(run, 1),

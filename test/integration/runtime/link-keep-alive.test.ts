@@ -1,11 +1,11 @@
 // The pings and timeouts of a link between a client and a server. The test delivers the frames and the beats.
 import { NEWEST_PROTOCOL, PROTOCOL_VERSION, type Message } from '@coppice/protocol'
 import { expect, test, vi } from 'vitest'
-import type { Channel } from '../../../packages/runtime/src/network/link/channel.js'
-import type { Hello } from '../../../packages/runtime/src/network/link/hello.js'
-import { Link } from '../../../packages/runtime/src/network/link/link.js'
+import type { Channel } from '../../../packages/runtime/src/network/link/channel.ts'
+import type { Hello } from '../../../packages/runtime/src/network/link/hello.ts'
+import { Link } from '../../../packages/runtime/src/network/link/link.ts'
 
-vi.mock('../../../packages/runtime/src/network/link/heartbeat.js')
+vi.mock('../../../packages/runtime/src/network/link/heartbeat.ts')
 
 const REQUEST: Message = { kind: 'zone', zone: 'a' }
 const WATCH: Message = {

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import { expect, onTestFinished, test } from 'vitest'
-import { checkLmdbFile } from '../../../packages/runtime/src/disk/lmdb-file.js'
-import { LmdbReader, type LmdbKey } from '../../../packages/runtime/src/disk/lmdb-reader.js'
-import { Prng } from '../../../packages/sim/src/kernel/prng.js'
+import { checkLmdbFile } from '../../../packages/runtime/src/disk/lmdb-file.ts'
+import { LmdbReader, type LmdbKey } from '../../../packages/runtime/src/disk/lmdb-reader.ts'
+import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
 import { rounds } from '../../kit/index.mjs'
 
 const TRANSACTIONS = rounds(12, 400)

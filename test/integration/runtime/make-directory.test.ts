@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { makeDirectory } from '../../../packages/runtime/src/process/make-directory.js'
+import { makeDirectory } from '../../../packages/runtime/src/process/make-directory.ts'
 
 const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/coppice.js', import.meta.url))
 

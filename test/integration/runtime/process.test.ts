@@ -2,7 +2,7 @@
 import { systemClock } from '@coppice/runtime'
 import { createLogger, onShutdownSignals } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
-import { afterTurn } from '../../../packages/runtime/src/process/time/turn.js'
+import { afterTurn } from '../../../packages/runtime/src/process/time/turn.ts'
 
 test('the logger never writes bytes, and cuts long text', () => {
   const lines: string[] = []

@@ -3,7 +3,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeEach, expect, test, vi } from 'vitest'
-import { replaceFile, replaceFileInBatch } from '../../../packages/runtime/src/disk/replace-file.js'
+import { replaceFile, replaceFileInBatch } from '../../../packages/runtime/src/disk/replace-file.ts'
 import { sourcesWith } from '../../kit/sources.mjs'
 
 const disk = vi.hoisted(() => ({ steps: [] as string[], failsAt: '', code: '' }))

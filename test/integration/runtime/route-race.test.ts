@@ -1,10 +1,10 @@
 // When a client tries further routes to a server that does not answer, with a clock that the test controls.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { RouteRace } from '../../../packages/runtime/src/network/link/route-race.js'
-import { directRoute, keyOfRoute, Routes } from '../../../packages/runtime/src/network/link/routes.js'
+import { RouteRace } from '../../../packages/runtime/src/network/link/route-race.ts'
+import { directRoute, keyOfRoute, Routes } from '../../../packages/runtime/src/network/link/routes.ts'
 
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   setInterval: (run: () => void, ms: number) => setInterval(run, ms),
   clearInterval: (timer: NodeJS.Timeout) => clearInterval(timer),

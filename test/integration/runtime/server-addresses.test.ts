@@ -3,7 +3,7 @@ import { networkInterfaces } from 'node:os'
 import { reachableAddress } from '@coppice/runtime/server'
 import type { Channel, ChannelOwner } from '@coppice/runtime'
 import { describe, expect, it, vi } from 'vitest'
-import { Peer } from '../../../packages/runtime/src/network/link/peer.js'
+import { Peer } from '../../../packages/runtime/src/network/link/peer.ts'
 
 describe('reachableAddress', () => {
   it('a server on one interface advertises that address', async () => {

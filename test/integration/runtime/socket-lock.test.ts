@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { lockBySocket } from '../../../packages/runtime/src/disk/socket-lock.js'
+import { lockBySocket } from '../../../packages/runtime/src/disk/socket-lock.ts'
 
 // Whoever was refused cleans up while the one that has the lock does.
 test.runIf(process.platform === 'linux')(

@@ -7,7 +7,7 @@ import type { Credentials } from '@coppice/runtime'
 import { askSuccession, fenceOf, secureTransport, signStatement } from '@coppice/runtime/server'
 import { readSuccession, SuccessorCheck, writeSuccession } from '@coppice/runtime/server'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
-import { TestCa } from '../../conformance/tls-kit.js'
+import { TestCa } from '../../conformance/tls-kit.ts'
 
 const NOWHERE = '127.0.0.1:1'
 let oldCa: TestCa

@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Channel } from '@coppice/runtime'
 import { expect, onTestFinished, test } from 'vitest'
-import { Tunnel } from '../../../packages/runtime/src/network/tunnel/tunnel.js'
+import { Tunnel } from '../../../packages/runtime/src/network/tunnel/tunnel.ts'
 
 const KiB = 1024
 const nothing = (): void => undefined

@@ -2,10 +2,10 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { noteWait } from '../../../packages/runtime/src/process/time/backlog.js'
-import { UnauthenticatedConnections } from '../../../packages/runtime/src/network/websocket/unauthenticated.js'
+import { noteWait } from '../../../packages/runtime/src/process/time/backlog.ts'
+import { UnauthenticatedConnections } from '../../../packages/runtime/src/network/websocket/unauthenticated.ts'
 
-vi.mock('../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => Date.now(),
   setInterval: (run: () => void, ms: number) => setInterval(run, ms),

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ForeignProject } from '../../process/support/foreign-project.js'
+import { ForeignProject } from '../../process/support/foreign-project.ts'
 
 const HUNG_MS = 60_000
 

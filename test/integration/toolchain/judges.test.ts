@@ -1,7 +1,7 @@
 // The judges of the process tests can condemn: histories that are wrong on purpose.
 import { describe, expect, test } from 'vitest'
-import { judgeEnds } from '../../process/support/log-time.js'
-import { type Gone, judgeSessions } from '../../process/support/session-load.js'
+import { judgeEnds } from '../../process/support/log-time.ts'
+import { type Gone, judgeSessions } from '../../process/support/session-load.ts'
 
 describe('judgeEnds', () => {
   /** Readings of a clock that stands still between entries 40 and 60. */

@@ -32,7 +32,7 @@ test('the test runner refuses an older Node by name', () => {
 
 test('the library refuses Node 22.7.0, which would corrupt strings', () => {
   const preload = `Object.defineProperty(process.versions, 'node', { value: '22.7.0' })`
-  const { stderr } = runWith(preload, 'packages/runtime/dist/process/node-bytes.js')
+  const { stderr } = runWith(preload, 'packages/runtime/src/process/node-bytes.ts')
   expect(stderr).toContain('Coppice cannot run on Node 22.7.0')
 })
 

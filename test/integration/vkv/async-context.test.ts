@@ -5,7 +5,7 @@ import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine } from '@coppice/machine'
 import { expect, onTestFinished, test } from 'vitest'
 import { Db, type Codec } from '@coppice/vkv/core'
-import { World } from '../../unit/vkv/memory-clerk.js'
+import { World } from '../../unit/vkv/memory-clerk.ts'
 
 const caller = new AsyncLocalStorage<string>()
 

@@ -7,8 +7,8 @@ import * as z from 'zod'
 import * as z3 from 'zod/v3'
 import { CoppiceError } from '@coppice/protocol'
 import { InvalidValueError, textKv, type StandardSchema } from '@coppice/vkv/core'
-import fc from '../../unit/seeded-fast-check.js'
-import { World } from '../../unit/vkv/memory-clerk.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { World } from '../../unit/vkv/memory-clerk.ts'
 
 function setUp() {
   const world = new World(1, [])

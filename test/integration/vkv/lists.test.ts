@@ -4,8 +4,8 @@ import { definedOptions } from '@coppice/protocol'
 import { Db, type Kv } from '@coppice/vkv/core'
 import { usageUnder } from '@coppice/vkv/internal'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../../unit/seeded-fast-check.js'
-import { World } from '../../unit/vkv/memory-clerk.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { World } from '../../unit/vkv/memory-clerk.ts'
 
 // Each character stands for one byte, so strings sort as keys do.
 const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1')

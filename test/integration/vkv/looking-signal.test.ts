@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { deadlineAbortController } from '../../../packages/vkv/src/shell/deadline-signal.js'
+import { deadlineAbortController } from '../../../packages/vkv/src/shell/deadline-signal.ts'
 
 const LATE = new Error('late')
 

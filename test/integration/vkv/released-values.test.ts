@@ -9,7 +9,7 @@ import * as z from 'zod'
 import * as z3 from 'zod/v3'
 import type { textKv } from '@coppice/vkv/core'
 import { unpackPackages } from '../../released/archive.mjs'
-import { setUp, type AnySchema } from './typed-support.js'
+import { setUp, type AnySchema } from './typed-support.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-values-'))
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))

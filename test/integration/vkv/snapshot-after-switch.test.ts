@@ -7,9 +7,9 @@ import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { afterAll, describe, expect, test } from 'vitest'
-import { encodeAcquire } from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
+import { encodeAcquire } from '../../../packages/vkv/src/core/wire/operations/lock-operations.ts'
 import { unpackPackages } from '../../released/archive.mjs'
-import { bytes, DrivenMachine } from '../../unit/vkv/machine-help.js'
+import { bytes, DrivenMachine } from '../../unit/vkv/machine-help.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-switch-'))
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))

@@ -1,6 +1,6 @@
 // The store and the schemas that several tests of typed views use.
 import { textKv, type Schema, type StandardSchema } from '@coppice/vkv/core'
-import { World } from '../../unit/vkv/memory-clerk.js'
+import { World } from '../../unit/vkv/memory-clerk.ts'
 
 export type AnySchema = Schema<unknown> | StandardSchema<unknown>
 

@@ -6,8 +6,8 @@ import * as mini from 'zod/mini'
 import * as z3 from 'zod/v3'
 import { InvalidValueError, type Kv, type Schema, type StandardSchema } from '@coppice/vkv/core'
 import { startEmbedded } from '@coppice/embedded'
-import fc from '../../unit/seeded-fast-check.js'
-import { setUp, type AnySchema } from './typed-support.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { setUp, type AnySchema } from './typed-support.ts'
 
 const SECONDS = { decode: (seconds: number) => seconds * 1_000, encode: (ms: number) => ms / 1_000 }
 const date = fc.date({ noInvalidDate: true })

@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { expect, test, vi } from 'vitest'
 import * as z from 'zod'
 import { Db, type Kv } from '@coppice/vkv/core'
-import fc from '../../unit/seeded-fast-check.js'
-import { World } from '../../unit/vkv/memory-clerk.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { World } from '../../unit/vkv/memory-clerk.ts'
 
 type Job = Record<string, unknown>
 

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { expectAlerts, type Phase, type Scrapes } from '../../process/support/prometheus.js'
-import { findTool } from '../../process/support/tools.js'
+import { expectAlerts, type Phase, type Scrapes } from '../../process/support/prometheus.ts'
+import { findTool } from '../../process/support/tools.ts'
 
 const PROMTOOL = findTool('promtool')
 /** The cluster has one config server and one replica. */

@@ -5,9 +5,9 @@ import { supersedes } from '@coppice/protocol'
 import { noticesIn, readSuccession } from '@coppice/runtime/server'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { pause, until } from '../../kit/index.mjs'
-import type { Host } from '../../process/support/host.js'
-import { Network } from '../../process/support/network.js'
-import { Deployment, DEPLOYMENT_SIZE } from '../../process/support/deployment.js'
+import type { Host } from '../../process/support/host.ts'
+import { Network } from '../../process/support/network.ts'
+import { Deployment, DEPLOYMENT_SIZE } from '../../process/support/deployment.ts'
 
 const network = Network.create(DEPLOYMENT_SIZE)
 const inNetwork = test.skipIf(network === undefined)

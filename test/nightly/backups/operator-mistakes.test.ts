@@ -6,9 +6,9 @@
 // - a rehearsal, a new cluster or a clone on the spare host harms nothing.
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { firstNewSeed, isSoak, until } from '../../kit/index.mjs'
-import { Network } from '../../process/support/network.js'
-import { Operator, STEP_KINDS, type StepKind } from '../../process/support/operator.js'
-import { Deployment, DEPLOYMENT_SIZE } from '../../process/support/deployment.js'
+import { Network } from '../../process/support/network.ts'
+import { Operator, STEP_KINDS, type StepKind } from '../../process/support/operator.ts'
+import { Deployment, DEPLOYMENT_SIZE } from '../../process/support/deployment.ts'
 
 const network = Network.create(DEPLOYMENT_SIZE)
 afterAll(() => network?.remove())

@@ -8,11 +8,11 @@ import { Credentials } from '@coppice/runtime'
 import { readMachine } from '@coppice/server/internal/host'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { overHttp2 } from '../../conformance/http-kit.js'
+import { overHttp2 } from '../../conformance/http-kit.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { freeAddress, rounds, until } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
+import { Host } from '../../process/support/host.ts'
 
 const MODULE = fileURLToPath(new URL('../../drill/ledger.mjs', import.meta.url))
 const dir = mkdtempSync(join(tmpdir(), 'coppice-restore-host-'))

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
-import { upTo, ValueModel } from '../../process/support/large-values.js'
+import { upTo, ValueModel } from '../../process/support/large-values.ts'
 
 /** About the private memory of a server whose cache is full. */
 const SERVER_MIB = 320

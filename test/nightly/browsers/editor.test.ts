@@ -8,10 +8,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePort } from '../../kit/index.mjs'
 import { withoutSettings } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
-import { BROWSER, startBrowser } from '../../process/support/browser.js'
-import { ForeignProject } from '../../process/support/foreign-project.js'
-import { INSTALL_MS } from '../../process/support/tarball.js'
-import { unpackExample } from '../../process/support/unpacked-package.js'
+import { BROWSER, startBrowser } from '../../process/support/browser.ts'
+import { ForeignProject } from '../../process/support/foreign-project.ts'
+import { INSTALL_MS } from '../../process/support/tarball.ts'
+import { unpackExample } from '../../process/support/unpacked-package.ts'
 
 const WAIT = { timeout: 90_000 }
 

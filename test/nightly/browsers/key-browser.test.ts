@@ -6,9 +6,9 @@ import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { freeAddress, freePort } from '../../kit/index.mjs'
 import { rounds } from '../../kit/rounds.mjs'
-import { BROWSER, startBrowser } from '../../process/support/browser.js'
-import { Host } from '../../process/support/host.js'
-import { click, edits, save, shows } from './dashboard-kit.js'
+import { BROWSER, startBrowser } from '../../process/support/browser.ts'
+import { Host } from '../../process/support/host.ts'
+import { click, edits, save, shows } from './dashboard-kit.ts'
 
 const hex = (text: string): string => Buffer.from(text).toString('hex')
 const listed = (page: Page) => page.locator('#key-list li').allInnerTexts()

@@ -4,9 +4,9 @@ import { connect, type Db } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { BROWSER, startBrowser } from '../../process/support/browser.js'
-import { Host } from '../../process/support/host.js'
-import { click, edits, save, shows } from './dashboard-kit.js'
+import { BROWSER, startBrowser } from '../../process/support/browser.ts'
+import { Host } from '../../process/support/host.ts'
+import { click, edits, save, shows } from './dashboard-kit.ts'
 
 /** The id of the focused element, or else its text. */
 const focused = (page: Page) => page.evaluate('document.activeElement.id || document.activeElement.textContent')

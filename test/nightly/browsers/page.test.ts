@@ -7,8 +7,8 @@ import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { BROWSER, startBrowser } from '../../process/support/browser.js'
-import { click } from './dashboard-kit.js'
+import { BROWSER, startBrowser } from '../../process/support/browser.ts'
+import { click } from './dashboard-kit.ts'
 
 const dev = new Dev()
 let browser: BrowserContext | undefined

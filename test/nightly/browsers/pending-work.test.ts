@@ -1,8 +1,8 @@
 // An operator handles the pending work of a user-defined machine in the dashboard.
 import { onTestFinished, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
-import { BROWSER, startBrowser } from '../../process/support/browser.js'
-import { startMisbehavingMachine } from '../../process/support/misbehaving-machine.js'
+import { BROWSER, startBrowser } from '../../process/support/browser.ts'
+import { startMisbehavingMachine } from '../../process/support/misbehaving-machine.ts'
 
 test.skipIf(BROWSER === undefined)('the dashboard lists a timer that fails, and retries and cancels it', async () => {
   const { dev, app, other, calls } = await startMisbehavingMachine()

@@ -7,13 +7,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { freePorts } from '../../../packages/cli/src/base/free-ports.js'
+import { freePorts } from '../../../packages/cli/src/base/free-ports.ts'
 import { withoutSettings } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { BROWSER, startBrowser } from '../../process/support/browser.js'
-import { INSTALL_MS } from '../../process/support/tarball.js'
-import { unpackExample } from '../../process/support/unpacked-package.js'
+import { BROWSER, startBrowser } from '../../process/support/browser.ts'
+import { INSTALL_MS } from '../../process/support/tarball.ts'
+import { unpackExample } from '../../process/support/unpacked-package.ts'
 
 const example = mkdtempSync(join(tmpdir(), 'coppice-lists-'))
 const dev = new Dev()

@@ -4,8 +4,8 @@ import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { BROWSER, startBrowser } from '../../process/support/browser.js'
-import { click, edits, save, shows } from './dashboard-kit.js'
+import { BROWSER, startBrowser } from '../../process/support/browser.ts'
+import { click, edits, save, shows } from './dashboard-kit.ts'
 
 describe.skipIf(BROWSER === undefined)('the dashboard of a cluster in trouble', () => {
   const dev = new Dev()

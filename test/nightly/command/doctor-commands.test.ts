@@ -8,7 +8,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
-import { runShell } from '../../process/support/shell.js'
+import { runShell } from '../../process/support/shell.ts'
 
 let cluster: Cluster
 beforeAll(async () => {

@@ -7,12 +7,12 @@ import { join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
 import { Credentials, secureDial } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type IssueOptions, TestCa } from '../../conformance/tls-kit.js'
+import { type IssueOptions, TestCa } from '../../conformance/tls-kit.ts'
 import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND, runCommand } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
-import { flip } from '../../process/support/flip.js'
+import { flip } from '../../process/support/flip.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS

@@ -13,10 +13,10 @@ import {
   type Lifetime,
   type Sandbox,
   type Started,
-} from '../../process/support/help-examples.js'
-import { effectOf } from './help-effects.js'
-import { Network } from '../../process/support/network.js'
-import { findTool } from '../../process/support/tools.js'
+} from '../../process/support/help-examples.ts'
+import { effectOf } from './help-effects.ts'
+import { Network } from '../../process/support/network.ts'
+import { findTool } from '../../process/support/tools.ts'
 
 const network = Network.create(3)
 const root = mkdtempSync(join(tmpdir(), 'coppice-help-'))
@@ -103,7 +103,7 @@ const examplesIn = (where: Rule['where']) =>
   )
 
 const SEATS = `export * from '${fileURLToPath(new URL('../../../examples/machine/seats.mjs', import.meta.url))}'`
-const CONNECT = `import { connect } from '${new URL('../../../packages/vkv/dist/index.js', import.meta.url)}'
+const CONNECT = `import { connect } from '${new URL('../../../packages/vkv/src/index.ts', import.meta.url)}'
 const db = await connect('coppice://127.0.0.1:7101')`
 /** Some examples name the log index 1042, so each put gets an index of its own. */
 const ORDERS = `${CONNECT}

@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { until, within } from '../../kit/index.mjs'
 import { Network } from '../../kit/network.mjs'
-import { REPOSITORY } from '../../process/support/foreign-project.js'
-import { installedFromNpm } from '../../process/support/runtimes.js'
-import { INSTALL_MS, packed } from '../../process/support/tarball.js'
+import { REPOSITORY } from '../../process/support/foreign-project.ts'
+import { installedFromNpm } from '../../process/support/runtimes.ts'
+import { INSTALL_MS, packed } from '../../process/support/tarball.ts'
 import { RELEASES, unpackPackages } from '../../released/archive.mjs'
-import { canBuildImages, Container, ImageStore } from './images.js'
+import { canBuildImages, Container, ImageStore } from './images.ts'
 
 interface Service {
   readonly image: string

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { endOf, type Ran, withoutSettings } from '../../kit/command.mjs'
-import { madeOnce } from '../../process/support/made-once.js'
+import { madeOnce } from '../../process/support/made-once.ts'
 import { nodeOf } from '../../kit/conda.mjs'
-import { CACHE } from '../../process/support/runtimes.js'
+import { CACHE } from '../../process/support/runtimes.ts'
 
 /** The type of an overlay file system, which cannot hold another one. */
 const OVERLAY = 0x794c7630

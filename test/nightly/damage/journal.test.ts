@@ -1,4 +1,4 @@
 // The history is damaged on all three members.
-import { testDamageOf } from './plan.js'
+import { testDamageOf } from './plan.ts'
 
 testDamageOf('journal')

@@ -1,4 +1,4 @@
 // Some values are damaged on every member.
-import { testDamageOf } from './plan.js'
+import { testDamageOf } from './plan.ts'
 
 testDamageOf('lost')

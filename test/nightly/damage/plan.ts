@@ -1,7 +1,7 @@
 // The combinations of the damage oracle that a night runs: a fixed core, and a rotating share of the others.
 import { firstNewSeed, rotatingShare } from '../../kit/seeds.mjs'
 import { combinations } from '../../oracles/damage/oracle.mjs'
-import { testDamage } from '../../oracles/damage/tests.js'
+import { testDamage } from '../../oracles/damage/tests.ts'
 
 const SHARES = 6
 /** Every operation meets each kind of damage to values and to the history, and these files meet each kind of restart. */

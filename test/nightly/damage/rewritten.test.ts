@@ -1,4 +1,4 @@
 // Rewritten value files are damaged on all three members.
-import { testDamageOf } from './plan.js'
+import { testDamageOf } from './plan.ts'
 
 testDamageOf('rewritten')

@@ -6,8 +6,8 @@ import type { Db } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { until } from '../../kit/index.mjs'
-import { canMount, mountDisk } from '../../process/support/full-disk.js'
-import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../../process/support/large-values.js'
+import { canMount, mountDisk } from '../../process/support/full-disk.ts'
+import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../../process/support/large-values.ts'
 
 const ONE = { configServers: 1, replicas: 1, wanted: 1 }
 const VALUE_BYTES = 2 ** 15

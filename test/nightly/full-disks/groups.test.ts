@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { canMount, mountDisk } from '../../process/support/full-disk.js'
+import { canMount, mountDisk } from '../../process/support/full-disk.ts'
 
 /** An additional group rests after ten seconds without work, which only the absence of its messages shows. */
 const REST_MS = 12_000

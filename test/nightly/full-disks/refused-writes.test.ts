@@ -1,6 +1,6 @@
 // Every kind of write on a full disk, with small and large stores.
 import { expect, test } from 'vitest'
-import { canMount, expectToOutlastFullDisk } from '../../process/support/full-disk.js'
+import { canMount, expectToOutlastFullDisk } from '../../process/support/full-disk.ts'
 
 test.runIf(canMount).each([
   { replicas: 1, dataMib: 1 },

@@ -5,13 +5,13 @@ import { join } from 'node:path'
 import { MAX_FRAME_BYTES, PROTOCOL_VERSION } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import { jsonOf, RawClient } from '../../conformance/wire-kit.js'
+import { jsonOf, RawClient } from '../../conformance/wire-kit.ts'
 import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND, type Ran, runCommand } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
-import { flip } from '../../process/support/flip.js'
-import { Load } from '../../process/support/load.js'
+import { flip } from '../../process/support/flip.ts'
+import { Load } from '../../process/support/load.ts'
 
 const KIND = ['config', 'replica'] as const
 let cluster: Cluster

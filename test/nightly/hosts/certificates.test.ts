@@ -20,7 +20,7 @@ import { startVkvReplica } from '@coppice/vkv/server'
 import { afterEach, expect, test } from 'vitest'
 import { runCommand } from '../../kit/command.mjs'
 import { freeAddress, pause, rounds } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
+import { Host } from '../../process/support/host.ts'
 
 const RENEWALS = rounds(60, 1_000)
 /** The host may be busy with other tests. */

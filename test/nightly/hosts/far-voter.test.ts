@@ -4,8 +4,8 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
 import { Network } from '../../kit/network.mjs'
 import { isInstalled } from '../../kit/servers.mjs'
-import { Host } from '../../process/support/host.js'
-import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../process/support/sized-cluster.js'
+import { Host } from '../../process/support/host.ts'
+import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../process/support/sized-cluster.ts'
 
 const MANUAL = readFileSync(new URL('../../../docs/operating/standbys.md', import.meta.url), 'utf8')
 const RECIPE = 'reconfigure --to r1,r2 --standby r3'

@@ -3,8 +3,8 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import type { Finding } from '@coppice/monitoring/diagnostics'
 import { afterAll, expect, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
-import { Network } from '../../process/support/network.js'
+import { Host } from '../../process/support/host.ts'
+import { Network } from '../../process/support/network.ts'
 
 const network = spawnSync('nft', ['--version']).status === 0 ? Network.create(3) : undefined
 const inNetwork = test.skipIf(network === undefined)

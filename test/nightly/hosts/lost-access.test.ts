@@ -5,10 +5,10 @@ import { changeClientTrust } from '@coppice/server/internal/authority'
 import { certificateToken, certificatesIn, secureDial, type Credentials } from '@coppice/runtime'
 import { open } from '@coppice/vkv'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { startSecured } from '../../conformance/secured-kit.js'
-import { newDataDir, TestCa, type Issued } from '../../conformance/tls-kit.js'
+import { startSecured } from '../../conformance/secured-kit.ts'
+import { newDataDir, TestCa, type Issued } from '../../conformance/tls-kit.ts'
 import { b64, grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
-import { PREVIOUS } from '../../process/support/released-packages.js'
+import { PREVIOUS } from '../../process/support/released-packages.ts'
 import { unpackPackages } from '../../released/archive.mjs'
 
 const PATIENCE = { timeout: 60_000, interval: 250 }

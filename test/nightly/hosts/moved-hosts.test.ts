@@ -1,9 +1,9 @@
 // Hosts of `init` and `join` that all get other addresses at the same time, and copies of such hosts.
 import { afterAll, expect, test } from 'vitest'
-import { readMachine, writeMachine } from '../../../packages/server/src/host/machine-file.js'
+import { readMachine, writeMachine } from '../../../packages/server/src/host/machine-file.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
-import { untilWhole } from '../../process/support/sized-cluster.js'
+import { Host } from '../../process/support/host.ts'
+import { untilWhole } from '../../process/support/sized-cluster.ts'
 
 const hosts = [1, 2, 3].map(() => new Host([]))
 const [first, ...others] = hosts as [Host, Host, Host]

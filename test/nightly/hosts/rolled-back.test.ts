@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
-import { untilWhole } from '../../process/support/sized-cluster.js'
+import { Host } from '../../process/support/host.ts'
+import { untilWhole } from '../../process/support/sized-cluster.ts'
 
 const port = (await freeAddress()).split(':')[1]!
 const at = (i: number): string => `127.0.82.${i + 1}:${port}`

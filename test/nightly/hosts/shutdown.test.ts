@@ -2,8 +2,8 @@
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
-import { untilWhole } from '../../process/support/sized-cluster.js'
+import { Host } from '../../process/support/host.ts'
+import { untilWhole } from '../../process/support/sized-cluster.ts'
 
 const hosts = [0, 1, 2].map(() => new Host([]))
 const copies: Host[] = []

@@ -1,9 +1,9 @@
 // A cluster changes its size with the manual's commands, while a client writes. Each host has a network namespace.
 import { readFileSync } from 'node:fs'
 import { afterAll, describe, expect, test } from 'vitest'
-import { Host } from '../../process/support/host.js'
-import { Network } from '../../process/support/network.js'
-import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../process/support/sized-cluster.js'
+import { Host } from '../../process/support/host.ts'
+import { Network } from '../../process/support/network.ts'
+import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../process/support/sized-cluster.ts'
 
 const MANUAL = readFileSync(new URL('../../../docs/operating/maintenance.md', import.meta.url), 'utf8')
 const CLIENT = 6

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { Cluster } from '../../kit/cluster.mjs'
-import { Host } from '../../process/support/host.js'
+import { Host } from '../../process/support/host.ts'
 
 const ALIVE = fileURLToPath(new URL('../../../deploy/alive.mjs', import.meta.url))
 const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0

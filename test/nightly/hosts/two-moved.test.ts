@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { readMachine, writeMachine } from '../../../packages/server/src/host/machine-file.js'
+import { readMachine, writeMachine } from '../../../packages/server/src/host/machine-file.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
-import { untilWhole } from '../../process/support/sized-cluster.js'
+import { Host } from '../../process/support/host.ts'
+import { untilWhole } from '../../process/support/sized-cluster.ts'
 
 // Other systems have one address on loopback.
 test.runIf(process.platform === 'linux')(

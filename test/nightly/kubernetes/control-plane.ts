@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { endOf } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { Network } from '../../process/support/network.js'
-import { findTool, TOOLS_PATH } from '../../process/support/tools.js'
+import { Network } from '../../process/support/network.ts'
+import { findTool, TOOLS_PATH } from '../../process/support/tools.ts'
 
 export const CHART = fileURLToPath(new URL('../../../deploy/helm/coppice', import.meta.url))
 export const PORT = 6443

@@ -2,7 +2,7 @@
 // kubelets would.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
-import { commandsOf } from '../../process/support/tarball.js'
+import { commandsOf } from '../../process/support/tarball.ts'
 import {
   CHART,
   network,
@@ -11,7 +11,7 @@ import {
   SLOW_MS,
   startControllers,
   startControlPlane,
-} from './control-plane.js'
+} from './control-plane.ts'
 
 const PODS = ['db-coppice-0', 'db-coppice-1', 'db-coppice-2'] as const
 const REFUSAL = 'this upgrade would stop db-coppice-1 while db-coppice-0 is not ready'

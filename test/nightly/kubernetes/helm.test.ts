@@ -6,9 +6,9 @@ import { THIS_RELEASE } from '@coppice/protocol'
 import { afterAll, describe, expect, test } from 'vitest'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { Pod } from '../../process/support/pods.js'
-import { commandsOf } from '../../process/support/tarball.js'
-import { CHART, dir, network, PORT, removeControlPlane, run, SLOW_MS, startControlPlane } from './control-plane.js'
+import { Pod } from '../../process/support/pods.ts'
+import { commandsOf } from '../../process/support/tarball.ts'
+import { CHART, dir, network, PORT, removeControlPlane, run, SLOW_MS, startControlPlane } from './control-plane.ts'
 
 const BACKUP_VOLUME = {
   extraVolumes: [{ name: 'backups', persistentVolumeClaim: { claimName: 'backups' } }],

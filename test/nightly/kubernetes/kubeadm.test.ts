@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
 import { startCoppice } from '../../kit/servers.mjs'
-import { kubeadm, preflightOf } from '../../process/support/kubeadm.js'
+import { kubeadm, preflightOf } from '../../process/support/kubeadm.ts'
 
 test.skipIf(kubeadm === undefined)("kubeadm's preflight accepts a secured cluster as its external etcd", async () => {
   const cluster = await startCoppice({ tls: true })

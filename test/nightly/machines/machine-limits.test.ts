@@ -6,8 +6,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { afterAll, expect, test, vi } from 'vitest'
 import { COMMAND, runNode } from '../../kit/command.mjs'
 import { pause, rounds, until } from '../../kit/index.mjs'
-import { install, PREVIOUS } from '../../process/support/released-packages.js'
-import { newGroup as newMachineGroup, withSetting } from '../../process/support/machine-group.js'
+import { install, PREVIOUS } from '../../process/support/released-packages.ts'
+import { newGroup as newMachineGroup, withSetting } from '../../process/support/machine-group.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { COMMAND } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { newGroup } from '../../process/support/machine-group.js'
+import { newGroup } from '../../process/support/machine-group.ts'
 import { nodeOf } from '../../kit/conda.mjs'
 
 const source = (version: number, step: string): string => `import { randomBytes } from 'node:crypto'

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { COMMAND } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { rounds } from '../../kit/index.mjs'
-import { newGroup, withSetting } from '../../process/support/machine-group.js'
+import { newGroup, withSetting } from '../../process/support/machine-group.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -1,8 +1,8 @@
 // Longer sequences with up to five hosts, spares, several groups and evictions. Every night tries new ones.
 import { test } from 'vitest'
-import { randomLosses, randomSequence } from '../../simulation/majority/generate.js'
+import { randomLosses, randomSequence } from '../../simulation/majority/generate.ts'
 import { firstNewSeed, rounds } from '../../kit/index.mjs'
-import { runCleanSequences } from '../../simulation/majority-tests.js'
+import { runCleanSequences } from '../../simulation/majority-tests.ts'
 
 test('random sequences keep the rules', async () => {
   const first = firstNewSeed()

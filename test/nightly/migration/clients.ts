@@ -9,7 +9,7 @@ import { supervise } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { stop } from '../../kit/servers.mjs'
 import { PostgresNodes } from '../../oracles/postgresql/nodes.mjs'
-import { etcdctlAsRoot, PASSWORDS } from './secured-etcd.js'
+import { etcdctlAsRoot, PASSWORDS } from './secured-etcd.ts'
 
 /** All that the clients' configurations say about the store, and so all that a move may change. */
 interface Store {

@@ -6,11 +6,11 @@ import { expect, onTestFinished, test } from 'vitest'
 import { condaPrograms } from '../../kit/conda.mjs'
 import { freePorts, pause, until } from '../../kit/index.mjs'
 import { Psql } from '../../oracles/postgresql/psql.mjs'
-import { Host } from '../../process/support/host.js'
-import { runShell } from '../../process/support/shell.js'
-import { findTool } from '../../process/support/tools.js'
-import { startClients } from './clients.js'
-import { PASSWORDS, startSecuredEtcd } from './secured-etcd.js'
+import { Host } from '../../process/support/host.ts'
+import { runShell } from '../../process/support/shell.ts'
+import { findTool } from '../../process/support/tools.ts'
+import { startClients } from './clients.ts'
+import { PASSWORDS, startSecuredEtcd } from './secured-etcd.ts'
 
 /** Longer than the TTL of the leases of Patroni and the worker. */
 const FREEZE_MS = 25_000

@@ -1,8 +1,8 @@
 // The real code passes the scenario of every mutant. These tests find the product's faults, so each scenario
 // runs every night, and only its second seed rotates.
 import { rotatingShare } from '../../kit/index.mjs'
-import { testScenariosOf } from '../../simulation/mutant-tests.js'
-import { MUTANTS } from '../../simulation/mutants/index.js'
+import { testScenariosOf } from '../../simulation/mutant-tests.ts'
+import { MUTANTS } from '../../simulation/mutants/index.ts'
 
 const names = MUTANTS.map(({ name }) => name)
 

@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { within } from '../../kit/index.mjs'
 
-const embedded = fileURLToPath(new URL('../../../packages/embedded/dist/index.js', import.meta.url))
-const vkv = fileURLToPath(new URL('../../../packages/vkv/dist/index.js', import.meta.url))
+const embedded = fileURLToPath(new URL('../../../packages/embedded/src/index.ts', import.meta.url))
+const vkv = fileURLToPath(new URL('../../../packages/vkv/src/index.ts', import.meta.url))
 
 interface Ended {
   readonly code: number | null

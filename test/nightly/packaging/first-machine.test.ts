@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
-import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
-import { commandsOf, follow, INSTALL_MS } from '../../process/support/tarball.js'
+import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.ts'
+import { commandsOf, follow, INSTALL_MS } from '../../process/support/tarball.ts'
 
 const PAGE = 'docs/first-machine.md'
 const page = readFileSync(join(REPOSITORY, PAGE), 'utf8')

@@ -7,11 +7,11 @@ import { withLock } from '../../../scripts/package/build-lock.mjs'
 import { adapterDirs, manifestOf } from '../../../scripts/package/entries.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { freeAddress, isSoak } from '../../kit/index.mjs'
-import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
-import { Host } from '../../process/support/host.js'
-import { adapterPage, examplesOf, relocated } from '../../process/support/readme.js'
-import { toolOf } from '../../process/support/runtimes.js'
-import { commandsOf, follow, INSTALL_MS, packed, runScript, type Packed } from '../../process/support/tarball.js'
+import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.ts'
+import { Host } from '../../process/support/host.ts'
+import { adapterPage, examplesOf, relocated } from '../../process/support/readme.ts'
+import { toolOf } from '../../process/support/runtimes.ts'
+import { commandsOf, follow, INSTALL_MS, packed, runScript, type Packed } from '../../process/support/tarball.ts'
 
 const SLOW = { timeout: INSTALL_MS }
 const TSC = join(REPOSITORY, 'node_modules/typescript/bin/tsc')

@@ -1,10 +1,10 @@
 // Jest in each setup that the manual names, with the package installed from its tarball. CI runs Jest's defaults.
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, onTestFinished, test } from 'vitest'
-import { ForeignProject } from '../../process/support/foreign-project.js'
-import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST, withImports } from '../../process/support/jest.js'
-import { installedFromNpm } from '../../process/support/runtimes.js'
-import { commandsOf, INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
+import { ForeignProject } from '../../process/support/foreign-project.ts'
+import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST, withImports } from '../../process/support/jest.ts'
+import { installedFromNpm } from '../../process/support/runtimes.ts'
+import { commandsOf, INSTALL_MS, packed, runScript } from '../../process/support/tarball.ts'
 
 const SLOW = { timeout: INSTALL_MS }
 const JEST = 'node_modules/jest/bin/jest.js'

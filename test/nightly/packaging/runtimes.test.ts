@@ -5,10 +5,10 @@ import { gzipSync } from 'node:zlib'
 import { buildSync } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { ForeignProject, HUNG_INSTALL_MS } from '../../process/support/foreign-project.js'
-import { Host } from '../../process/support/host.js'
-import { toolOf } from '../../process/support/runtimes.js'
-import { INSTALL_MS, packed } from '../../process/support/tarball.js'
+import { ForeignProject, HUNG_INSTALL_MS } from '../../process/support/foreign-project.ts'
+import { Host } from '../../process/support/host.ts'
+import { toolOf } from '../../process/support/runtimes.ts'
+import { INSTALL_MS, packed } from '../../process/support/tarball.ts'
 
 const project = new ForeignProject()
 const installed = join(project.dir, 'node_modules')

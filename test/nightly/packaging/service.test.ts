@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
-import { compileService, startService } from '../../process/support/example-service.js'
-import { ForeignProject } from '../../process/support/foreign-project.js'
-import { commandsOf, follow, INSTALL_MS } from '../../process/support/tarball.js'
+import { compileService, startService } from '../../process/support/example-service.ts'
+import { ForeignProject } from '../../process/support/foreign-project.ts'
+import { commandsOf, follow, INSTALL_MS } from '../../process/support/tarball.ts'
 
 const OUTAGE_MS = 60_000
 

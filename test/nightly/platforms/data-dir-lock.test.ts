@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test, type TestContext } from 'vitest'
 import { withoutSettings } from '../../kit/command.mjs'
 import { condaPrograms } from '../../kit/conda.mjs'
-import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
-import { PREVIOUS } from '../../process/support/released-packages.js'
-import { installedFromNpm } from '../../process/support/runtimes.js'
+import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.ts'
+import { PREVIOUS } from '../../process/support/released-packages.ts'
+import { installedFromNpm } from '../../process/support/runtimes.ts'
 import { unpackPackages } from '../../released/archive.mjs'
 
 /**

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
-import { platformNamed } from '../../process/support/platforms.js'
+import { platformNamed } from '../../process/support/platforms.ts'
 
 async function verdictsOn(node: string): Promise<{ readonly wrong: unknown[] }> {
   return JSON.parse((await promisify(execFile)(node, ['test/oracles/json-verdicts.mjs', '2', '50000'])).stdout)

@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { endOf } from '../../kit/command.mjs'
 import { condaPrograms } from '../../kit/conda.mjs'
-import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
-import { NOBODY, platformNamed } from '../../process/support/platforms.js'
-import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
+import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.ts'
+import { NOBODY, platformNamed } from '../../process/support/platforms.ts'
+import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.ts'
 
 const isRoot = process.getuid?.() === 0
 const home = new ForeignProject()

@@ -1,8 +1,8 @@
 // Runs the installed package on each platform in the table of docs/platforms.md.
 import { afterAll, beforeAll, test } from 'vitest'
-import { ForeignProject } from '../../process/support/foreign-project.js'
-import { platformNamed, PLATFORMS, runScenario } from '../../process/support/platforms.js'
-import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
+import { ForeignProject } from '../../process/support/foreign-project.ts'
+import { platformNamed, PLATFORMS, runScenario } from '../../process/support/platforms.ts'
+import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.ts'
 
 /** The row for arm64 alone needs about eight minutes of CPU time. */
 const SLOW = { timeout: 2 * INSTALL_MS }

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import type { Finding } from '@coppice/monitoring/diagnostics'
 import { readMachine } from '@coppice/server/internal/host'
 import { expect } from 'vitest'
-import type { Host } from '../../process/support/host.js'
-import { layoutOf, succeeds } from '../../process/support/sized-cluster.js'
-import { eventually, expectNoAdvice, serversOf, Site } from './site.js'
+import type { Host } from '../../process/support/host.ts'
+import { layoutOf, succeeds } from '../../process/support/sized-cluster.ts'
+import { eventually, expectNoAdvice, serversOf, Site } from './site.ts'
 
 /** `far voter`: the third host is a named standby. `far copy`: a fourth host has joined with `--standby`. */
 export type Layout = 'far voter' | 'far copy'

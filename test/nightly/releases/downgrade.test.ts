@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { COMMAND, runCommand, runNode } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
-import { install, PREVIOUS } from '../../process/support/released-packages.js'
+import { install, PREVIOUS } from '../../process/support/released-packages.ts'
 import { shop } from '../../released/0.3.0/shop-2.mjs'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-downgrade-'))

@@ -8,7 +8,7 @@ import { b64 } from '../../oracles/etcd/clients.mjs'
 import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
-import { install, PREVIOUS } from '../../process/support/released-packages.js'
+import { install, PREVIOUS } from '../../process/support/released-packages.ts'
 
 /** Starts two replicas of a release. */
 async function startRelease(release: string): Promise<Cluster> {

@@ -1,6 +1,6 @@
 // The killed clusters of the releases between those that CI opens.
 import { test } from 'vitest'
-import { expectKilledClusterOpens, KILLED_MS } from '../../process/support/released-killed.js'
+import { expectKilledClusterOpens, KILLED_MS } from '../../process/support/released-killed.ts'
 import { RELEASES } from '../../released/archive.mjs'
 
 test.each(RELEASES.slice(1, -1))(

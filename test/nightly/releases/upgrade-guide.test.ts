@@ -11,8 +11,8 @@ import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { COMMAND, withoutSettings } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { Load } from '../../process/support/load.js'
-import { PREVIOUS } from '../../process/support/released-packages.js'
+import { Load } from '../../process/support/load.ts'
+import { PREVIOUS } from '../../process/support/released-packages.ts'
 import { unpackPackages } from '../../released/archive.mjs'
 
 const GUIDE = readFileSync(new URL('../../../docs/operating/upgrade.md', import.meta.url), 'utf8')

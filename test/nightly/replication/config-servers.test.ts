@@ -5,7 +5,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 import { rounds, until, within } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { Load } from '../../process/support/load.js'
+import { Load } from '../../process/support/load.ts'
 
 let cluster: Cluster
 let first: string[]

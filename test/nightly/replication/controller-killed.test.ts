@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { within } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { Load } from '../../process/support/load.js'
+import { Load } from '../../process/support/load.ts'
 
 const STEPS = ['reserve', 'prepare', 'seal', 'enter', 'relinquish', 'activate']
 let cluster: Cluster

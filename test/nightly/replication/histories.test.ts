@@ -9,10 +9,10 @@ import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { pause, rounds, until } from '../../kit/index.mjs'
-import { Moves } from '../../process/support/moves.js'
-import { troublesOf } from '../../process/support/nemesis.js'
-import { PinnedReader } from '../../process/support/pinned-reader.js'
-import { Recorder } from '../../process/support/recorder.js'
+import { Moves } from '../../process/support/moves.ts'
+import { troublesOf } from '../../process/support/nemesis.ts'
+import { PinnedReader } from '../../process/support/pinned-reader.ts'
+import { Recorder } from '../../process/support/recorder.ts'
 
 const CLERKS = 5
 /** Of them that also make transactions. */

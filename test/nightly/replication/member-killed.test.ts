@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { until, within } from '../../kit/index.mjs'
 import type { LoggedEvent, ServerProcess } from '../../kit/server-process.mjs'
-import { Load } from '../../process/support/load.js'
+import { Load } from '../../process/support/load.ts'
 
 /** What the log of the config leader or of the victim tells first. */
 const STAGES: Readonly<Record<string, (event: LoggedEvent, byVictim: boolean) => boolean>> = {

@@ -9,7 +9,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 import { until, within } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { newsOf } from '../../process/support/news.js'
+import { newsOf } from '../../process/support/news.ts'
 
 let backup: string
 let cluster: Cluster

@@ -5,8 +5,8 @@ import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { pause, until } from '../../kit/index.mjs'
-import { Load } from '../../process/support/load.js'
-import { type PinnedAnswer, PinnedReader } from '../../process/support/pinned-reader.js'
+import { Load } from '../../process/support/load.ts'
+import { type PinnedAnswer, PinnedReader } from '../../process/support/pinned-reader.ts'
 
 const HANGING = fileURLToPath(new URL('../../process/support/hanging-replica.mjs', import.meta.url))
 let cluster: Cluster

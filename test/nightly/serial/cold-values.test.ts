@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
-import { upTo, ValueModel } from '../../process/support/large-values.js'
+import { upTo, ValueModel } from '../../process/support/large-values.ts'
 
 const SLOW = fileURLToPath(new URL('../../process/support/slow-values-replica.mjs', import.meta.url))
 const KEYS = 240

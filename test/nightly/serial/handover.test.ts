@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { rounds, until } from '../../kit/index.mjs'
-import { Load } from '../../process/support/load.js'
+import { Load } from '../../process/support/load.ts'
 
 let cluster: Cluster
 

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { startEmbedded } from '@coppice/embedded'
 import { expect, test } from 'vitest'
 
-const VKV = new URL('../../../packages/vkv/dist/index.js', import.meta.url).href
+const VKV = new URL('../../../packages/vkv/src/index.ts', import.meta.url).href
 
 // The timer does not keep the process alive, so it fires only if the client does.
 const holder = (url: string, call: string): string => `

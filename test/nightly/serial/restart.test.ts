@@ -8,7 +8,7 @@ import { connect, type Db } from '@coppice/vkv'
 import { runCommand } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { Load } from '../../process/support/load.js'
+import { Load } from '../../process/support/load.ts'
 
 const dev = new Dev()
 let db: Db

@@ -1,6 +1,6 @@
 // A service that follows the manual, through twenty deployments and twenty failovers.
 import { test } from 'vitest'
-import { checkFailovers, checkShutdowns } from '../../process/support/service-checks.js'
+import { checkFailovers, checkShutdowns } from '../../process/support/service-checks.ts'
 
 const LONG = { timeout: 600_000 }
 

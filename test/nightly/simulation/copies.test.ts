@@ -1,7 +1,7 @@
 // Runs simulator seeds in which stores are copied, and the copies start beside or instead of their originals.
 import { test } from 'vitest'
 import { rounds } from '../../kit/index.mjs'
-import { runCleanSeed } from '../../simulation/clean-run.js'
+import { runCleanSeed } from '../../simulation/clean-run.ts'
 
 const PER_TEST = 10
 

@@ -2,9 +2,9 @@
 // test/soak/deaths.mjs` runs the whole table. Here each host fails once at each message, at a moment and in a way that
 // vary, and each message is lost once and delayed once.
 import { describe, test } from 'vitest'
-import { DEATHS, type Death } from '../../simulation/deaths/deaths.js'
-import { DISTURBANCES } from '../../simulation/deaths/disturbances.js'
-import { runCleanScenario } from '../../simulation/clean-run.js'
+import { DEATHS, type Death } from '../../simulation/deaths/deaths.ts'
+import { DISTURBANCES } from '../../simulation/deaths/disturbances.ts'
+import { runCleanScenario } from '../../simulation/clean-run.ts'
 
 /** One death of each cell. Moments and falls go round, so that each of them meets each arrow. */
 function sample(): Death[] {

@@ -1,7 +1,7 @@
 // Runs simulator seeds that are derived from the date, so that every night tries new ones. Half of them have value files.
 import { beforeAll, test } from 'vitest'
 import { firstNewSeed, rounds } from '../../kit/index.mjs'
-import { runCleanSeed } from '../../simulation/clean-run.js'
+import { runCleanSeed } from '../../simulation/clean-run.ts'
 
 const FIRST = firstNewSeed()
 const PER_TEST = 50

@@ -1,7 +1,7 @@
 // `coppice recover` in the simulator: a survivor never claims more than it has, and the rebuilt cluster serves it.
 import { expect, test } from 'vitest'
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runRecovery } from '../../simulation/recovery.js'
+import { runRecovery } from '../../simulation/recovery.ts'
 import { rounds } from '../../kit/index.mjs'
 
 const SEEDS = rounds(24, 1_000)

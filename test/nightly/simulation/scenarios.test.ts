@@ -1,9 +1,9 @@
 // Every directed scenario of the simulator, with seeds that differ in delays: no invariant
 // breaks, and the cluster is back at three members that answer.
 import { describe, expect, test } from 'vitest'
-import { SCENARIOS } from '../../simulation/directed/index.js'
+import { SCENARIOS } from '../../simulation/directed/index.ts'
 import { rounds } from '../../kit/index.mjs'
-import { runCleanScenario } from '../../simulation/clean-run.js'
+import { runCleanScenario } from '../../simulation/clean-run.ts'
 
 const SEEDS = Array.from({ length: rounds(1, 10) }, (_, i) => i + 1)
 

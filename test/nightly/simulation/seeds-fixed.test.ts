@@ -1,7 +1,7 @@
 // Shows that random seeds reach every situation that the simulator counts, so that a clean run means something.
 import { EXPECTED_COVERAGE } from '@coppice/sim'
 import { expect, test } from 'vitest'
-import { runCleanSeed } from '../../simulation/clean-run.js'
+import { runCleanSeed } from '../../simulation/clean-run.ts'
 
 const LAST_SEED = 300
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { findEtcd35 } from '../../kit/servers.mjs'
 import { compareSerializable, runEtcd3Calls } from '../../oracles/etcd/at-standby.mjs'
 import { grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
-import { canStartSite, startStandbySite } from '../../process/support/endpoint-site.js'
+import { canStartSite, startStandbySite } from '../../process/support/endpoint-site.ts'
 
 const program = findEtcd35()
 

@@ -1,7 +1,7 @@
 // A standby has the groups of its cluster (PROTOCOL F7), whatever its link did when they were created or removed.
 import { expect, test } from 'vitest'
 import { pause, until } from '../../kit/index.mjs'
-import { canStartSite, startStandbySite } from '../../process/support/endpoint-site.js'
+import { canStartSite, startStandbySite } from '../../process/support/endpoint-site.ts'
 
 /** Long enough for an idle group to rest, and for its standby to poll less often than a current copy would need. */
 const REST_MS = 12_000

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { canStartSite, startStandbySite, type StandbySite } from '../../process/support/endpoint-site.js'
-import { findTool } from '../../process/support/tools.js'
+import { canStartSite, startStandbySite, type StandbySite } from '../../process/support/endpoint-site.ts'
+import { findTool } from '../../process/support/tools.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../oracles/postgresql/one-failover.mjs', import.meta.url))
 

@@ -9,7 +9,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../../process/support/large-values.js'
+import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../../process/support/large-values.ts'
 import { RELEASES, unpackPackages } from '../../released/archive.mjs'
 
 const LAST = RELEASES.at(-1)!

@@ -10,8 +10,8 @@ import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { rounds, until } from '../../kit/index.mjs'
-import { install } from '../../process/support/released-packages.js'
-import { watchersOf, Writer, type Watcher } from '../../process/support/watchers.js'
+import { install } from '../../process/support/released-packages.ts'
+import { watchersOf, Writer, type Watcher } from '../../process/support/watchers.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-journal-'))
 const TODAY = fileURLToPath(new URL('../../process/support/small-log-replica.mjs', import.meta.url))

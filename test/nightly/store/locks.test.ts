@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
-import { killLockClients, LockClient, LockRecord } from '../../process/support/lock-clients.js'
+import { killLockClients, LockClient, LockRecord } from '../../process/support/lock-clients.ts'
 
 const CLIENTS = 5
 const LOCK = 'shared'

@@ -9,8 +9,8 @@ import * as etcd from '@coppice/vkv/etcd'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { isSoak, pause, until } from '../../kit/index.mjs'
-import { heaviestRequests } from '../../unit/vkv/heaviest-requests.js'
-import { bytes } from '../../unit/vkv/machine-help.js'
+import { heaviestRequests } from '../../unit/vkv/heaviest-requests.ts'
+import { bytes } from '../../unit/vkv/machine-help.ts'
 
 const MiB = 1024 * 1024
 const LEASE = 1n

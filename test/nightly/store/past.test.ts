@@ -1,11 +1,11 @@
 // The store of a cluster of real processes as it was at any moment of a busy run.
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { undo } from '../../../packages/cli/src/kv/undo.js'
-import { stepFor, type UndoStep } from '../../../packages/cli/src/kv/undo-plan.js'
+import { undo } from '../../../packages/cli/src/kv/undo.ts'
+import { stepFor, type UndoStep } from '../../../packages/cli/src/kv/undo-plan.ts'
 import { Cluster } from '../../kit/cluster.mjs'
 import { seeded } from '../../kit/random.mjs'
-import { Writer } from '../../process/support/watchers.js'
+import { Writer } from '../../process/support/watchers.ts'
 
 const random = seeded(1)
 const POINTS_IN_TIME = 100

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
-import { countOf, mibOf, upTo, ValueModel } from '../../process/support/large-values.js'
+import { countOf, mibOf, upTo, ValueModel } from '../../process/support/large-values.ts'
 
 const ONE = { configServers: 1, replicas: 1, wanted: 1 }
 const VALUE_BYTES = 2 ** 15

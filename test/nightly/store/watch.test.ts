@@ -4,7 +4,7 @@ import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
-import { watchersOf, Writer } from '../../process/support/watchers.js'
+import { watchersOf, Writer } from '../../process/support/watchers.ts'
 
 let cluster: Cluster
 let db: Db

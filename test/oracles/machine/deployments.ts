@@ -10,10 +10,10 @@ import type { StateMachine } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { decodeReply, encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
+import { decodeReply, encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
 import { seeded } from '../../kit/random.mjs'
-import { packed } from '../../unit/replica-core/harness/clerk.js'
-import { change, startCluster, type Setup } from '../../unit/replica-core/harness/setup.js'
+import { packed } from '../../unit/replica-core/harness/clerk.ts'
+import { change, startCluster, type Setup } from '../../unit/replica-core/harness/setup.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

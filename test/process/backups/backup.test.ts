@@ -6,8 +6,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { Load } from '../support/load.js'
-import { newsOf } from '../support/news.js'
+import { Load } from '../support/load.ts'
+import { newsOf } from '../support/news.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-backup-'))
 const whole = join(dir, 'whole.backup')

@@ -19,7 +19,7 @@ const built = (path: string): string => JSON.stringify(fileURLToPath(new URL(`..
 
 /** A counter. `relay` asks the group `bank` to add. */
 const source = (version: number): string => `
-  import { command, defineMachine, query } from ${built('packages/machine/dist/index.js')}
+  import { command, defineMachine, query } from ${built('packages/machine/src/index.ts')}
   import { z } from ${built('node_modules/zod/index.js')}
   export const counter = defineMachine({
     name: 'counter',

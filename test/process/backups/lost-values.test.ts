@@ -18,7 +18,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { countOf, makeMembers, upTo, ValueModel } from '../support/large-values.js'
+import { countOf, makeMembers, upTo, ValueModel } from '../support/large-values.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-lost-values-'))
 const file = join(dir, 'backup')

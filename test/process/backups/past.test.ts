@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 import { pause } from '../../kit/index.mjs'
-import { findTool } from '../support/tools.js'
+import { findTool } from '../support/tools.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-past-'))
 const file = join(dir, 'saved.backup')

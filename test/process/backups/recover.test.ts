@@ -11,7 +11,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND, runCommand, runNode } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { KILL_AT } from '../support/host.js'
+import { KILL_AT } from '../support/host.ts'
 
 let cluster: Cluster
 let config: ServerProcess

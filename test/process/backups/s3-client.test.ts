@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { TestCa } from '../../conformance/tls-kit.js'
+import { TestCa } from '../../conformance/tls-kit.ts'
 import { endOf } from '../../kit/command.mjs'
 import { WITHOUT_AWS } from '../../kit/without-aws.mjs'
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 
 test('a code cache that a server saves at its exit is accepted at the next start', async () => {
-  const tuning = new URL('../../../packages/runtime/dist/process/gc-tuning.js', import.meta.url)
+  const tuning = new URL('../../../packages/runtime/src/process/gc-tuning.ts', import.meta.url)
   const save = `
     const script = new vm.Script('1 + 1')
     process.once('exit', () => fs.writeSync(1, script.createCachedData().toString('hex')))

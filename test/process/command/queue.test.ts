@@ -5,7 +5,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
-import { expectExactBalance } from '../support/queue-load.js'
+import { expectExactBalance } from '../support/queue-load.ts'
 
 const ONE_SERVER = ['--replicas', '1', '--config-servers', '1', '--spares', '0']
 

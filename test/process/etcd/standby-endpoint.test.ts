@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
 import { runEtcd3Calls } from '../../oracles/etcd/at-standby.mjs'
 import { b64, jsonClient } from '../../oracles/etcd/clients.mjs'
-import { canStartSite, startStandbySite } from '../support/endpoint-site.js'
+import { canStartSite, startStandbySite } from '../support/endpoint-site.ts'
 
 const PROBES = ['/health', '/readyz?exclude=non_learner', '/readyz/current_copy', '/readyz']
 const key = b64('leader')

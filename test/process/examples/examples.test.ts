@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
-import { EXAMPLE_OUTPUT, expectExampleOutput } from '../support/example-output.js'
+import { EXAMPLE_OUTPUT, expectExampleOutput } from '../support/example-output.ts'
 
 const examples = fileURLToPath(new URL('../../../examples', import.meta.url))
 const dev = new Dev()

@@ -7,7 +7,7 @@ import { askServer } from '@coppice/server/authority'
 import { parseClusterUrl } from '@coppice/clerk'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.js'
+import { Host } from '../support/host.ts'
 
 const hosts = [new Host([]), new Host([]), new Host([]), new Host([])] as const
 const [first, second, third, fourth] = hosts

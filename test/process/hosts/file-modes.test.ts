@@ -3,7 +3,7 @@ import { chmodSync, lstatSync, readdirSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.js'
+import { Host } from '../support/host.ts'
 
 test('a data directory is private, also one that an earlier release left open', async () => {
   const host = new Host(['sh', '-c', 'umask 022 && exec "$@"', 'sh'])

@@ -5,10 +5,10 @@ import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
-import { expectAlerts, scrapeAll, type Phase, type Scrapes } from '../../process/support/prometheus.js'
-import { runShell } from '../../process/support/shell.js'
-import { findTool } from '../../process/support/tools.js'
+import { Host } from '../../process/support/host.ts'
+import { expectAlerts, scrapeAll, type Phase, type Scrapes } from '../../process/support/prometheus.ts'
+import { runShell } from '../../process/support/shell.ts'
+import { findTool } from '../../process/support/tools.ts'
 
 const PROMTOOL = findTool('promtool')
 const hosts = [1, 2, 3, 4, 5].map(() => new Host([]))

@@ -8,7 +8,7 @@ import { setFence } from '@coppice/runtime/server'
 import { allProcesses, startTimeOf } from '@coppice/server/internal/process'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Host } from '../support/host.js'
+import { Host } from '../support/host.ts'
 
 const host = new Host([])
 let address = ''

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
+import { Host } from '../../process/support/host.ts'
 
 test.runIf(process.platform === 'linux')(
   'doctor offers recover right after an overloaded leader has lost its majority',

@@ -5,8 +5,8 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { Network } from '../../kit/network.mjs'
-import { Host } from '../support/host.js'
-import { STEP_MS, succeeds } from '../support/sized-cluster.js'
+import { Host } from '../support/host.ts'
+import { STEP_MS, succeeds } from '../support/sized-cluster.ts'
 
 const network = Network.create(2)
 const [home, standby] = [1, 2].map((n) => new Host(network?.on(n) ?? [])) as [Host, Host]

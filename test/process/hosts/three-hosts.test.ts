@@ -3,8 +3,8 @@
 import { afterAll, expect, test } from 'vitest'
 import { type Ran, runNode } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { Host } from '../support/host.js'
-import { Network } from '../support/network.js'
+import { Host } from '../support/host.ts'
+import { Network } from '../support/network.ts'
 
 const MINUTE_MS = 60_000
 const network = Network.create(4)

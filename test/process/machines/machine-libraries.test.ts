@@ -9,8 +9,8 @@ import { SeededRandom, Writer } from '@coppice/protocol'
 import type { StateCapture, StateMachine } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
-import { compile, withCompiler } from '../../../packages/server/src/machines/bundle/compile.js'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
+import { compile, withCompiler } from '../../../packages/server/src/machines/bundle/compile.ts'
 import { rounds } from '../../kit/index.mjs'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
@@ -30,7 +30,7 @@ afterAll(() => {
 const bundle = join(dir, 'libraries.mjs')
 writeFileSync(bundle, (await withCompiler(() => compile(MODULE, bundle, true))).code)
 // The machine's process starts from the built files.
-const built = new URL('../../../packages/machine/dist/shell/isolation/host-isolated.js', import.meta.url).href
+const built = new URL('../../../packages/machine/src/shell/isolation/host-isolated.ts', import.meta.url).href
 const { hostIsolated } = (await import(/* @vite-ignore */ built)) as Any
 
 function startIn(zone: string): StateMachine {

@@ -2,7 +2,7 @@
 import type { Db } from '@coppice/vkv'
 import { expect, test } from 'vitest'
 import { pause, rounds } from '../../kit/index.mjs'
-import { BURST, startMisbehavingMachine } from '../support/misbehaving-machine.js'
+import { BURST, startMisbehavingMachine } from '../support/misbehaving-machine.ts'
 
 /** Puts keys until `work` has ended, and returns how many it has put. Prints their 99th percentile. */
 async function putsDuring(main: Db, name: string, work: Promise<unknown>): Promise<number> {

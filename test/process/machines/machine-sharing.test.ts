@@ -6,7 +6,7 @@ import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { allGone } from '../../kit/dev.mjs'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../../process/support/host.js'
+import { Host } from '../../process/support/host.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

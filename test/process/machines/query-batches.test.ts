@@ -6,7 +6,7 @@ import { Reader, Writer } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { decodeReply, encodeQuery } from '../../../packages/machine/src/core/wire.js'
+import { decodeReply, encodeQuery } from '../../../packages/machine/src/core/wire.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -15,8 +15,8 @@ import '../support/cluster-names.mjs'
 import { COMMAND, runCommand } from '../../kit/command.mjs'
 import { freePort, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
-import { forward } from '../support/forwarder.js'
-import { Host } from '../support/host.js'
+import { forward } from '../support/forwarder.ts'
+import { Host } from '../support/host.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-forwarded-'))
 const NAMES = new URL('../support/cluster-names.mjs', import.meta.url).href

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Declarations } from '../../../scripts/api/declarations.mjs'
 import { adapterDirs, entryPoints, ownModules, workspaceDirs } from '../../../scripts/package/entries.mjs'
 import { filesIn, manifestOf } from '../../../scripts/package/files.mjs'
-import { ForeignProject, REPOSITORY } from '../support/foreign-project.js'
-import { INSTALL_MS, packed } from '../support/tarball.js'
-import { unpackTodaysPackage } from '../support/unpacked-package.js'
+import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
+import { INSTALL_MS, packed } from '../support/tarball.ts'
+import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 
 const MAX_TARBALL_BYTES = 4_600_000
 const MAX_FILES_OF_ENTRY = 30

@@ -7,10 +7,10 @@ import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
-import { compileService, startService } from '../support/example-service.js'
-import { ForeignProject, REPOSITORY } from '../support/foreign-project.js'
-import { todaysExamples, wrongExamples } from '../support/readme.js'
-import { commandsOf, follow, INSTALL_MS } from '../support/tarball.js'
+import { compileService, startService } from '../support/example-service.ts'
+import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
+import { todaysExamples, wrongExamples } from '../support/readme.ts'
+import { commandsOf, follow, INSTALL_MS } from '../support/tarball.ts'
 
 const project = new ForeignProject()
 const dev = new Dev(join(project.dir, 'coppice-data'), join(project.dir, 'node_modules/coppice/bin/coppice.js'))

@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { entryPoints } from '../../../scripts/package/entries.mjs'
-import { ForeignProject } from '../support/foreign-project.js'
-import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST } from '../support/jest.js'
-import { unexportedTypes } from '../support/public-types.js'
-import { installedFromNpm } from '../support/runtimes.js'
-import { INSTALL_MS } from '../support/tarball.js'
-import { unpackTodaysPackage } from '../support/unpacked-package.js'
+import { ForeignProject } from '../support/foreign-project.ts'
+import { BROAD_TEST, expectPasses, JEST_VERSION, MANUAL_TEST } from '../support/jest.ts'
+import { unexportedTypes } from '../support/public-types.ts'
+import { installedFromNpm } from '../support/runtimes.ts'
+import { INSTALL_MS } from '../support/tarball.ts'
+import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 
 const project = new ForeignProject()
 const dist = join(project.dir, 'node_modules/coppice/dist')

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { countOf, mibOf, upTo, ValueModel } from '../support/large-values.js'
-import { install, PREVIOUS } from '../support/released-packages.js'
+import { countOf, mibOf, upTo, ValueModel } from '../support/large-values.ts'
+import { install, PREVIOUS } from '../support/released-packages.ts'
 
 const HOLD = ['--hold-version', PREVIOUS]
 

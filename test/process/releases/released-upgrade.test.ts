@@ -13,8 +13,8 @@ import { COMMAND, runNode } from '../../kit/command.mjs'
 import { freeAddress, isSoak, pause, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
-import { Load } from '../support/load.js'
-import { install, PREVIOUS } from '../support/released-packages.js'
+import { Load } from '../support/load.ts'
+import { install, PREVIOUS } from '../support/released-packages.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const CONFIG_SERVERS = ['c1', 'c2', 'c3']

@@ -8,7 +8,7 @@ import { Cluster, type ClusterOptions } from '../../kit/cluster.mjs'
 import { COMMAND, runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { RELEASES } from '../../released/archive.mjs'
-import { install, PREVIOUS } from '../support/released-packages.js'
+import { install, PREVIOUS } from '../support/released-packages.ts'
 
 const SLOW = { timeout: 300_000 }
 

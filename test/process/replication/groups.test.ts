@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { Load } from '../support/load.js'
+import { Load } from '../support/load.ts'
 
 const FURTHER = ['bills', 'orders', 'seats'] as const
 const GROUPS = ['main', ...FURTHER] as const

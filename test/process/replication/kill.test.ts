@@ -5,7 +5,7 @@ import type { Db } from '@coppice/vkv'
 import { Cluster } from '../../kit/cluster.mjs'
 import { rounds, until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { Load } from '../support/load.js'
+import { Load } from '../support/load.ts'
 
 const WRITERS = 64
 let cluster: Cluster

@@ -12,7 +12,7 @@ import { startConfigServer } from '@coppice/server/configsvc'
 import { startReplica } from '@coppice/server/replica'
 import { vkvParts } from '@coppice/vkv/server'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { TestCa } from '../../conformance/tls-kit.js'
+import { TestCa } from '../../conformance/tls-kit.ts'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 import { freeAddress } from '../../kit/index.mjs'
 

@@ -5,7 +5,7 @@ import { misfitOf, ROUTES, type RouteRule } from '@coppice/protocol/internal/rou
 import { Credentials, openHttp, secureConnect, textOf, type Trust } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.js'
+import { Host } from '../support/host.ts'
 
 /** From the weakest to the strongest. Each may do what those before it may. */
 const CALLERS = ['stranger', 'reader', 'admin', 'replica', 'config'] as const

@@ -9,7 +9,7 @@ import { runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { unpackPackages } from '../../released/archive.mjs'
-import { Load } from '../support/load.js'
+import { Load } from '../support/load.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-secure-'))
 const dataDir = join(scratch, 'data')

@@ -10,12 +10,12 @@ import { endOf, runNode, withoutSettings } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { unpackReleased } from '../../released/archive.mjs'
-import { upgraded } from '../../released/upgrade-steps.js'
-import { EXAMPLE_OUTPUT, expectExampleOutput, settingsOf } from '../support/example-output.js'
-import { REPOSITORY } from '../support/foreign-project.js'
-import { PREVIOUS } from '../support/released-packages.js'
-import { INSTALL_MS } from '../support/tarball.js'
-import { unpackTodaysPackage } from '../support/unpacked-package.js'
+import { upgraded } from '../../released/upgrade-steps.ts'
+import { EXAMPLE_OUTPUT, expectExampleOutput, settingsOf } from '../support/example-output.ts'
+import { REPOSITORY } from '../support/foreign-project.ts'
+import { PREVIOUS } from '../support/released-packages.ts'
+import { INSTALL_MS } from '../support/tarball.ts'
+import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 
 const SMALLEST_CLUSTER = ['--config-servers', '1', '--replicas', '1', '--spares', '0']
 /** For each example of several files, the others. They are modules and pages, not programs. */

@@ -7,12 +7,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { unpackPackages } from '../../released/archive.mjs'
-import { UPGRADE_STEPS } from '../../released/upgrade-steps.js'
-import { todaysExamples, wrongExamples, type Example } from '../support/readme.js'
-import { releasedPrograms, upgradedPrograms, usesAdapter } from '../support/released-manual.js'
-import { PREVIOUS } from '../support/released-packages.js'
-import { INSTALL_MS } from '../support/tarball.js'
-import { unpackTodaysPackage } from '../support/unpacked-package.js'
+import { UPGRADE_STEPS } from '../../released/upgrade-steps.ts'
+import { todaysExamples, wrongExamples, type Example } from '../support/readme.ts'
+import { releasedPrograms, upgradedPrograms, usesAdapter } from '../support/released-manual.ts'
+import { PREVIOUS } from '../support/released-packages.ts'
+import { INSTALL_MS } from '../support/tarball.ts'
+import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 
 const SLOW = { timeout: 600_000 }
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-released-programs-')))

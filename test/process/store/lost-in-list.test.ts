@@ -8,7 +8,7 @@ import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { b64, grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
-import { upTo, ValueModel } from '../support/large-values.js'
+import { upTo, ValueModel } from '../support/large-values.ts'
 
 const ONE = { configServers: 1, replicas: 1, wanted: 1, replicaFlags: ['--value-cache', '0'] }
 const SLOW = fileURLToPath(new URL('../support/slow-values-replica.mjs', import.meta.url))

@@ -7,7 +7,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { countOf, makeMembers, upTo, ValueModel } from '../support/large-values.js'
+import { countOf, makeMembers, upTo, ValueModel } from '../support/large-values.ts'
 
 const model = new ValueModel(20_000)
 const SMALL = 'a small value that only the log, the journal and the snapshot hold'

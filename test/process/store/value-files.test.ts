@@ -9,8 +9,8 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND, runNode } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'
-import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../support/large-values.js'
-import { install } from '../support/released-packages.js'
+import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../support/large-values.ts'
+import { install } from '../support/released-packages.ts'
 
 /** 46 MiB, so that an idle replica takes a snapshot after each round of writes. */
 const KEYS = upTo(1_200)

@@ -1,7 +1,7 @@
 // Clients that read through caches and write what they and others have cached, in processes of
 // their own; a history of all.
 import type { HistoryEvent } from '@coppice/sim'
-import { ClientProcess } from './client-process.js'
+import { ClientProcess } from './client-process.ts'
 
 /** An event with the machine's time, µs. */
 type Timed = HistoryEvent & { readonly t: number }

@@ -11,8 +11,8 @@ import { readMachine } from '@coppice/server/internal/host'
 import { expect } from 'vitest'
 import { COMMAND, type Ran, runCommand, runNode } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
-import { Host } from './host.js'
-import type { Network } from './network.js'
+import { Host } from './host.ts'
+import type { Network } from './network.ts'
 
 export const SLOTS = [1, 2, 3] as const
 export const LAB = 4

@@ -12,8 +12,8 @@ import { Network } from '../../kit/network.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
 import { isInstalled } from '../../kit/servers.mjs'
 import { b64, jsonClient } from '../../oracles/etcd/clients.mjs'
-import { forward } from './forwarder.js'
-import { canMount, mountDisk } from './full-disk.js'
+import { forward } from './forwarder.ts'
+import { canMount, mountDisk } from './full-disk.ts'
 
 const [MEMBER, STANDBY, CLIENTS] = [1, 2, 3]
 const PORT = 7_111

@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { until } from '../../kit/index.mjs'
-import { REPOSITORY, type ForeignProject } from './foreign-project.js'
+import { REPOSITORY, type ForeignProject } from './foreign-project.ts'
 
 export async function compileService(project: ForeignProject): Promise<void> {
   for (const library of ['@opentelemetry', '@types/node']) {

@@ -11,7 +11,7 @@ import { expect, onTestFinished } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import { countOf, upTo, ValueModel } from './large-values.js'
+import { countOf, upTo, ValueModel } from './large-values.ts'
 
 const MiB = 2 ** 20
 const VALUE_BYTES = 2 ** 15

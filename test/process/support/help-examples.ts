@@ -1,9 +1,9 @@
 // Collects the examples of every --help, and runs one through a shell in a network namespace.
 import { spawn } from 'node:child_process'
 import type { Command } from 'commander'
-import { buildProgram } from '../../../packages/cli/src/program.js'
+import { buildProgram } from '../../../packages/cli/src/program.ts'
 import { pause, within } from '../../kit/index.mjs'
-import { shellEnv } from './shell.js'
+import { shellEnv } from './shell.ts'
 
 /** The distinct example lines of a command and its subcommands, without the remarks that follow some of them. */
 export function helpExamples(command: Command = buildProgram()): string[] {

@@ -1,6 +1,6 @@
 // Feeds floods to anonymous connections of the built HTTP/2 core, whose peers never read and whose owner keeps all data.
 // The program prints the most memory that one connection held during each flood, in bytes.
-import { ServerConnection } from '../../../packages/runtime/dist/network/http2/core/connection.js'
+import { ServerConnection } from '../../../packages/runtime/src/network/http2/core/connection.ts'
 
 const CONNECTIONS = 8
 const CHUNKS = 8

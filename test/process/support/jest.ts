@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { type ForeignProject, REPOSITORY, type RunInProject } from './foreign-project.js'
+import { type ForeignProject, REPOSITORY, type RunInProject } from './foreign-project.ts'
 
 export const JEST_VERSION = '30.5.2'
 

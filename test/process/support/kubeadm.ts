@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { findTool } from './tools.js'
+import { findTool } from './tools.ts'
 
 export const kubeadm = findTool('kubeadm')
 

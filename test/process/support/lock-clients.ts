@@ -9,7 +9,7 @@ import type { Db } from '@coppice/vkv'
 import { STREAM_KEYS } from '@coppice/vkv/core'
 import { STREAM_LOCKS, writeLockTopic } from '@coppice/vkv/internal'
 import { until, within } from '../../kit/index.mjs'
-import { nextClientEnv } from './client-process.js'
+import { nextClientEnv } from './client-process.ts'
 
 const CLIENT = fileURLToPath(new URL('./lock-client.mjs', import.meta.url))
 const text = new TextEncoder()

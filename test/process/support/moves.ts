@@ -3,7 +3,7 @@
 // sum of all keys is watched beside it, for the checker looks at one key at a time.
 import type { HistoryEvent } from '@coppice/sim'
 import { CoppiceError, type Db, type KvEntry } from '@coppice/vkv'
-import type { Recorder } from './recorder.js'
+import type { Recorder } from './recorder.ts'
 
 type Entry = KvEntry<string, string>
 /** What is written down when it begins becomes, when it is known, what it was. */

@@ -1,6 +1,6 @@
 // What can happen to a cluster of real processes: members die or stand still, and are replaced,
 // moved and handed over meanwhile.
-import { Prng } from '../../../packages/sim/src/kernel/prng.js'
+import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
 import type { Cluster } from '../../kit/cluster.mjs'
 import { pause, until } from '../../kit/index.mjs'
 import type { ServerProcess } from '../../kit/server-process.mjs'

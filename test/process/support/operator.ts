@@ -4,8 +4,8 @@ import { SeededRandom, supersedes } from '@coppice/protocol'
 import { expect } from 'vitest'
 import { readMachine } from '@coppice/server/internal/host'
 import { until } from '../../kit/index.mjs'
-import type { Host } from './host.js'
-import { LAB, type Deployment, SLOTS } from './deployment.js'
+import type { Host } from './host.ts'
+import { LAB, type Deployment, SLOTS } from './deployment.ts'
 
 export const STEP_KINDS = [
   'partition',

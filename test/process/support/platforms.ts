@@ -7,9 +7,9 @@ import { expect } from 'vitest'
 import { endOf, withoutSettings } from '../../kit/command.mjs'
 import { condaPrograms } from '../../kit/conda.mjs'
 import { freePorts } from '../../kit/index.mjs'
-import { type ForeignProject, REPOSITORY } from './foreign-project.js'
-import { madeOnce } from './made-once.js'
-import { CACHE, installedFromNpm } from './runtimes.js'
+import { type ForeignProject, REPOSITORY } from './foreign-project.ts'
+import { madeOnce } from './made-once.ts'
+import { CACHE, installedFromNpm } from './runtimes.ts'
 
 export const NOBODY = 65_534
 const QEMU_FORMAT = '/usr/lib/binfmt.d/qemu-aarch64.conf'

@@ -4,7 +4,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { endOf, type Ran } from '../../kit/command.mjs'
-import { shellEnv } from './shell.js'
+import { shellEnv } from './shell.ts'
 
 export interface Container {
   readonly name: string

@@ -2,7 +2,7 @@
 // `coppice check-history`.
 import { CoppiceError, type Db } from '@coppice/vkv'
 import type { HistoryEvent, HistoryFunction } from '@coppice/sim'
-import type { PinnedReader } from './pinned-reader.js'
+import type { PinnedReader } from './pinned-reader.ts'
 
 export class Recorder {
   readonly events: HistoryEvent[] = []

@@ -15,8 +15,8 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { runCommand, runNode } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
-import { REPOSITORY } from './foreign-project.js'
-import { install } from './released-packages.js'
+import { REPOSITORY } from './foreign-project.ts'
+import { install } from './released-packages.ts'
 
 /** The kinds of writes in released-load.mjs. */
 const OF_ALL = ['keys', 'condition', 'large', 'transaction', 'session', 'idempotent', 'lock']

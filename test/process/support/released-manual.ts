@@ -3,9 +3,9 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { unpackReleased } from '../../released/archive.mjs'
-import { upgraded } from '../../released/upgrade-steps.js'
-import { examplesOf, type Example } from './readme.js'
-import { PREVIOUS } from './released-packages.js'
+import { upgraded } from '../../released/upgrade-steps.ts'
+import { examplesOf, type Example } from './readme.ts'
+import { PREVIOUS } from './released-packages.ts'
 
 /** Returns the programs as they were released. `where` is VERSION/PAGE:LINE. */
 export function releasedPrograms(): Example[] {

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { madeOnce } from './made-once.js'
+import { madeOnce } from './made-once.ts'
 
 export const CACHE = process.env['RUNTIMES_CACHE'] ?? join(tmpdir(), 'coppice-runtimes')
 /** The version of each tool, the scope of its packages for each platform, and the program in those. */

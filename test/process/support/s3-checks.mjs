@@ -11,9 +11,9 @@ import { pipeline, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { after, beforeEach, test } from 'node:test'
 import { backupAt, filesBelow, targetAt } from '@coppice/server/internal/backup'
-import { readAwsSettings } from '../../../packages/server/dist/backup/storage/aws-settings.js'
-import { proxyFor } from '../../../packages/server/dist/backup/storage/aws-transport.js'
-import { sourceOf } from '../../../packages/server/dist/backup/storage/s3-credentials.js'
+import { readAwsSettings } from '../../../packages/server/src/backup/storage/aws-settings.ts'
+import { proxyFor } from '../../../packages/server/src/backup/storage/aws-transport.ts'
+import { sourceOf } from '../../../packages/server/src/backup/storage/s3-credentials.ts'
 import { WITHOUT_AWS } from '../../kit/without-aws.mjs'
 
 assert.deepEqual(Object.keys(networkInterfaces()), ['lo'], 'these checks need a namespace that has only loopback')

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
-import { examplesOf, relocated } from './readme.js'
-import { ORDER, takeSigterms } from './sigterms.js'
+import { examplesOf, relocated } from './readme.ts'
+import { ORDER, takeSigterms } from './sigterms.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 

@@ -2,7 +2,7 @@
 // of their keys.
 import type { Db } from '@coppice/vkv'
 import { pause, until } from '../../kit/index.mjs'
-import { ClientProcess, monotonicUs } from './client-process.js'
+import { ClientProcess, monotonicUs } from './client-process.ts'
 
 /** What happened to a session, as its owner reported it. */
 export interface Belief {

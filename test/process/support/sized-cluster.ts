@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import { withoutSettings } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
-import type { Host } from './host.js'
+import type { Host } from './host.ts'
 
 const WRITER = fileURLToPath(new URL('steady-writer.mjs', import.meta.url))
 export const STEP_MS = 180_000

@@ -5,8 +5,8 @@ import { cp } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { expect } from 'vitest'
 import { manifestOf } from '../../../scripts/package/entries.mjs'
-import { ForeignProject, HUNG_INSTALL_MS, REPOSITORY, type RunInProject } from './foreign-project.js'
-import { madeOnce } from './made-once.js'
+import { ForeignProject, HUNG_INSTALL_MS, REPOSITORY, type RunInProject } from './foreign-project.ts'
+import { madeOnce } from './made-once.ts'
 
 /** The time limit of a test or hook that builds or installs. It may have to wait for another worker's build. */
 export const INSTALL_MS = 15 * 60_000

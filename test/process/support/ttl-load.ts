@@ -2,7 +2,7 @@
 // the clock of who put them.
 import type { Db } from '@coppice/vkv'
 import { pause, until } from '../../kit/index.mjs'
-import { type Life, judgeEnds, LogClock } from './log-time.js'
+import { type Life, judgeEnds, LogClock } from './log-time.ts'
 
 /**
  * Puts keys with a ttl, each with readings of the log's clock beside it, and watches their ends.

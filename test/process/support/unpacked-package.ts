@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { REPOSITORY } from './foreign-project.js'
-import { packed } from './tarball.js'
+import { REPOSITORY } from './foreign-project.ts'
+import { packed } from './tarball.ts'
 
 /**
  * Unpacks the tarball of this test run as the package `coppice` of `project`. The libraries and the packages

@@ -3,14 +3,14 @@
 // and the group must recover automatically without it. All invariants are checked, as in every scenario.
 import type { NodeId } from '@coppice/protocol'
 import { type Host, ReplicaHost, check } from '@coppice/sim/internal/kit'
-import { cutOff } from '../kit/scenario.js'
-import { ARROWS } from './arrows.js'
-import type { Arrow } from './arrows.js'
-import { KINDS, reaches, VICTIMS, victimOf } from './kinds.js'
-import type { Kind, Victim } from './kinds.js'
-import { watchedChange } from './watched-change.js'
-import type { Change, WatchedChange } from './watched-change.js'
-import type { Passing } from './wire.js'
+import { cutOff } from '../kit/scenario.ts'
+import { ARROWS } from './arrows.ts'
+import type { Arrow } from './arrows.ts'
+import { KINDS, reaches, VICTIMS, victimOf } from './kinds.ts'
+import type { Kind, Victim } from './kinds.ts'
+import { watchedChange } from './watched-change.ts'
+import type { Change, WatchedChange } from './watched-change.ts'
+import type { Passing } from './wire.ts'
 
 /**
  * The moments at which a host can fail, relative to one message. `unsent`: the message is about to be sent. `sent`: the

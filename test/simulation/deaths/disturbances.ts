@@ -3,13 +3,13 @@
 // a learner is reading.
 import type { NodeId } from '@coppice/protocol'
 import type { Plan } from '@coppice/sim/internal/kit'
-import { ARROWS } from './arrows.js'
-import type { Arrow } from './arrows.js'
-import { KINDS } from './kinds.js'
-import type { Kind } from './kinds.js'
-import { watchedChange } from './watched-change.js'
-import type { Change, WatchedChange } from './watched-change.js'
-import type { Delivery, Passing } from './wire.js'
+import { ARROWS } from './arrows.ts'
+import type { Arrow } from './arrows.ts'
+import { KINDS } from './kinds.ts'
+import type { Kind } from './kinds.ts'
+import { watchedChange } from './watched-change.ts'
+import type { Change, WatchedChange } from './watched-change.ts'
+import type { Delivery, Passing } from './wire.ts'
 
 /** A reconfiguration in which one message is not delivered normally. */
 export interface Disturbance extends WatchedChange {

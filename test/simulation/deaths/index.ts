@@ -1,4 +1,4 @@
 // The table of failures during a reconfiguration, for test/soak/deaths.mjs.
-export { ARROWS } from './arrows.js'
-export { DEATHS } from './deaths.js'
-export { DISTURBANCES } from './disturbances.js'
+export { ARROWS } from './arrows.ts'
+export { DEATHS } from './deaths.ts'
+export { DISTURBANCES } from './disturbances.ts'

@@ -2,8 +2,8 @@
 // hosts receive each of its messages (its arrows, see arrows.ts).
 import type { NodeId } from '@coppice/protocol'
 import type { Cluster } from '@coppice/sim/internal/kit'
-import type { Arrow } from './arrows.js'
-import type { Change } from './watched-change.js'
+import type { Arrow } from './arrows.ts'
+import type { Change } from './watched-change.ts'
 
 export const VICTIMS = ['controller', 'source', 'target', 'oldPrimary', 'newPrimary'] as const
 /** The host that fails, named by its role in the change. */

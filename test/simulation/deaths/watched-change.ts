@@ -4,13 +4,13 @@
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { NodeId } from '@coppice/protocol'
 import { type Cluster, check, type Nemesis, type Plan } from '@coppice/sim/internal/kit'
-import { scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
-import { Arrows } from './arrows.js'
-import type { Cast, Kind } from './kinds.js'
-import { watchWire } from './wire.js'
-import type { Delivery, Passing } from './wire.js'
-import { WriteGap } from './write-gap.js'
+import { scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import { Arrows } from './arrows.ts'
+import type { Cast, Kind } from './kinds.ts'
+import { watchWire } from './wire.ts'
+import type { Delivery, Passing } from './wire.ts'
+import { WriteGap } from './write-gap.ts'
 
 /** The time at which the change begins. The first epoch is running by then. */
 const BEGIN_MS = 1_500

@@ -1,7 +1,7 @@
 // Scenarios about calls: lost replies, repeated requests and expiring client sessions (PROTOCOL 6).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
-import { START_MS, scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
+import { START_MS, scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 export const CALL_SCENARIOS: readonly Scenario[] = [
   // Clients are paused for longer than the ttl of their sessions. Their next calls must report the expiry, and must not

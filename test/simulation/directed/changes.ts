@@ -1,7 +1,7 @@
 // Scenarios about reconfigurations. Some are requested by an operator, in some the config leader is killed at a
 // particular step, and some overtake each other.
-import { at, backupOf, cutOff, moveAway, START_MS, scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
+import { at, backupOf, cutOff, moveAway, START_MS, scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 const STAGES = ['reserve', 'prepare', 'drain', 'seal', 'enter', 'relinquish', 'activate'] as const
 

@@ -1,7 +1,7 @@
 // Scenarios in which a member holds a lease while the rest of the cluster moves on (PROTOCOL 3, L1–L4; 4, ping).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
-import { at, backupOf, cutOff, START_MS, scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
+import { at, backupOf, cutOff, START_MS, scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 export const LEASE_SCENARIOS: readonly Scenario[] = [
   // A backup keeps a lease and cannot be notified of the next epoch. The leader dies, and its successor must wait for

@@ -1,7 +1,7 @@
 // Scenarios in which hosts die, pause, are partitioned or lose their disks, one at a time or all at once.
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
-import { at, backupOf, onceThat, scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
+import { at, backupOf, onceThat, scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 export const MACHINE_SCENARIOS: readonly Scenario[] = [
   scenario('calm', () => undefined),

@@ -2,8 +2,8 @@
 // suspended (PROTOCOL 6, 9).
 import { check } from '@coppice/sim/internal/kit'
 import { Db } from '@coppice/vkv/core'
-import { refusalOf, scripted } from '../kit/script.js'
-import type { Scenario } from '../kit/scenario.js'
+import { refusalOf, scripted } from '../kit/script.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 export const OUT_OF_TOUCH_SCENARIOS: readonly Scenario[] = [
   // A partitioned primary receives no renewals, and expires a session in a log that will never be committed.

@@ -1,8 +1,8 @@
 // Scenarios about planned changes (PROTOCOL 2.2): handovers under load, crashes during a drain, and
 // members that shut down.
 import type { Cluster, ReplicaHost, Nemesis } from '@coppice/sim/internal/kit'
-import { START_MS, scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
+import { START_MS, scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 const END_MS = 8_500
 

@@ -2,8 +2,8 @@
 // first the config servers with the leader last, then the backups, and finally the primary after a handover.
 import type { NodeId } from '@coppice/protocol'
 import { type Cluster, type Host, check } from '@coppice/sim/internal/kit'
-import { START_MS, scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
+import { START_MS, scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 /**
  * The longest allowed pause of writes in a planned change, in ms. The time is enough for some messages and disk writes,

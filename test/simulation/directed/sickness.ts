@@ -2,10 +2,10 @@
 // oracle knows only who is sick, the epochs that were chosen, and the latency of one client (I17, I18).
 import type { NodeId } from '@coppice/protocol'
 import { type ConfigHost, type ReplicaHost, Prng } from '@coppice/sim/internal/kit'
-import { checkOnlySickRemoved } from '../kit/progress.js'
-import type { Script } from '../kit/script.js'
-import type { Scenario } from '../kit/scenario.js'
-import { repeat, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import { checkOnlySickRemoved } from '../kit/progress.ts'
+import type { Script } from '../kit/script.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import { repeat, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 /** The time in which latency must return to normal. It covers a saturated primary, and spares that are sick too. */
 const RECOVERY_MS = 60_000

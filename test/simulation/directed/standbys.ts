@@ -1,7 +1,7 @@
 // Standbys under random faults (PROTOCOL 2.9).
 import type { ReplicaHost } from '@coppice/sim/internal/kit'
-import { readStale } from '../kit/stale-readers.js'
-import { scenario, when } from '../kit/scenario.js'
+import { readStale } from '../kit/stale-readers.ts'
+import { scenario, when } from '../kit/scenario.ts'
 
 /** Both kinds of standbys, with stale readers, under the faults and the workload that the seed has planned. */
 export const STANDBYS_UNDER_FAULTS = scenario(

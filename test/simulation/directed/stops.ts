@@ -1,7 +1,7 @@
 // Scenarios about the last snapshot of a member that stops (PROTOCOL 7).
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 /** In these scenarios, only the number of entries makes a snapshot due. A quarter of it justifies an early snapshot. */
 export const EVERY_ENTRIES = 40

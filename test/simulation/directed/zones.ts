@@ -2,8 +2,8 @@
 // to.
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { type Cluster, check, type Plan, QUICK_AFFINITY, ZONES } from '@coppice/sim/internal/kit'
-import { START_MS, scenario } from '../kit/scenario.js'
-import type { Scenario } from '../kit/scenario.js'
+import { START_MS, scenario } from '../kit/scenario.ts'
+import type { Scenario } from '../kit/scenario.ts'
 
 /**
  * The time for the primary to follow the load. It covers one affinity window, the minimum time between two handovers,

@@ -20,7 +20,7 @@ import {
   type Workload,
 } from '@coppice/sim/internal/kit'
 import { decodeGetReply, encodeGet } from '@coppice/vkv/core'
-import type { Scenario } from '../directed/index.js'
+import type { Scenario } from '../directed/index.ts'
 
 /** A plan in which nothing happens except what the scenario does. */
 export const QUIET: Partial<Plan> = {

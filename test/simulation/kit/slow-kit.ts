@@ -1,9 +1,9 @@
 // The toolkit for scenarios in which hosts are slow rather than dead: a steady writer, and ways to slow a host down.
 import type { EpochSummary, NodeId } from '@coppice/protocol'
 import { type Host, type ReplicaHost, check, type Plan } from '@coppice/sim/internal/kit'
-import { checkEpochRate, checkLatency, checkOnlySickRemoved, type TimedWrite } from './progress.js'
-import { scripted, type Script } from './script.js'
-import type { Scenario } from '../directed/index.js'
+import { checkEpochRate, checkLatency, checkOnlySickRemoved, type TimedWrite } from './progress.ts'
+import { scripted, type Script } from './script.ts'
+import type { Scenario } from '../directed/index.ts'
 
 /** The latency of nearly all writes in a healthy simulated cluster, whose disks and links have long tails, in ms. */
 const HEALTHY_MS = 50

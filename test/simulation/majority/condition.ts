@@ -1,7 +1,7 @@
 // The condition of rule 1: a majority of the hosts runs with intact disks, and one of them is at an address that the
 // others know. It follows from the events of the sequence, not from what the servers believe.
-import type { Fleet } from './fleet.js'
-import type { Directory, SupervisedHost } from './supervised-host.js'
+import type { Fleet } from './fleet.ts'
+import type { Directory, SupervisedHost } from './supervised-host.ts'
 
 export class Condition {
   /** Disks that were rolled back, or that hold writes which the group lacks, until they have caught up. */

@@ -20,9 +20,9 @@ import {
   TokenWitness,
 } from '@coppice/sim/internal/kit'
 import { KvMachine } from '@coppice/vkv/core'
-import type { Layout } from './sequence.js'
-import { SupervisedHost } from './supervised-host.js'
-import { dialInTurn, GroupRouter } from './wiring.js'
+import type { Layout } from './sequence.ts'
+import { SupervisedHost } from './supervised-host.ts'
+import { dialInTurn, GroupRouter } from './wiring.ts'
 
 const POLL_MS = 20
 const CHANGE_MS = 30_000

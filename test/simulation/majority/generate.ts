@@ -1,6 +1,6 @@
 // Generates sequences of events: all short ones on three hosts, and longer ones at random.
 import { Prng } from '@coppice/sim/internal/kit'
-import { LOSE_ANY, PROCEDURES, WHILE_DOWN, WHILE_UP } from './sequence.js'
+import { LOSE_ANY, PROCEDURES, WHILE_DOWN, WHILE_UP } from './sequence.ts'
 
 /**
  * Every sequence of `depth` events on three hosts. The rules are checked after each event, which covers the shorter

@@ -1,4 +1,4 @@
 // The parts of the majority model that majority.mjs uses.
-export { allSequences, randomLosses, randomSequence } from './generate.js'
-export { NAMED_SEQUENCES } from './named.js'
-export { runSequences, sliceOf } from './run-many.js'
+export { allSequences, randomLosses, randomSequence } from './generate.ts'
+export { NAMED_SEQUENCES } from './named.ts'
+export { runSequences, sliceOf } from './run-many.ts'

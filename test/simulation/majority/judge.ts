@@ -5,11 +5,11 @@
 // 3. Such a majority takes every intact host back: the hosts store each other's addresses, and those that vote are members.
 import { DEFAULT_GROUP, type ServerAddress } from '@coppice/protocol'
 import { observerOf, check } from '@coppice/sim/internal/kit'
-import { Condition } from './condition.js'
-import type { Fleet } from './fleet.js'
-import { Returns } from './returns.js'
-import type { SupervisedHost } from './supervised-host.js'
-import { Writes } from './writes.js'
+import { Condition } from './condition.ts'
+import type { Fleet } from './fleet.ts'
+import { Returns } from './returns.ts'
+import type { SupervisedHost } from './supervised-host.ts'
+import { Writes } from './writes.ts'
 
 /** The time in which a group must serve, a replica must report, and hosts must learn each other's addresses, in ms. */
 const BOUND_MS = 20_000

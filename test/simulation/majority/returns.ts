@@ -1,7 +1,7 @@
 // Checks that a whole group does not move back to a host that keeps failing (PROTOCOL 2.8, S5).
 import type { Cause, ConfigState, NodeId } from '@coppice/protocol'
 import { check } from '@coppice/sim/internal/kit'
-import type { Fleet } from './fleet.js'
+import type { Fleet } from './fleet.ts'
 
 /** The time for which a spare keeps the place of a host after that host's second failure, in ms. */
 const FIRST_HOLD_MS = 60_000

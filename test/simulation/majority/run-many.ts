@@ -1,6 +1,6 @@
 // Runs many sequences of events on simulated hosts, and counts the violations by kind.
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runSequence, type SequenceOptions } from './run-sequence.js'
+import { runSequence, type SequenceOptions } from './run-sequence.ts'
 
 const ports = { bytes: nodeBytes, text: nodeText }
 

@@ -1,11 +1,11 @@
 // Runs one sequence of events on a new cluster, without an operator.
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { type SimPorts, Prng, Trace, setTraps, Violation } from '@coppice/sim/internal/kit'
-import { Fleet } from './fleet.js'
-import { Judge } from './judge.js'
-import { LOSE_ANY, parseSequence, type ClusterEvent, type HostEvent, type SequenceEvent } from './sequence.js'
-import type { Directory, SupervisedHost } from './supervised-host.js'
-import { loseHosts } from './tolerance.js'
+import { Fleet } from './fleet.ts'
+import { Judge } from './judge.ts'
+import { LOSE_ANY, parseSequence, type ClusterEvent, type HostEvent, type SequenceEvent } from './sequence.ts'
+import type { Directory, SupervisedHost } from './supervised-host.ts'
+import { loseHosts } from './tolerance.ts'
 
 /** Several failure timeouts, in ms. */
 const STALL_MS = 4_000

@@ -15,9 +15,9 @@ import {
   FREE_BYTES,
   ReplicaHost,
 } from '@coppice/sim/internal/kit'
-import { FENCING_EVENTS, REPORTING_EVENTS } from './evidence.js'
-import type { Fleet } from './fleet.js'
-import { adoptionExecutor, reconcilerExecutor } from './supervision.js'
+import { FENCING_EVENTS, REPORTING_EVENTS } from './evidence.ts'
+import type { Fleet } from './fleet.ts'
+import { adoptionExecutor, reconcilerExecutor } from './supervision.ts'
 
 const LEAVE_MS = 5_000
 const RESTART_MS = 1_000

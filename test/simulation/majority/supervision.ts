@@ -4,8 +4,8 @@ import { DEFAULT_GROUP, type ServerAddress } from '@coppice/protocol'
 import type { Executor } from '@coppice/protocol/internal/helpers'
 import type { AdoptionEffects } from '@coppice/replica'
 import type { ReconcilerEffects } from '@coppice/server/internal/core'
-import type { Fleet } from './fleet.js'
-import type { SupervisedHost } from './supervised-host.js'
+import type { Fleet } from './fleet.ts'
+import type { SupervisedHost } from './supervised-host.ts'
 
 export function reconcilerExecutor(host: SupervisedHost, fleet: Fleet): Executor<ReconcilerEffects> {
   const { directory } = host

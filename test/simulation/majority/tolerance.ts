@@ -1,9 +1,9 @@
 // Tests the failure tolerance that the product states, by failing that many hosts.
 import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import { check } from '@coppice/sim/internal/kit'
-import type { Fleet } from './fleet.js'
-import type { Judge } from './judge.js'
-import type { SupervisedHost } from './supervised-host.js'
+import type { Fleet } from './fleet.ts'
+import type { Judge } from './judge.ts'
+import type { SupervisedHost } from './supervised-host.ts'
 
 /** The time in which the config leader has noticed every earlier failure, in ms. */
 const NOTICE_MS = 5_000

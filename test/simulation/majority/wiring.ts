@@ -9,7 +9,7 @@ import {
   type NetworkNode,
   type Router,
 } from '@coppice/sim/internal/kit'
-import type { Fleet } from './fleet.js'
+import type { Fleet } from './fleet.ts'
 
 const FIRST_BACKOFF_MS = 20
 const MAX_BACKOFF_MS = 500

@@ -4,10 +4,10 @@ import { CoppiceError } from '@coppice/protocol'
 import type { StoreContent } from '@coppice/replica'
 import { check } from '@coppice/sim/internal/kit'
 import { decodeGetReply, decodeWriteReply, encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
-import type { Condition } from './condition.js'
-import { heldBy } from './evidence.js'
-import type { Fleet } from './fleet.js'
-import type { SupervisedHost } from './supervised-host.js'
+import type { Condition } from './condition.ts'
+import { heldBy } from './evidence.ts'
+import type { Fleet } from './fleet.ts'
+import type { SupervisedHost } from './supervised-host.ts'
 
 /** The second write lets the backups know that the first one is committed. */
 const WRITES_PER_PROBE = 2

@@ -1,8 +1,8 @@
 // Directed scenarios about the client cache (PROTOCOL 9). An answer from the cache must equal what a read would return.
 import { type Cache, Db } from '@coppice/vkv/core'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, type Scripted, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, type Scripted, scripted } from '../kit/script.ts'
 
 const KEY = 'q'
 const LEASE_MS = 500

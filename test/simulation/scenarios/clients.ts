@@ -1,8 +1,8 @@
 // Directed scenarios about the KV store's clients: connections that are closed during calls, and updates of one key.
 import { Db } from '@coppice/vkv/core'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 /** A ttl in ms that is far longer than any scenario. */
 const TTL_MS = 3_600_000

@@ -1,7 +1,7 @@
 // Directed scenarios about changes of the config servers themselves (PROTOCOL 1 P3, P6).
 import { check, type ConfigHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 /** Asks for `old` to be replaced by a new server, which is returned. */
 function replace(s: Script, old: ConfigHost | null): ConfigHost {

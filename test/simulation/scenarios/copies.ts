@@ -1,8 +1,8 @@
 // Scenarios in which copies of stores start beside or instead of their originals (PROTOCOL M1 to M8, P5).
 import { DEFAULT_GROUP, type ServerAddress } from '@coppice/protocol'
 import { check, type ConfigHost, type Copies, type Host, type Plan, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 export type Three<H> = [H, H, H]
 

@@ -1,8 +1,8 @@
 // Directed scenarios in which a spare copies a long log while the group is in use (PROTOCOL 5 R11).
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script } from '../kit/script.js'
-import { steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script } from '../kit/script.ts'
+import { steady, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 const MiB = 1024 * 1024
 const LOG_BYTES = 12 * MiB

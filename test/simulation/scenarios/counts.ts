@@ -1,7 +1,7 @@
 // A directed scenario in which several processes increment numbers while members restart.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const COUNT_SCENARIOS: readonly Scenario[] = [
   scripted(

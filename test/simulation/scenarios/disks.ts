@@ -2,8 +2,8 @@
 import { CoppiceError, FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { check, FREE_BYTES } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 function codeOf(error: unknown): string {
   if (error instanceof CoppiceError) return error.code

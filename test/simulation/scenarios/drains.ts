@@ -2,8 +2,8 @@
 // ends a drain.
 import type { Message } from '@coppice/protocol'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted, type Scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted, type Scripted } from '../kit/script.ts'
 
 /** Writes continuously, several puts at a time, until it is stopped. Every put must succeed. */
 function writeOn(client: Scripted): () => Promise<void> {

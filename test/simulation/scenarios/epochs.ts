@@ -2,8 +2,8 @@
 // message may change, which replica may be the source of the state, and up to where two logs agree.
 import { NEW_GROUP_PARAMS, type Message } from '@coppice/protocol'
 import { ReplicaDisk, type ReplicaHost, ReplicaStore } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 /**
  * Saves the disk and returns a function that restores it, like a host restored from an old image. The oracle then no

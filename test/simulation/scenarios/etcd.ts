@@ -1,7 +1,7 @@
 // Directed scenarios for the etcd operations.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const ETCD_SCENARIOS: readonly Scenario[] = [
   // The clients keep working while members crash and return from snapshots.

@@ -1,8 +1,8 @@
 // Scenarios in which disks are rolled back while the one with the newest writes is away (PROTOCOL 2, M6, M9, M10).
 import type { Copies, ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script } from '../kit/script.js'
-import { DECIDED_MS, expect, withCopies, type Three } from './copies.js'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script } from '../kit/script.ts'
+import { DECIDED_MS, expect, withCopies, type Three } from './copies.ts'
 
 /**
  * Makes `writes` writes, crashes all replicas and the config leader `pauseMs` later, and starts the backups from older

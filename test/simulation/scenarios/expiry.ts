@@ -4,8 +4,8 @@ import { MAX_SESSION_KEYS } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import { FIRST_TXN_PARTS } from '@coppice/vkv/internal'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { refusalOf, type Script, type Scripted, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { refusalOf, type Script, type Scripted, scripted } from '../kit/script.ts'
 
 /**
  * The interval between two ticks, in ms of the primary's clock. ROUNDING_MS is the allowance for rounding and for

@@ -4,10 +4,10 @@ import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { AcceptQueue, check, type ClientHost } from '@coppice/sim/internal/kit'
-import { checkStillHeld } from '../kit/progress.js'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script } from '../kit/script.js'
-import { repeat, untilDone } from '../kit/slow-kit.js'
+import { checkStillHeld } from '../kit/progress.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script } from '../kit/script.ts'
+import { repeat, untilDone } from '../kit/slow-kit.ts'
 
 const TTL_MS = 3_000
 const MAX_GRACE_MS = 60_000

@@ -2,8 +2,8 @@
 import { Db } from '@coppice/vkv/core'
 import { purgeHistory } from '@coppice/vkv/internal'
 import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { refusalOf, type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { refusalOf, type Script, scripted } from '../kit/script.ts'
 
 /** Blocks hold about 40 puts, nearly all are on the disk, and none is dropped. */
 const PLAN = { changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 20_000 }

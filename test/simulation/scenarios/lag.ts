@@ -1,8 +1,8 @@
 // Directed scenarios about the lag rule and probation (PROTOCOL 2.8, S4 to S6).
 import { check } from '@coppice/sim/internal/kit'
-import { checkNoFailover, checkOnlySickRemoved } from '../kit/progress.js'
-import type { Scenario } from '../kit/scenario.js'
-import { repeat, sickMember, slowLink, stall, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import { checkNoFailover, checkOnlySickRemoved } from '../kit/progress.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import { repeat, sickMember, slowLink, stall, steady, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 export const LAG_SCENARIOS: readonly Scenario[] = [
   sickMember('backup-stalls', 1, /stalls/, stall),

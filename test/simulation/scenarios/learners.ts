@@ -1,8 +1,8 @@
 // Directed scenarios about servers that learn the state before they become members (PROTOCOL 2.2).
 import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
-import { stall, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
+import { stall, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 export const LEARN_SCENARIOS: readonly Scenario[] = [
   // A spare starts to copy the state, and its source dies before sending the first byte. The spare must still join,

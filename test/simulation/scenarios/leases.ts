@@ -1,8 +1,8 @@
 // Directed scenarios about which members may hold a lease while leaders and epochs change (PROTOCOL 1 P4, 2.6, 3 L2,
 // L4).
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const LEASE_SCENARIOS: readonly Scenario[] = [
   // A member that holds a lease is partitioned, and an operator immediately requests an epoch without that member. The

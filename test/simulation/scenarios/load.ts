@@ -1,8 +1,8 @@
 // Directed scenarios about load, which is no fault (PROTOCOL 2.8, S7).
 import { check } from '@coppice/sim/internal/kit'
-import { checkNoFailover } from '../kit/progress.js'
-import type { Scenario } from '../kit/scenario.js'
-import { repeat, sickMember, slowLink, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import { checkNoFailover } from '../kit/progress.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import { repeat, sickMember, slowLink, steady, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 export const LOAD_SCENARIOS: readonly Scenario[] = [
   // One value needs twelve seconds on every link. A spare then has to copy it, which takes longer still.

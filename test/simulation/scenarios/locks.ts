@@ -11,8 +11,8 @@ import {
   END_REVOKED,
 } from '@coppice/vkv/internal'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 const LOCK = 'told'
 /** A waiter must hold the lock within this many ms of the lock becoming free. The time allows for a few round trips. */

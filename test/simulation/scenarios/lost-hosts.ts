@@ -1,8 +1,8 @@
 // Scenarios in which an operator removes lost replicas from the register (PROTOCOL 1 P7).
 import type { AdminResult, NodeId } from '@coppice/protocol'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 /**
  * Repeats the request to unregister the replicas, as `coppice host remove` does, until the config service no longer

@@ -1,8 +1,8 @@
 // A directed scenario in which copies of one value are edited independently and merged, while a member restarts from
 // its snapshot.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const MERGE_SCENARIOS: readonly Scenario[] = [
   scripted(

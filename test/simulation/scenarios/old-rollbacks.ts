@@ -1,10 +1,10 @@
 // A scenario in which a group cannot do without a rolled-back member, while a spare runs the previous release (M8).
 import { OLDEST_PROTOCOL } from '@coppice/protocol'
 import type { Copies, ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script } from '../kit/script.js'
-import { DECIDED_MS, expect, withCopies, type Three } from './copies.js'
-import { restart } from './versions.js'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script } from '../kit/script.ts'
+import { DECIDED_MS, expect, withCopies, type Three } from './copies.ts'
+import { restart } from './versions.ts'
 
 const PLAN = { programs: 'oldAtFirst', healMs: 60_000 } as const
 

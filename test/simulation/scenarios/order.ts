@@ -3,8 +3,8 @@ import { BULK_OPERATION_BYTES } from '@coppice/protocol'
 import { Db, encodeCondPut, type Kv } from '@coppice/vkv/core'
 import { FLAG_PATTERN, MAX_PARSED_BYTES, OP_INCREMENT } from '@coppice/vkv/internal'
 import { type Begun, check, checkOrder, outcomeOf } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, type Scripted, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, type Scripted, scripted } from '../kit/script.ts'
 
 const FRAMED = { fragmentBytes: 200 }
 /** A value whose fragments fill the connection's send window several times. */

@@ -3,10 +3,10 @@
 import { Db, decodeWriteReply, encodePut } from '@coppice/vkv/core'
 import { encodeRenew } from '@coppice/vkv/internal'
 import { check, outcomeOf } from '@coppice/sim/internal/kit'
-import { checkGoodput, checkLatency, checkNoFailover, checkStillHeld } from '../kit/progress.js'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script, Scripted } from '../kit/script.js'
-import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import { checkGoodput, checkLatency, checkNoFailover, checkStillHeld } from '../kit/progress.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script, Scripted } from '../kit/script.ts'
+import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 const TIMEOUT_MS = 5_000
 /** With this speed, a put takes about a millisecond. */

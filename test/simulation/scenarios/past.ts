@@ -1,8 +1,8 @@
 // A directed scenario about reading earlier states of the store, while members restart from their snapshots and compact
 // their history.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const PAST_SCENARIOS: readonly Scenario[] = [
   scripted(

@@ -1,9 +1,9 @@
 // Directed scenarios about waits that a change of epoch must not have (PROTOCOL 2, 3), and about needless copies (R6).
 import { NEW_GROUP_PARAMS, NONCE_BYTES } from '@coppice/protocol'
 import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script } from '../kit/script.js'
-import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script } from '../kit/script.ts'
+import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 /** Kills the member that `prepare` returns, during steady writes. No write may then wait for more than 100 ms. */
 function killed(name: string, prepare: (s: Script) => Promise<ReplicaHost>, spares = 0): Scenario {

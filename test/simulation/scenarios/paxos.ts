@@ -1,8 +1,8 @@
 // Directed scenarios about the Paxos register: acceptor, proposer and election (PROTOCOL 1, P1 to P5).
 import { DEFAULT_GROUP, type ClientToConfig, type Message, type NodeId } from '@coppice/protocol'
 import { type ConfigHost, check, askOnce } from '@coppice/sim/internal/kit'
-import { scripted, type Script } from '../kit/script.js'
-import type { Scenario } from '../directed/index.js'
+import { scripted, type Script } from '../kit/script.ts'
+import type { Scenario } from '../directed/index.ts'
 
 const LONG = { healMs: 14_000 }
 

@@ -1,7 +1,7 @@
 // Directed scenarios in which workers run jobs while members fail, and restart from snapshots.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 const scenario = (name: string, valueFiles: boolean): Scenario =>
   scripted(

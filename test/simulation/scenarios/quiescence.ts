@@ -2,10 +2,10 @@
 // (PROTOCOL 2).
 import type { NodeId } from '@coppice/protocol'
 import { check, FREE_BYTES } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
-import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
-import { toggleAffinity } from './paxos.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
+import { repeat, steady, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
+import { toggleAffinity } from './paxos.ts'
 
 /**
  * The most messages that a quiescent cluster may send in two seconds. For comparison, a cluster that renews its leases

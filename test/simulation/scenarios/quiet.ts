@@ -1,10 +1,10 @@
 // Directed scenarios for clients that only renew, each over one connection (PROTOCOL 6, rules K2 and K3).
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
 import { check, type ClientHost } from '@coppice/sim/internal/kit'
-import { checkStillHeld } from '../kit/progress.js'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script } from '../kit/script.js'
-import { untilDone } from '../kit/slow-kit.js'
+import { checkStillHeld } from '../kit/progress.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script } from '../kit/script.ts'
+import { untilDone } from '../kit/slow-kit.ts'
 
 const CLIENTS = 12
 const TTL_MS = 6_000

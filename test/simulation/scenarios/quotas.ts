@@ -1,7 +1,7 @@
 // A directed scenario in which processes fill their quotas while members restart from snapshots.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const QUOTA_SCENARIOS: readonly Scenario[] = [
   scripted(

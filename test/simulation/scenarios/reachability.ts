@@ -2,8 +2,8 @@
 // as the replicas' shells do.
 import { DEFAULT_GROUP, DIAL_AGAIN_MS, type NodeId } from '@coppice/protocol'
 import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 async function failToDial(s: Script, witnesses: readonly ReplicaHost[], id: NodeId, rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) {

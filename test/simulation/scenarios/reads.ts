@@ -1,8 +1,8 @@
 // Directed scenarios about reads at any replica (PROTOCOL 4): leases, waiting for the commit, pings, and what an
 // activation implies.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const READ_SCENARIOS: readonly Scenario[] = [
   // A member is partitioned from all servers, but a client can still reach it. The other members continue to write in a

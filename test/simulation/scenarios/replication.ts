@@ -1,7 +1,7 @@
 // Directed scenarios about the log of one epoch: durability, acknowledgements, duplicates, and a single proposing
 // incarnation (PROTOCOL 2.7, 5, 6).
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted, type Scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted, type Scripted } from '../kit/script.ts'
 
 /** Writes continuously, several puts at a time, until it is stopped. */
 function writeOn(s: Script, client: Scripted): () => void {

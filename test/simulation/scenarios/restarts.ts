@@ -1,8 +1,8 @@
 // Directed scenarios about the snapshots that keep a restart short (PROTOCOL 7).
 import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
-import { EVERY_ENTRIES, SNAPSHOT_PLAN, SOME_PUTS } from '../directed/stops.js'
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import { EVERY_ENTRIES, SNAPSHOT_PLAN, SOME_PUTS } from '../directed/stops.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 function snapshotIndexOf({ store }: ReplicaHost): number {
   return store.snapshot?.index ?? 0

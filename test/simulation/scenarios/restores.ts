@@ -2,9 +2,9 @@
 // (PROTOCOL P7, P8).
 import { INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import { check, type Cluster } from '@coppice/sim/internal/kit'
-import { restoreInto, stateIn } from '../kit/rebuild.js'
-import { scenario, type Scenario, when } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import { restoreInto, stateIn } from '../kit/rebuild.ts'
+import { scenario, type Scenario, when } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 const RESTORED_AT = INDEXES_OF_A_LIFE + 77
 

@@ -1,9 +1,9 @@
 // Directed scenarios that count the round trips, messages and disk writes of a put (PROTOCOL 5 R12, 4 C1, C3).
 import type { Message } from '@coppice/protocol'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import type { Script } from '../kit/script.js'
-import { repeat, steady, untilDone } from '../kit/slow-kit.js'
+import type { Scenario } from '../kit/scenario.ts'
+import type { Script } from '../kit/script.ts'
+import { repeat, steady, untilDone } from '../kit/slow-kit.ts'
 
 const PUTS = 300
 /** The primary needs up to this long to notice that its backups are further away than before. */

@@ -3,8 +3,8 @@ import { AdminClient } from '@coppice/clerk/core'
 import { DEFAULT_GROUP, type ScrubReport } from '@coppice/protocol'
 import type { NamedValue } from '@coppice/replica'
 import { check, damagedValuesOf, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 const PLAN = {
   valueFiles: true,

@@ -2,8 +2,8 @@
 import { EMPTY_BYTES } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, type Scripted, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, type Scripted, scripted } from '../kit/script.ts'
 
 const KEYS = 400
 const LEASE = 7n

@@ -2,9 +2,9 @@
 import { check, type Plan, type ReplicaHost } from '@coppice/sim/internal/kit'
 import { Db } from '@coppice/vkv/core'
 import { purgeHistory } from '@coppice/vkv/internal'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
-import { readStale } from '../kit/stale-readers.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
+import { readStale } from '../kit/stale-readers.ts'
 
 const SHORT_LOG: Partial<Plan> = { snapshotEveryBytes: 2_000, minLogBytesKept: 500 }
 

@@ -1,7 +1,7 @@
 // A scenario in which a sick member is replaced while one of the spares has a thin link (PROTOCOL 2.8).
 import { check } from '@coppice/sim/internal/kit'
-import { checkOnlySickRemoved } from '../kit/progress.js'
-import { repeat, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import { checkOnlySickRemoved } from '../kit/progress.ts'
+import { repeat, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 const VALUE_BYTES = 400
 

@@ -1,9 +1,9 @@
 // Directed scenarios about the timeouts of members and config leaders (PROTOCOL 2.8, S1 to S3).
 import { check, type Host } from '@coppice/sim/internal/kit'
-import { checkNoFailover } from '../kit/progress.js'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
-import { repeat, starveAll, steady, SteadyWriter, untilDone } from '../kit/slow-kit.js'
+import { checkNoFailover } from '../kit/progress.ts'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
+import { repeat, starveAll, steady, SteadyWriter, untilDone } from '../kit/slow-kit.ts'
 
 async function stallTwice(s: Script, host: Host): Promise<void> {
   for (let stalls = 0; stalls < 2; stalls++) {

@@ -3,8 +3,8 @@
 // servers report (PROTOCOL 3) must never go backwards.
 import { Db } from '@coppice/vkv/core'
 import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 const SECOND = 1_000
 const HOUR = 3_600 * SECOND

@@ -12,8 +12,8 @@ import {
   KEEP_DONE,
 } from '@coppice/vkv/internal'
 import { askOnce, check, opsOf, type TokenOwner } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 /** After a revocation, every holder tries its token at every server for this many ms. */
 const TRIED_MS = 700

@@ -1,7 +1,7 @@
 // Directed scenarios about transactions. Clients move amounts between the same few keys, based on what they read a
 // while ago.
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const TXN_SCENARIOS: readonly Scenario[] = [
   // Many writers of few keys, and readers that add them up.

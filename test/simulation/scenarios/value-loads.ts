@@ -2,8 +2,8 @@
 import { encodeCondPut, encodeDelete, encodeGet, encodeOnce } from '@coppice/vkv/core'
 import { encodeTxn, EXISTS, STEP_DELETE, STEP_GET } from '@coppice/vkv/internal'
 import { check, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, type Scripted, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, type Scripted, scripted } from '../kit/script.ts'
 
 const PLAN = {
   valueFiles: true,

@@ -2,11 +2,11 @@
 import { FREE_DISK_WATERMARK_BYTES, MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { check, damagedValuesOf, type ReplicaHost } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
-import { JOURNAL_SCENARIOS } from './journal.js'
-import { VALUE_LOAD_SCENARIOS } from './value-loads.js'
-import { SCRUB_SCENARIOS } from './scrub.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
+import { JOURNAL_SCENARIOS } from './journal.ts'
+import { VALUE_LOAD_SCENARIOS } from './value-loads.ts'
+import { SCRUB_SCENARIOS } from './scrub.ts'
 
 const PLAN = { valueFiles: true, changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 30_000 }
 const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`)

@@ -1,7 +1,7 @@
 // A directed scenario about comparing states. Records arrive late and out of order, and clients write continuously
 // while an operator compares.
-import type { Scenario } from '../kit/scenario.js'
-import { scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { scripted } from '../kit/script.ts'
 
 export const VERIFY_SCENARIOS: readonly Scenario[] = [
   scripted(

@@ -1,7 +1,7 @@
 // Directed scenarios about a rolling upgrade of a group's programs.
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, scripted } from '../kit/script.ts'
 
 const PLAN = { programs: 'oldAtFirst', healMs: 40_000 } as const
 

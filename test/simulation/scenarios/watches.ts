@@ -3,8 +3,8 @@
 import { CompactedError } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { check } from '@coppice/sim/internal/kit'
-import type { Scenario } from '../kit/scenario.js'
-import { type Script, type Scripted, scripted } from '../kit/script.js'
+import type { Scenario } from '../kit/scenario.ts'
+import { type Script, type Scripted, scripted } from '../kit/script.ts'
 
 /** Writes `count` bursts of several keys. */
 async function bursts(s: Script, client: Scripted, count: number): Promise<void> {

@@ -1,12 +1,12 @@
 // The guessing search against the definition: whatever order it finds explains the history, in
 // every round.
 import { expect, test } from 'vitest'
-import { operationsOf } from '../../../packages/sim/src/checker/index.js'
-import { encode } from '../../../packages/sim/src/checker/encode.js'
-import { findOrder } from '../../../packages/sim/src/checker/find-order.js'
-import { bruteForce } from '../../unit/checker/brute-force.js'
-import { randomHistory } from '../../unit/checker/random-history.js'
-import type { Shape } from '../../unit/checker/random-history.js'
+import { operationsOf } from '../../../packages/sim/src/checker/index.ts'
+import { encode } from '../../../packages/sim/src/checker/encode.ts'
+import { findOrder } from '../../../packages/sim/src/checker/find-order.ts'
+import { bruteForce } from '../../unit/checker/brute-force.ts'
+import { randomHistory } from '../../unit/checker/random-history.ts'
+import type { Shape } from '../../unit/checker/random-history.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const SHAPES: Record<string, Shape> = {

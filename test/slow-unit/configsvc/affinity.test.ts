@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { DEFAULT_AFFINITY } from '@coppice/protocol'
 import type { Affinity, NodeId } from '@coppice/protocol'
-import { Network } from '../../unit/configsvc/network.js'
+import { Network } from '../../unit/configsvc/network.ts'
 
 const ZONES: Readonly<Record<NodeId, string>> = { r1: 'east', r2: 'west', r3: 'north', r4: 'south' }
 const MINUTE = 60_000

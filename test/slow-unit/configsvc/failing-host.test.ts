@@ -1,6 +1,6 @@
 // A whole group does not move back to a host that keeps failing (PROTOCOL 2.8, S5).
 import { expect, test } from 'vitest'
-import { Network } from '../../unit/configsvc/network.js'
+import { Network } from '../../unit/configsvc/network.ts'
 
 const VOTING = ['r1', 'r2', 'r3']
 const WITH_SPARE = ['r1', 'r2', 'r4']

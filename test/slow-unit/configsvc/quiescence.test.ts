@@ -1,10 +1,10 @@
 // Groups in which nothing happens, as the config leader looks after them (PROTOCOL 2).
 import { storeIdWithin } from '@coppice/protocol'
 import { describe, expect, it, vi } from 'vitest'
-import { GroupController } from '../../../packages/configsvc/src/core/group/controller.js'
-import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
-import { MAX_REST_MS } from '../../../packages/configsvc/src/core/tuning.js'
-import { Network } from '../../unit/configsvc/network.js'
+import { GroupController } from '../../../packages/configsvc/src/core/group/controller.ts'
+import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.ts'
+import { MAX_REST_MS } from '../../../packages/configsvc/src/core/tuning.ts'
+import { Network } from '../../unit/configsvc/network.ts'
 
 const OTHERS = ['x1', 'x2', 'x3']
 

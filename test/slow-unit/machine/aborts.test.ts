@@ -4,10 +4,10 @@ import { SeededRandom, Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { simulate } from '@coppice/simulate'
 import { expect, test } from 'vitest'
-import { DefinedMachine } from '../../../packages/machine/src/core/machine.js'
-import type { Watchdog } from '../../../packages/machine/src/core/ports.js'
-import { encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
-import { guard } from '../../../packages/machine/src/shell/guard.js'
+import { DefinedMachine } from '../../../packages/machine/src/core/machine.ts'
+import type { Watchdog } from '../../../packages/machine/src/core/ports.ts'
+import { encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
+import { guard } from '../../../packages/machine/src/shell/guard.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

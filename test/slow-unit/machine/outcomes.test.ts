@@ -2,10 +2,10 @@
 import { command, defineMachine, query } from '@coppice/machine'
 import { simulate } from '@coppice/simulate'
 import { expect, test } from 'vitest'
-import { DefinedMachine } from '../../../packages/machine/src/core/machine.js'
-import { OutcomeWriter } from '../../../packages/machine/src/core/outcomes.js'
-import { guard } from '../../../packages/machine/src/shell/guard.js'
-import { newPair } from '../../unit/machine/pair.js'
+import { DefinedMachine } from '../../../packages/machine/src/core/machine.ts'
+import { OutcomeWriter } from '../../../packages/machine/src/core/outcomes.ts'
+import { guard } from '../../../packages/machine/src/shell/guard.ts'
+import { newPair } from '../../unit/machine/pair.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

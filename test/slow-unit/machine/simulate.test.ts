@@ -3,7 +3,7 @@ import { command, defineMachine, query } from '@coppice/machine'
 import { simulate, SimulationError } from '@coppice/simulate'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { seats } from '../../unit/machine/seats.js'
+import { seats } from '../../unit/machine/seats.ts'
 
 interface Sales {
   left: number

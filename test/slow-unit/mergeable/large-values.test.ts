@@ -1,8 +1,8 @@
 // The size limit holds, and the bytes that an edit, a sync and a pull move follow the change.
 import { counter, latest, map, record, text } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { Device } from '../../unit/mergeable/device.js'
-import { DirectStore, twoCopies } from '../../unit/mergeable/direct-store.js'
+import { Device } from '../../unit/mergeable/device.ts'
+import { DirectStore, twoCopies } from '../../unit/mergeable/direct-store.ts'
 
 const MiB = 1024 * 1024
 const ROWS = map(record({ title: latest(), count: counter() }))

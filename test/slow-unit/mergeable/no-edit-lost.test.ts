@@ -1,7 +1,7 @@
 // Runs the edit-tracking model. MERGE_RUNS and MERGE_FROM select the seeds of a longer run.
 import { expect, test } from 'vitest'
 import { rounds } from '../../kit/index.mjs'
-import { type Coverage, runEditModel } from '../../unit/mergeable/edit-model.js'
+import { type Coverage, runEditModel } from '../../unit/mergeable/edit-model.ts'
 
 const RUNS = Number(process.env['MERGE_RUNS'] ?? rounds(150, 10_000))
 const FROM = Number(process.env['MERGE_FROM'] ?? 1)

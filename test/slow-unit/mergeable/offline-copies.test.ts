@@ -2,8 +2,8 @@
 // and delays: every edit that was kept is in the store once.
 import { counter, latest, log, type OnConflict, option, queue, record, set } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { FakeStore } from '../../unit/mergeable/fake-store.js'
-import { Device } from '../../unit/mergeable/device.js'
+import { FakeStore } from '../../unit/mergeable/fake-store.ts'
+import { Device } from '../../unit/mergeable/device.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const SEEDS = Array.from({ length: 30 }, (_, i) => i + 1)

@@ -4,8 +4,8 @@ import { counter, listOf, map, option, record, sharedText, type TextChange, tupl
 import { expect, test } from 'vitest'
 import * as Y from 'yjs'
 import { rounds } from '../../kit/index.mjs'
-import { Device } from '../../unit/mergeable/device.js'
-import { DirectStore, twoCopies } from '../../unit/mergeable/direct-store.js'
+import { Device } from '../../unit/mergeable/device.ts'
+import { DirectStore, twoCopies } from '../../unit/mergeable/direct-store.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const NOTES = record({ notes: sharedText(), count: counter() })

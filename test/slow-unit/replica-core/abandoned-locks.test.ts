@@ -4,14 +4,14 @@ import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { decodeAcquireReply, encodeAcquire } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import { Versions } from '../../../packages/replica/src/core/state/versions.js'
+import { Versions } from '../../../packages/replica/src/core/state/versions.ts'
 import {
   KEPT_ABANDONED_LOCKS,
   MAX_ABANDONED_LOCKS,
-} from '../../../packages/vkv/src/core/store/locks/abandoned-locks.js'
-import { bytes } from '../../unit/vkv/machine-help.js'
-import { change } from '../../unit/replica-core/harness/setup.js'
-import { StoreClient, storeUpTo } from '../../unit/replica-core/harness/store-client.js'
+} from '../../../packages/vkv/src/core/store/locks/abandoned-locks.ts'
+import { bytes } from '../../unit/vkv/machine-help.ts'
+import { change } from '../../unit/replica-core/harness/setup.ts'
+import { StoreClient, storeUpTo } from '../../unit/replica-core/harness/store-client.ts'
 
 const acquire = (name: string, ttlMs = 1): Uint8Array => encodeAcquire(bytes(name), bytes(`of ${ttlMs}`), ttlMs, 0)
 

@@ -3,10 +3,10 @@
 import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
 import { workDone } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import { NAMES } from '../../../packages/vkv/src/core/operation-table.js'
-import { heaviestRequests } from '../../unit/vkv/heaviest-requests.js'
-import { StoreClient } from '../../unit/replica-core/harness/store-client.js'
-import { SLICE } from '../../../packages/replica/src/core/tuning.js'
+import { NAMES } from '../../../packages/vkv/src/core/operation-table.ts'
+import { heaviestRequests } from '../../unit/vkv/heaviest-requests.ts'
+import { StoreClient } from '../../unit/replica-core/harness/store-client.ts'
+import { SLICE } from '../../../packages/replica/src/core/tuning.ts'
 
 /** A slice, and then one request that cannot pause, such as a page of 16,384 keys. */
 const MAX_STEP_WORK = 8 * SLICE.work

@@ -4,9 +4,9 @@ import { decodeCountReply, decodeGetReply, encodeCount, encodeGet, encodePut, TA
 import type { KvMachine } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test, vi } from 'vitest'
-import { bytes } from '../../unit/vkv/machine-help.js'
-import { packed } from '../../unit/replica-core/harness/clerk.js'
-import { StoreClient } from '../../unit/replica-core/harness/store-client.js'
+import { bytes } from '../../unit/vkv/machine-help.ts'
+import { packed } from '../../unit/replica-core/harness/clerk.ts'
+import { StoreClient } from '../../unit/replica-core/harness/store-client.ts'
 
 const KEYS = 6_000
 const ALL = etcd.plainRange(bytes('k/'), bytes('k0'))

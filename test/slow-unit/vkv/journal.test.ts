@@ -23,9 +23,9 @@ import {
 } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../../unit/seeded-fast-check.js'
-import { JournaledMachine } from '../../unit/vkv/journaled-machine.js'
-import { bytes, text } from '../../unit/vkv/machine-help.js'
+import fc from '../../unit/seeded-fast-check.ts'
+import { JournaledMachine } from '../../unit/vkv/journaled-machine.ts'
+import { bytes, text } from '../../unit/vkv/machine-help.ts'
 
 interface Stored {
   readonly value: string

@@ -1,6 +1,6 @@
 // The machine against a naive model, its read versions against replays, captures taken while apply
 // goes on.
-import fc from '../../unit/seeded-fast-check.js'
+import fc from '../../unit/seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 import {
   decodeCountReply,
@@ -19,8 +19,8 @@ import {
 } from '@coppice/vkv/core'
 import { encodeAcquire, encodeRelease } from '@coppice/vkv/internal'
 import { nodeBytes } from '@coppice/runtime'
-import { bytes, DrivenMachine, text } from '../../unit/vkv/machine-help.js'
-import { seeded } from '../../unit/vkv/memory-clerk.js'
+import { bytes, DrivenMachine, text } from '../../unit/vkv/machine-help.ts'
+import { seeded } from '../../unit/vkv/memory-clerk.ts'
 
 interface Command {
   kind: 'put' | 'delete' | 'condPut' | 'putIf' | 'lock' | 'unlock'

@@ -2,7 +2,7 @@
 import { nodeBytes } from '@coppice/runtime'
 import { command, defineMachine, query } from '@coppice/machine'
 import { z } from 'zod'
-import { startCourier } from '../../../packages/machine/dist/client/courier.js'
+import { startCourier } from '../../../packages/machine/src/client/courier.ts'
 
 /** The group calls itself, and the courier delivers that call like any other. */
 const GROUP = 'main'

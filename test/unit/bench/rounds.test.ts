@@ -1,9 +1,9 @@
 // What repeated runs of several systems say: the faster setting counts, and ratios are taken run by
 // run.
 import { expect, test } from 'vitest'
-import { median, pairRatios, spreadOf } from '../../../bench/src/base/stats.js'
-import { byCell, cellOf, ratiosOf } from '../../../bench/src/base/rounds.js'
-import type { Run } from '../../../bench/src/base/rounds.js'
+import { median, pairRatios, spreadOf } from '../../../bench/src/base/stats.ts'
+import { byCell, cellOf, ratiosOf } from '../../../bench/src/base/rounds.ts'
+import type { Run } from '../../../bench/src/base/rounds.ts'
 
 const LATENCY = { p50: 1, p90: 2, p99: 3, p999: 4, max: 5, mean: 1 }
 

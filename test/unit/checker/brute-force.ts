@@ -1,6 +1,6 @@
 // The definition of linearizability, tried out: every order of every subset. For small histories
 // only.
-import type { Operation } from '../../../packages/sim/src/checker/index.js'
+import type { Operation } from '../../../packages/sim/src/checker/index.ts'
 
 type Value = unknown
 

@@ -1,9 +1,9 @@
 // The checker against the definition, on thousands of small histories.
 import { expect, test } from 'vitest'
-import { checkHistory, operationsOf, type HistoryEvent } from '../../../packages/sim/src/checker/index.js'
-import { bruteForce } from './brute-force.js'
-import { randomHistory } from './random-history.js'
-import type { Shape } from './random-history.js'
+import { checkHistory, operationsOf, type HistoryEvent } from '../../../packages/sim/src/checker/index.ts'
+import { bruteForce } from './brute-force.ts'
+import { randomHistory } from './random-history.ts'
+import type { Shape } from './random-history.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const SHAPES: Record<string, Shape> = {

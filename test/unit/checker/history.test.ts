@@ -1,7 +1,7 @@
 // The text form of histories: the meaning of each line, and the errors for invalid lines.
 import { describe, expect, test } from 'vitest'
-import { checkHistory, HistoryError, operationsOf, parseHistory } from '../../../packages/sim/src/checker/index.js'
-import { canonical, parseJson } from '../../../packages/sim/src/checker/json.js'
+import { checkHistory, HistoryError, operationsOf, parseHistory } from '../../../packages/sim/src/checker/index.ts'
+import { canonical, parseJson } from '../../../packages/sim/src/checker/json.ts'
 
 function verdictOf(...lines: string[]): string {
   return checkHistory(parseHistory(lines.join('\n'))).verdict

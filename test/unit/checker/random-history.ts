@@ -1,6 +1,6 @@
 // Small random histories: legal ones made by a real register, and the same with some answers
 // changed.
-import type { HistoryEvent, HistoryFunction } from '../../../packages/sim/src/checker/index.js'
+import type { HistoryEvent, HistoryFunction } from '../../../packages/sim/src/checker/index.ts'
 
 export interface Shape {
   readonly processes: number

@@ -4,8 +4,8 @@ import { AdminClient, type AdminCallOptions } from '@coppice/clerk/core'
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { ClientToConfig, ClientToReplica, ConfigToClient, Message, ReplicaToClient } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
-import { errorOf, FakeCluster, FakeSignal } from './support/fake-cluster.js'
+import { genesisState } from '../../../packages/configsvc/src/core/register/formation.ts'
+import { errorOf, FakeCluster, FakeSignal } from './support/fake-cluster.ts'
 
 function newAdmin(cluster: FakeCluster, timeoutMs = 5_000, hold?: (busy: boolean) => void): AdminClient {
   return new AdminClient(

@@ -1,7 +1,7 @@
 // How a clerk finds its cluster: rotation over config servers, new servers and addresses, refusals
 // by name.
 import { expect, test } from 'vitest'
-import { FakeCluster, bytesOf, errorOf } from './support/fake-cluster.js'
+import { FakeCluster, bytesOf, errorOf } from './support/fake-cluster.ts'
 
 test('a clerk becomes ready with one running config server of three', async () => {
   const cluster = new FakeCluster()

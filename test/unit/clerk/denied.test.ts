@@ -2,7 +2,7 @@
 // message, and does not retry.
 import type { Message } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { bytesOf, errorOf, FakeCluster, textOf } from './support/fake-cluster.js'
+import { bytesOf, errorOf, FakeCluster, textOf } from './support/fake-cluster.ts'
 
 const DENIED = { code: 'UNAUTHORIZED', outcome: 'not-applied', retryable: false }
 

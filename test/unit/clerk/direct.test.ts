@@ -3,9 +3,9 @@
 import { EMPTY_BYTES } from '@coppice/protocol'
 import { type Clerk, type Decode, directOf } from '@coppice/clerk/core'
 import { expect, test } from 'vitest'
-import { newCall } from '../../../packages/clerk/src/client/calls/call.js'
-import { SentReads } from '../../../packages/clerk/src/client/reads/sent-reads.js'
-import { FakeCluster, FakeSignal, bytesOf, errorOf } from './support/fake-cluster.js'
+import { newCall } from '../../../packages/clerk/src/client/calls/call.ts'
+import { SentReads } from '../../../packages/clerk/src/client/reads/sent-reads.ts'
+import { FakeCluster, FakeSignal, bytesOf, errorOf } from './support/fake-cluster.ts'
 
 const decodeText: Decode<string, string> = (buffer, start, end, mark) =>
   mark + String.fromCharCode(...buffer.subarray(start, end))

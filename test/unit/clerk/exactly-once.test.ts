@@ -4,7 +4,7 @@
 import type { CoppiceError, Outcome } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import type { Clerk } from '@coppice/clerk/core'
-import { FakeCluster, FakeSignal, bytesOf, errorOf, textOf } from './support/fake-cluster.js'
+import { FakeCluster, FakeSignal, bytesOf, errorOf, textOf } from './support/fake-cluster.ts'
 
 interface Ended {
   readonly op: string

@@ -1,7 +1,7 @@
 // How a clerk notices the end of an outage while its calls fail fast.
 import { expect, test, vi } from 'vitest'
-import { Outage } from '../../../packages/clerk/src/client/routing/outage.js'
-import type { Routing } from '../../../packages/clerk/src/client/routing/routing.js'
+import { Outage } from '../../../packages/clerk/src/client/routing/outage.ts'
+import type { Routing } from '../../../packages/clerk/src/client/routing/routing.ts'
 
 const TICK_MS = 100
 

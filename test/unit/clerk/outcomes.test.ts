@@ -2,7 +2,7 @@
 // sessions, close.
 import { CLERK_WINDOW } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { FakeCluster, FakeSignal, bytesOf, errorOf, textOf } from './support/fake-cluster.js'
+import { FakeCluster, FakeSignal, bytesOf, errorOf, textOf } from './support/fake-cluster.ts'
 
 test('a timeout before any config server answers is UNAVAILABLE and names each server', async () => {
   const cluster = new FakeCluster()

@@ -2,8 +2,8 @@
 import type { Clerk } from '@coppice/clerk/core'
 import type { CoppiceError } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { LoadShedder } from '../../../packages/clerk/src/client/calls/load-shedder.js'
-import { FakeCluster, bytesOf, textOf } from './support/fake-cluster.js'
+import { LoadShedder } from '../../../packages/clerk/src/client/calls/load-shedder.ts'
+import { FakeCluster, bytesOf, textOf } from './support/fake-cluster.ts'
 
 const many = <T>(count: number, call: (i: number) => Promise<T>): Promise<T>[] =>
   Array.from({ length: count }, (_, i) => call(i))

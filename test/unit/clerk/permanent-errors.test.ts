@@ -1,8 +1,8 @@
 // When the clerk reports a permanent error to long-lived things, and how it reads the refusals of servers.
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL, type CoppiceError, type RefusedMessage } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { withRemedy } from '../../../packages/clerk/src/client/routing/refusal.js'
-import { bytesOf, errorOf, FakeCluster } from './support/fake-cluster.js'
+import { withRemedy } from '../../../packages/clerk/src/client/routing/refusal.ts'
+import { bytesOf, errorOf, FakeCluster } from './support/fake-cluster.ts'
 
 async function connected() {
   const cluster = new FakeCluster()

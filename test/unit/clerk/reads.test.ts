@@ -1,7 +1,7 @@
 // Reads: batches, the read replica and its failovers, read-your-writes, the primary on request,
 // stale reads.
 import { expect, test, vi } from 'vitest'
-import { FakeCluster, bytesOf, errorOf, textOf } from './support/fake-cluster.js'
+import { FakeCluster, bytesOf, errorOf, textOf } from './support/fake-cluster.ts'
 
 function readers(cluster: FakeCluster): Set<string> {
   return new Set(cluster.received.filter((h) => h.message.kind === 'reads').map((h) => h.at))

@@ -1,7 +1,7 @@
 // Requests of one clerk: pipelining, windows, order after a failover, the two sessions.
 import { FRAGMENT_BYTES, MAX_RUN_REQUESTS } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { FakeCluster, bytesOf, errorOf, textOf } from './support/fake-cluster.js'
+import { FakeCluster, bytesOf, errorOf, textOf } from './support/fake-cluster.ts'
 
 async function connected(cluster: FakeCluster, options = {}) {
   const clerk = cluster.newClerk(options)

@@ -1,8 +1,8 @@
 // What a client adds to the primary's answer about the time.
 import type { TimeRange } from '@coppice/clerk'
 import { expect, test } from 'vitest'
-import type { Call } from '../../../packages/clerk/src/client/calls/call.js'
-import { Times, type TimesPorts } from '../../../packages/clerk/src/client/reads/times.js'
+import type { Call } from '../../../packages/clerk/src/client/calls/call.ts'
+import { Times, type TimesPorts } from '../../../packages/clerk/src/client/reads/times.ts'
 
 /** The answer to one question, before and during which the wall clock has jumped by so much. */
 function reportedTime(jumpedBeforeMs: number, jumpedMeanwhileMs: number, drift = 0): TimeRange | undefined {

@@ -10,7 +10,7 @@ import type {
   TokenInfo,
 } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { errorOf, FakeCluster } from './support/fake-cluster.js'
+import { errorOf, FakeCluster } from './support/fake-cluster.ts'
 
 type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' | 'denied' }>
 

@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import { CHANGE_HEADER_BYTES, CompactedError, MAX_WATCHES_PER_CONNECTION, writeChangeHeader } from '@coppice/protocol'
 import type { Change, CoppiceError, Index, WatchEndReason, WatchMessage } from '@coppice/protocol'
 import type { Clerk, WatchHandle } from '@coppice/clerk/core'
-import { FakeCluster, bytesOf, textOf } from './support/fake-cluster.js'
-import type { FakeLink } from './support/fake-network.js'
+import { FakeCluster, bytesOf, textOf } from './support/fake-cluster.ts'
+import type { FakeLink } from './support/fake-network.ts'
 
 const KiB = 1024
 

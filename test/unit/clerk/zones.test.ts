@@ -2,7 +2,7 @@
 // elsewhere meanwhile.
 import { describe, expect, test } from 'vitest'
 import type { Clerk } from '@coppice/clerk/core'
-import { FakeCluster, bytesOf, textOf } from './support/fake-cluster.js'
+import { FakeCluster, bytesOf, textOf } from './support/fake-cluster.ts'
 
 /** r1 in east, r2 and r3 in west. */
 function zoned(seed: number): FakeCluster {

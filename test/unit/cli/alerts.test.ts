@@ -1,11 +1,11 @@
 // What "coppice alerts" prints: thresholds that follow the cluster, and metrics that servers have.
 import { DEFAULT_PARAMS, Durations, type ConfigState, type Params } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { dashboard } from '../../../packages/cli/src/alerts/dashboard.js'
-import { alertRules } from '../../../packages/cli/src/alerts/rules.js'
-import { rulesFile, rulesYaml } from '../../../packages/cli/src/alerts/rules-file.js'
-import type { ServerStats } from '../../../packages/monitoring/src/metrics/stats.js'
-import { metricsOf } from '../../../packages/monitoring/src/metrics/server-metrics.js'
+import { dashboard } from '../../../packages/cli/src/alerts/dashboard.ts'
+import { alertRules } from '../../../packages/cli/src/alerts/rules.ts'
+import { rulesFile, rulesYaml } from '../../../packages/cli/src/alerts/rules-file.ts'
+import type { ServerStats } from '../../../packages/monitoring/src/metrics/stats.ts'
+import { metricsOf } from '../../../packages/monitoring/src/metrics/server-metrics.ts'
 
 function stateWith(params: Partial<Params> = {}, writePauseMs: number | null = null): ConfigState {
   const history = [{ writePauseMs, catchUp: [] }]

@@ -1,6 +1,6 @@
 import type { GroupView } from '@coppice/clerk'
 import { expect, test } from 'vitest'
-import { nextLeader } from '../../../packages/cli/src/groups/ask-groups.js'
+import { nextLeader } from '../../../packages/cli/src/groups/ask-groups.ts'
 
 const C2 = { id: 'c2', address: 'c2:1' }
 const adminWith = (...leaders: string[]) => ({

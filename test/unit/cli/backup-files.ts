@@ -2,7 +2,7 @@
 import { buffer } from 'node:stream/consumers'
 import { encodeBackupFile } from '@coppice/replica/server'
 import type { BackupContent } from '@coppice/server/internal/backup'
-import * as blocks from '../../../packages/replica/src/shell/backup/blocks.js'
+import * as blocks from '../../../packages/replica/src/shell/backup/blocks.ts'
 
 export interface FileFacts extends BackupContent {
   readonly atMs: number

@@ -1,8 +1,8 @@
 // A backup takes the place only of one that holds nothing more.
 import type { BackupHead, BackupManifest } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { missingGroups, NOT_STARTED, notSelected } from '../../../packages/server/src/backup/read/omissions.js'
-import { refuseToReplace, type Candidate, type Existing } from '../../../packages/server/src/backup/take/replacement.js'
+import { missingGroups, NOT_STARTED, notSelected } from '../../../packages/server/src/backup/read/omissions.ts'
+import { refuseToReplace, type Candidate, type Existing } from '../../../packages/server/src/backup/take/replacement.ts'
 
 const head = { cluster: 'shop', group: 'main', index: 100, committed: true, from: 'r1' } as BackupHead
 const whole = { groups: ['main', 'orders'], omitted: [], removedGroups: [] } as unknown as BackupManifest

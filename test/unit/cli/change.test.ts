@@ -2,11 +2,11 @@
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { ConfigState, ProcessStatus } from '@coppice/protocol'
 import { describe, expect, test } from 'vitest'
-import { ExitError, EXIT } from '../../../packages/server/src/base/exit.js'
-import { membersAfter, toleratedFailures } from '../../../packages/cli/src/change/member-list.js'
-import type { Change } from '../../../packages/cli/src/change/member-list.js'
-import { previewOf, previewText } from '../../../packages/cli/src/change/preview.js'
-import type { Answer } from '../../../packages/server/src/base/ask-server.js'
+import { ExitError, EXIT } from '../../../packages/server/src/base/exit.ts'
+import { membersAfter, toleratedFailures } from '../../../packages/cli/src/change/member-list.ts'
+import type { Change } from '../../../packages/cli/src/change/member-list.ts'
+import { previewOf, previewText } from '../../../packages/cli/src/change/preview.ts'
+import type { Answer } from '../../../packages/server/src/base/ask-server.ts'
 
 const MiB = 1024 * 1024
 

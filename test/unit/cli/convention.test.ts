@@ -1,13 +1,13 @@
 // The convention of the command line holds in the whole tree of commands, including those that are added later.
 import type { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
-import { refuseDoubts } from '../../../packages/cli/src/convention/doubts.js'
-import { settingsOf } from '../../../packages/cli/src/base/settings.js'
-import { COMMAND_HINTS, FLAG_HINTS, hintsFor } from '../../../packages/cli/src/convention/hints.js'
-import { pathOf, readLine } from '../../../packages/cli/src/convention/line.js'
-import { withPrefixAsOption } from '../../../packages/cli/src/convention/prefix.js'
-import { momentOption } from '../../../packages/cli/src/kv/moment.js'
-import { buildProgram } from '../../../packages/cli/src/program.js'
+import { refuseDoubts } from '../../../packages/cli/src/convention/doubts.ts'
+import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
+import { COMMAND_HINTS, FLAG_HINTS, hintsFor } from '../../../packages/cli/src/convention/hints.ts'
+import { pathOf, readLine } from '../../../packages/cli/src/convention/line.ts'
+import { withPrefixAsOption } from '../../../packages/cli/src/convention/prefix.ts'
+import { momentOption } from '../../../packages/cli/src/kv/moment.ts'
+import { buildProgram } from '../../../packages/cli/src/program.ts'
 
 const program = buildProgram()
 const below = (command: Command): Command[] => command.commands.flatMap((each) => [each, ...below(each)])

@@ -1,7 +1,7 @@
 // The table of epochs.
 import type { EpochSummary } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { epochsTable } from '../../../packages/cli/src/commands/inspect/epochs.js'
+import { epochsTable } from '../../../packages/cli/src/commands/inspect/epochs.ts'
 
 const MiB = 1024 * 1024
 

@@ -1,7 +1,7 @@
 // How failures of the SDK reach whoever reads the command's stderr and exit code.
 import { CoppiceError } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { ExitError, EXIT, exitCodeOf, failureJson } from '../../../packages/server/src/base/exit.js'
+import { ExitError, EXIT, exitCodeOf, failureJson } from '../../../packages/server/src/base/exit.ts'
 
 test('the JSON of a client error has its code, outcome and request', () => {
   const error = new CoppiceError('no answer within 1 s', {

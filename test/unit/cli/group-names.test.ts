@@ -1,7 +1,7 @@
 // Which names a new group can have: one that no other group had, while there are some left.
 import { MAX_GROUPS } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { nameProblem } from '../../../packages/cli/src/groups/name-problem.js'
+import { nameProblem } from '../../../packages/cli/src/groups/name-problem.ts'
 
 const stats = { epoch: 1, wanted: 3, serving: 3, silent: 0, spares: 0, hasPrimary: 1 } as const
 const here = new Map([

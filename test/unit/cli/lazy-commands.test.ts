@@ -1,9 +1,9 @@
 // The command loads only the subcommand that it runs, and that subcommand is the same as in the whole program.
 import { expect, test } from 'vitest'
-import { applyConvention } from '../../../packages/cli/src/convention/index.js'
-import { COMMAND_LOADERS, commandNameIn } from '../../../packages/cli/src/lazy-commands.js'
-import { buildProgram } from '../../../packages/cli/src/program.js'
-import { rootCommand } from '../../../packages/cli/src/root-command.js'
+import { applyConvention } from '../../../packages/cli/src/convention/index.ts'
+import { COMMAND_LOADERS, commandNameIn } from '../../../packages/cli/src/lazy-commands.ts'
+import { buildProgram } from '../../../packages/cli/src/program.ts'
+import { rootCommand } from '../../../packages/cli/src/root-command.ts'
 
 test('every command has a loader that adds the same command', async () => {
   for (const command of buildProgram().commands.filter((each) => each.name() !== 'completion')) {

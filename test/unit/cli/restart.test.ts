@@ -3,12 +3,12 @@ import { describe, expect, it } from 'vitest'
 import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_PARAMS, remarksOf } from '@coppice/protocol'
 import type { ConfigState, GroupStats, ProcessStatus } from '@coppice/protocol'
-import { ExitError } from '../../../packages/server/src/base/exit.js'
-import { blockersOf, type Health } from '../../../packages/cli/src/restart/readiness.js'
-import { successorOf, targetsOf } from '../../../packages/cli/src/restart/order.js'
-import type { Target } from '../../../packages/cli/src/restart/order.js'
-import { rollingRestart } from '../../../packages/cli/src/restart/rolling.js'
-import { commandFor, restartByCommand } from '../../../packages/cli/src/restart/restart-methods.js'
+import { ExitError } from '../../../packages/server/src/base/exit.ts'
+import { blockersOf, type Health } from '../../../packages/cli/src/restart/readiness.ts'
+import { successorOf, targetsOf } from '../../../packages/cli/src/restart/order.ts'
+import type { Target } from '../../../packages/cli/src/restart/order.ts'
+import { rollingRestart } from '../../../packages/cli/src/restart/rolling.ts'
+import { commandFor, restartByCommand } from '../../../packages/cli/src/restart/restart-methods.ts'
 
 /** A cluster that answers from memory: c1 leads, r2 is primary, r4 a spare. */
 class FakeCluster {

@@ -1,7 +1,7 @@
 // Which config server gives up its vote when a cluster shrinks.
 import type { ConfigState } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { surplusVoter } from '../../../packages/cli/src/change/surplus-voter.js'
+import { surplusVoter } from '../../../packages/cli/src/change/surplus-voter.ts'
 
 /** Takes the host and the zone of c1, c2 and so on. */
 function cluster(...hosts: (readonly [string, string?])[]): ConfigState {

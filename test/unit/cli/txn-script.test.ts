@@ -1,7 +1,7 @@
 // Transactions as files: what is accepted, and that a mistake names its place.
 import { expect, test } from 'vitest'
-import { ExitError, EXIT } from '../../../packages/server/src/base/exit.js'
-import { bytesOfValue, parseTxnScript } from '../../../packages/cli/src/txn/script.js'
+import { ExitError, EXIT } from '../../../packages/server/src/base/exit.ts'
+import { bytesOfValue, parseTxnScript } from '../../../packages/cli/src/txn/script.ts'
 
 test('a complete script is accepted', () => {
   const source = `{

@@ -1,9 +1,9 @@
 // What an undo does with each key: the plan is made of what the key was and is.
 import { parseSize } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { momentOption } from '../../../packages/cli/src/kv/moment.js'
-import { agoText, shownValue } from '../../../packages/cli/src/kv/show.js'
-import { stepFor } from '../../../packages/cli/src/kv/undo-plan.js'
+import { momentOption } from '../../../packages/cli/src/kv/moment.ts'
+import { agoText, shownValue } from '../../../packages/cli/src/kv/show.ts'
+import { stepFor } from '../../../packages/cli/src/kv/undo-plan.ts'
 
 const key = Buffer.from('orders/1')
 const old = { value: Buffer.from('old'), version: 3 }

@@ -1,6 +1,6 @@
 import type { AdminClient } from '@coppice/clerk'
 import { expect, test } from 'vitest'
-import { membersAtOneIndex, scrubStore, verdictOf } from '../../../packages/cli/src/commands/inspect/verify.js'
+import { membersAtOneIndex, scrubStore, verdictOf } from '../../../packages/cli/src/commands/inspect/verify.ts'
 
 /** A group of one member, which is not the primary for its first `refusals` requests. */
 function adminWith(refusals: number): AdminClient {

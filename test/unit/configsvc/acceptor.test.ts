@@ -1,13 +1,13 @@
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { Accepted, ConfigState, Sender } from '@coppice/protocol'
 import { describe, expect, it, vi } from 'vitest'
-import { Acceptor } from '../../../packages/configsvc/src/core/register/acceptor.js'
-import { compareBallots } from '../../../packages/configsvc/src/core/register/ballot.js'
-import { genesisState, tally } from '../../../packages/configsvc/src/core/register/formation.js'
-import type { Promised } from '../../../packages/configsvc/src/core/register/formation.js'
-import { Electorate } from '../../../packages/configsvc/src/core/register/electorate.js'
-import { Outbox } from '../../../packages/configsvc/src/core/outbox.js'
-import { Proposer, type ProposerHost } from '../../../packages/configsvc/src/core/register/proposer.js'
+import { Acceptor } from '../../../packages/configsvc/src/core/register/acceptor.ts'
+import { compareBallots } from '../../../packages/configsvc/src/core/register/ballot.ts'
+import { genesisState, tally } from '../../../packages/configsvc/src/core/register/formation.ts'
+import type { Promised } from '../../../packages/configsvc/src/core/register/formation.ts'
+import { Electorate } from '../../../packages/configsvc/src/core/register/electorate.ts'
+import { Outbox } from '../../../packages/configsvc/src/core/outbox.ts'
+import { Proposer, type ProposerHost } from '../../../packages/configsvc/src/core/register/proposer.ts'
 
 const zero = { round: 0, node: '' }
 const b1 = { round: 1, node: 'c1' }

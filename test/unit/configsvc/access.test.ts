@@ -2,7 +2,7 @@
 import { NO_TOKEN } from '@coppice/protocol'
 import type { Caller, ConfigToClient } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const HASH = 'a'.repeat(64)
 const TOKEN: Caller = { kind: 'token', hash: HASH }

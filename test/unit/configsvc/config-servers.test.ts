@@ -3,10 +3,10 @@
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { Accepted, ConfigState, Sender, LatestVoters } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { changeProblem, changed } from '../../../packages/configsvc/src/core/config-server-changes.js'
-import { genesisState, newerVoters, tally, votersOf } from '../../../packages/configsvc/src/core/register/formation.js'
-import type { Promised } from '../../../packages/configsvc/src/core/register/formation.js'
-import { Network } from './network.js'
+import { changeProblem, changed } from '../../../packages/configsvc/src/core/config-server-changes.ts'
+import { genesisState, newerVoters, tally, votersOf } from '../../../packages/configsvc/src/core/register/formation.ts'
+import type { Promised } from '../../../packages/configsvc/src/core/register/formation.ts'
+import { Network } from './network.ts'
 
 const entry = (id: string) => ({ id, storeId: `store-${id}`, address: `${id}:1` })
 const state = (...ids: string[]): ConfigState => genesisState('main', 'cluster', ids.map(entry), 3, DEFAULT_PARAMS)

@@ -1,7 +1,7 @@
 // The controller dies at each arrow of PROTOCOL 2; the next one goes on by itself, under loss,
 // duplication and clock skew.
 import { describe, expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 import { seeded } from '../../kit/random.mjs'
 
 function start(options: { loss?: number; duplication?: number; seed?: number; skew?: boolean } = {}): Network {

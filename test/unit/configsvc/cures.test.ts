@@ -1,7 +1,7 @@
 // A group whose members' disks are nearly full helps itself, or says what is wrong (PROTOCOL 2).
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const MiB = 1024 * 1024
 const LOW = 141 * MiB

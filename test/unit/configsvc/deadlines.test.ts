@@ -1,8 +1,8 @@
 // How long a member may be silent, case by case (PROTOCOL 2.8, S1 and S3).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
-import { deadlineOf } from '../../../packages/configsvc/src/core/liveness/timeouts.js'
+import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.ts'
+import { deadlineOf } from '../../../packages/configsvc/src/core/liveness/timeouts.ts'
 
 interface Case {
   /** The silent member. The primary is r1. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const elected = (net: Network): void =>
   net.runUntil(() => net.leader !== undefined && net.main !== undefined, 5_000, 'a leader')

@@ -1,9 +1,9 @@
 // A new leader gets the registers of all groups in one message: they must fit into it, whatever happened before.
 import { DEFAULT_PARAMS, MAX_ADMIN_RESULTS, MAX_GROUPS, MAX_MESSAGE_BYTES } from '@coppice/protocol'
 import { expect, it } from 'vitest'
-import { MAX_HISTORY, UNBOUNDED_GROUPS } from '../../../packages/configsvc/src/core/tuning.js'
-import { fitted } from '../../../packages/configsvc/src/core/register/fitted.js'
-import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
+import { MAX_HISTORY, UNBOUNDED_GROUPS } from '../../../packages/configsvc/src/core/tuning.ts'
+import { fitted } from '../../../packages/configsvc/src/core/register/fitted.ts'
+import { genesisState } from '../../../packages/configsvc/src/core/register/formation.ts'
 
 const ids = ['a', 'b', 'c'].map((letter) => letter.repeat(40))
 

@@ -2,7 +2,7 @@
 // name is used once.
 import { storeIdWithin } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const OTHERS = ['x1', 'x2', 'x3']
 

@@ -1,8 +1,8 @@
 // The lag rule and the overload rule, case by case (PROTOCOL 2.8, S1 and S4).
 import { NEW_GROUP_PARAMS, Stalls } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { describeLag, lags } from '../../../packages/configsvc/src/core/liveness/lag.js'
-import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
+import { describeLag, lags } from '../../../packages/configsvc/src/core/liveness/lag.ts'
+import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.ts'
 
 interface Replica {
   /** How long the primary typically waits for it, or null if that is not measured. */

@@ -3,7 +3,7 @@ import { foundingRegister } from '@coppice/configsvc'
 import { configurationOf, DEFAULT_PARAMS, type ClusterSize } from '@coppice/protocol'
 import { registeredReplicas } from '@coppice/protocol/internal/helpers'
 import { describe, expect, test } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const NEAR = ['r1', 'r2']
 const ALL = [...NEAR, 'r3']

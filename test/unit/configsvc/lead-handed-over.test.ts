@@ -1,7 +1,7 @@
 // A config leader that goes away lets another one stand at once (PROTOCOL P5): removed from the
 // list, or told to end.
 import { expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 /** Far below the time after which a leader is missed: some messages and writes. */
 const AT_ONCE_MS = 30

@@ -3,12 +3,12 @@
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { Sender } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { Leases } from '../../../packages/configsvc/src/core/liveness/leases.js'
-import { Electorate } from '../../../packages/configsvc/src/core/register/electorate.js'
-import { ConfirmRounds } from '../../../packages/configsvc/src/core/register/rounds.js'
-import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
-import { Network } from './network.js'
-import type { NetworkOptions } from './network.js'
+import { Leases } from '../../../packages/configsvc/src/core/liveness/leases.ts'
+import { Electorate } from '../../../packages/configsvc/src/core/register/electorate.ts'
+import { ConfirmRounds } from '../../../packages/configsvc/src/core/register/rounds.ts'
+import { genesisState } from '../../../packages/configsvc/src/core/register/formation.ts'
+import { Network } from './network.ts'
+import type { NetworkOptions } from './network.ts'
 
 function running(options: NetworkOptions = {}): Network {
   const net = new Network({ replicas: 3, ...options })

@@ -1,6 +1,6 @@
 // Config servers that come back under other addresses: their stores say who they are (PROTOCOL P6).
 import { describe, expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 function running(): Network {
   const net = new Network({ configs: 3, replicas: 3 })

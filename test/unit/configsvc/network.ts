@@ -26,7 +26,7 @@ import type {
 import { ConfigNode, ZERO_BALLOT } from '@coppice/configsvc'
 import type { ConfigEffect, ConfigInput, RegisterWrite } from '@coppice/configsvc'
 import { SeededRandom } from '@coppice/protocol'
-import { FakeReplica } from './fake-replica.js'
+import { FakeReplica } from './fake-replica.ts'
 
 type Sent = ConfigToConfig | ConfigToReplica | ReplicaToConfig
 

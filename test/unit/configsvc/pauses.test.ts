@@ -2,9 +2,9 @@
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
-import { Pauses } from '../../../packages/configsvc/src/core/liveness/pauses.js'
-import { Network } from './network.js'
+import { genesisState } from '../../../packages/configsvc/src/core/register/formation.ts'
+import { Pauses } from '../../../packages/configsvc/src/core/liveness/pauses.ts'
+import { Network } from './network.ts'
 
 function state(epoch: number, leaseReads = true): ConfigState {
   return { ...genesisState('main', 'cluster', [], 3, { ...DEFAULT_PARAMS, leaseReads }), epoch }

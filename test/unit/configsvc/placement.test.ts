@@ -1,7 +1,7 @@
 // A group returns to the members that an operator has named (PROTOCOL P9), and keeps its standbys (2.9).
 import { configurationOf } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const NEAR = ['r1', 'r2']
 

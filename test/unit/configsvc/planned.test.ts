@@ -2,9 +2,9 @@
 // keep the members, and a member that goes down is let go before it is silent.
 import { expect, it } from 'vitest'
 import { DEFAULT_PARAMS } from '@coppice/protocol'
-import { RETURN_MS } from '../../../packages/configsvc/src/core/tuning.js'
-import { Network } from './network.js'
-import type { NetworkOptions } from './network.js'
+import { RETURN_MS } from '../../../packages/configsvc/src/core/tuning.ts'
+import { Network } from './network.ts'
+import type { NetworkOptions } from './network.ts'
 
 function running(options: NetworkOptions = {}): Network {
   const net = new Network({ replicas: 3, ...options })

@@ -1,6 +1,6 @@
 // An operator's changes while the peers of a member cannot dial it (PROTOCOL S8).
 import { expect, test } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 test('the primary can be removed although the next member cannot be dialed, and another member then leads', () => {
   const net = new Network({ replicas: 3 })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { NodeId } from '@coppice/protocol'
-import { Network } from './network.js'
-import type { NetworkOptions } from './network.js'
+import { Network } from './network.ts'
+import type { NetworkOptions } from './network.ts'
 
 const THREE = ['r1', 'r2', 'r3']
 

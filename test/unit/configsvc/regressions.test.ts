@@ -2,10 +2,10 @@
 import { DEFAULT_PARAMS, adminResultSchema, configStateSchema } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import type { ControllerHost } from '../../../packages/configsvc/src/core/group/controller-host.js'
-import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
-import { Operators } from '../../../packages/configsvc/src/core/group/operators.js'
-import { Network } from './network.js'
+import type { ControllerHost } from '../../../packages/configsvc/src/core/group/controller-host.ts'
+import { genesisState } from '../../../packages/configsvc/src/core/register/formation.ts'
+import { Operators } from '../../../packages/configsvc/src/core/group/operators.ts'
+import { Network } from './network.ts'
 
 function running(replicas: number): Network {
   const net = new Network({ replicas })

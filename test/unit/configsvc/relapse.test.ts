@@ -1,6 +1,6 @@
 // The probation of a member that is removed again after its return (PROTOCOL 2.8, S5).
 import { expect, test } from 'vitest'
-import { Probation, type Fault } from '../../../packages/configsvc/src/core/group/probation.js'
+import { Probation, type Fault } from '../../../packages/configsvc/src/core/group/probation.ts'
 
 test.each<[string, Fault[], number, number[]]>([
   ['repeated timeouts double the short period', ['silent', 'silent'], 1_000, [500, 1_000]],

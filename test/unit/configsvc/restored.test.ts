@@ -1,6 +1,6 @@
 // A group that begins with a state restored from a backup (PROTOCOL P7).
 import { expect, it } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const START = 2 ** 44 + 77
 

@@ -2,7 +2,7 @@
 // granted is waited for all the same.
 import { expect, it } from 'vitest'
 import { DEFAULT_PARAMS } from '@coppice/protocol'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 function running() {
   const net = new Network({ replicas: 3 })

@@ -1,6 +1,6 @@
 // The members of a group follow the size of the cluster (PROTOCOL P9).
 import { expect, test } from 'vitest'
-import { Network } from './network.js'
+import { Network } from './network.ts'
 
 const THREE = ['r1', 'r2', 'r3']
 const FIVE = [...THREE, 'r4', 'r5']

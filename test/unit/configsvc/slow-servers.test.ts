@@ -1,11 +1,11 @@
 // Whom the config leader blames for slow writes, given the members' measurements (PROTOCOL 2.8).
 import { NEW_GROUP_PARAMS, type Report } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { ended } from '../../../packages/configsvc/src/core/group/ended.js'
-import { SlowServers } from '../../../packages/configsvc/src/core/group/slow-servers.js'
-import { Detector } from '../../../packages/configsvc/src/core/liveness/detector.js'
-import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
-import { Network, PROMPT } from './network.js'
+import { ended } from '../../../packages/configsvc/src/core/group/ended.ts'
+import { SlowServers } from '../../../packages/configsvc/src/core/group/slow-servers.ts'
+import { Detector } from '../../../packages/configsvc/src/core/liveness/detector.ts'
+import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.ts'
+import { Network, PROMPT } from './network.ts'
 
 type Timing = NonNullable<Report['timing']>
 const IDS = ['r1', 'r2', 'r3']

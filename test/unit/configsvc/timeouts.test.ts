@@ -1,7 +1,7 @@
 // An operator's bounds for the failure timeout (PROTOCOL 2.8).
 import { timeoutsOf } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { Network, PROMPT } from './network.js'
+import { Network, PROMPT } from './network.ts'
 
 function running(configs = 1): Network {
   const net = new Network({ configs, replicas: 4 })

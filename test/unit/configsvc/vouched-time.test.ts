@@ -2,8 +2,8 @@
 // agree on an outage of all.
 import type { ConfigState } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import type { SealReply } from '../../../packages/configsvc/src/core/attempt/seal.js'
-import { vouchedTime } from '../../../packages/configsvc/src/core/attempt/vouched-time.js'
+import type { SealReply } from '../../../packages/configsvc/src/core/attempt/seal.ts'
+import { vouchedTime } from '../../../packages/configsvc/src/core/attempt/vouched-time.ts'
 
 const PREV = { members: ['r1', 'r2', 'r3'], params: { drift: 0.05 } } as unknown as ConfigState
 const AGES = { epoch: 4, earliestMs: 7, sureWordMs: 60, keptWordMs: 60 }

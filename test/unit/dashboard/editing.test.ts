@@ -8,8 +8,8 @@ import {
   problemOf,
   render,
   textOf,
-} from '../../../packages/dashboard/src/browser/base/value-text.js'
-import fc from '../seeded-fast-check.js'
+} from '../../../packages/dashboard/src/browser/base/value-text.ts'
+import fc from '../seeded-fast-check.ts'
 
 function saved(stored: string, edit: (shown: string) => string): string {
   const hex = hexOf(stored)

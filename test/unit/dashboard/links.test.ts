@@ -1,8 +1,8 @@
 // The addresses of the dashboard's views.
 import { expect, test } from 'vitest'
-import { addressOf, foldersOf, linkTo } from '../../../packages/dashboard/src/browser/base/links.js'
-import { hexOf } from '../../../packages/dashboard/src/browser/base/value-text.js'
-import fc from '../seeded-fast-check.js'
+import { addressOf, foldersOf, linkTo } from '../../../packages/dashboard/src/browser/base/links.ts'
+import { hexOf } from '../../../packages/dashboard/src/browser/base/value-text.ts'
+import fc from '../seeded-fast-check.ts'
 
 test('every key has a link that leads back to it', async () => {
   const property = fc.property(fc.uint8Array({ minLength: 1 }), (key) => {

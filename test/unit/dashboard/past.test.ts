@@ -7,7 +7,7 @@ import {
   rate,
   SPANS,
   type Line,
-} from '../../../packages/dashboard/src/browser/charts/past.js'
+} from '../../../packages/dashboard/src/browser/charts/past.ts'
 
 const START_MS = 1_800_000_000_000
 const columns = ['atMs', 'isPrimary', 'writes']

@@ -1,7 +1,7 @@
 // The write pause in the dashboard's summary.
 import type { Cause } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { longestRecentPause } from '../../../packages/dashboard/src/browser/cluster/pause.js'
+import { longestRecentPause } from '../../../packages/dashboard/src/browser/cluster/pause.ts'
 
 const epochs = (...oldestFirst: [Cause, number | null][]) =>
   oldestFirst.map(([cause, writePauseMs], i) => ({ epoch: i + 1, cause, writePauseMs })).toReversed()

@@ -1,6 +1,6 @@
 // The outcome of a button in the table of servers is shown for as long as it is true.
 import { expect, test } from 'vitest'
-import { isStillTrue } from '../../../packages/dashboard/src/browser/cluster/server-notice.js'
+import { isStillTrue } from '../../../packages/dashboard/src/browser/cluster/server-notice.ts'
 
 const look = (primary: string, silence: string | null) => ({ members: [primary], servers: [{ id: 'r2', silence }] })
 const [healthy, silent, moved] = [look('r1', null), look('r1', 'no answer'), look('r2', null)]

@@ -3,10 +3,10 @@ import { NEWEST_PROTOCOL, type ReplicaToClient } from '@coppice/protocol'
 import { encodePut } from '@coppice/vkv/core'
 import { encodeEtcdRequest, QUERY_ETCD_TXN } from '@coppice/vkv/etcd'
 import { expect, test, vi } from 'vitest'
-import { LocalReads } from '../../../packages/etcd-api/src/store/local-reads.js'
-import { plainRange, type RangeRequest } from '../../../packages/vkv/src/core/wire/etcd/model.js'
-import { packed } from '../replica-core/harness/clerk.js'
-import { StoreClient } from '../replica-core/harness/store-client.js'
+import { LocalReads } from '../../../packages/etcd-api/src/store/local-reads.ts'
+import { plainRange, type RangeRequest } from '../../../packages/vkv/src/core/wire/etcd/model.ts'
+import { packed } from '../replica-core/harness/clerk.ts'
+import { StoreClient } from '../replica-core/harness/store-client.ts'
 
 const KEY = Uint8Array.of(107)
 

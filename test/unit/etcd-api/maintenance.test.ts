@@ -4,11 +4,11 @@ import { Duplex } from 'node:stream'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import type { Route } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
-import { healthRoute } from '../../../packages/etcd-api/src/probes.js'
-import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
-import { numericId } from '../../../packages/etcd-api/src/services/members.js'
-import type { Call, StreamingMethod, UnaryMethod } from '../../../packages/etcd-api/src/services/method.js'
-import { LIVE_ROUTES, readyRoutes } from '../../../packages/monitoring/src/routes/health.js'
+import { healthRoute } from '../../../packages/etcd-api/src/probes.ts'
+import { METHODS } from '../../../packages/etcd-api/src/services/index.ts'
+import { numericId } from '../../../packages/etcd-api/src/services/members.ts'
+import type { Call, StreamingMethod, UnaryMethod } from '../../../packages/etcd-api/src/services/method.ts'
+import { LIVE_ROUTES, readyRoutes } from '../../../packages/monitoring/src/routes/health.ts'
 
 const methodOf = (name: string) =>
   METHODS.find((each) => each.name === `/etcdserverpb.Maintenance/${name}`) as UnaryMethod & StreamingMethod

@@ -1,7 +1,7 @@
 // Which replicas the member list names, and when a replica counts as cut off.
 import { configurationOf, type ConfigState } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { isCutOffBy } from '../../../packages/replica/src/shell/host/cut-off.js'
+import { isCutOffBy } from '../../../packages/replica/src/shell/host/cut-off.ts'
 
 /** Each letter is a server, and each word of `epochs` has the members of one epoch. */
 function after(epochs: string, wanted: number, registered: string) {

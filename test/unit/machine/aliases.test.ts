@@ -1,7 +1,7 @@
 // One object in two places of the state. The oracle checks that `aliases: 'reject'` finds exactly these commands.
 import { command, defineMachine, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
-import { hosted } from './hosted.js'
+import { hosted } from './hosted.ts'
 
 const shop = (options: { aliases?: 'reject' | 'copy' } = {}) =>
   defineMachine({

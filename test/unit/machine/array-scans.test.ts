@@ -1,7 +1,7 @@
 // The scanning methods of an array in the state, compared with those of a plain array.
 import { describe, expect, test } from 'vitest'
-import { Mark, MAX_SMALL_ARRAY, storedArray } from '../../../packages/machine/src/core/state/stored.js'
-import { Transaction } from '../../../packages/machine/src/core/state/transaction.js'
+import { Mark, MAX_SMALL_ARRAY, storedArray } from '../../../packages/machine/src/core/state/stored.ts'
+import { Transaction } from '../../../packages/machine/src/core/state/transaction.ts'
 
 type Row = { n: number } | undefined
 type Callback = (row: Row, index: number, rows: Row[]) => unknown

@@ -3,11 +3,11 @@
 import { command, defineMachine } from '@coppice/machine'
 import { INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import fc, { hasCounterexample } from '../seeded-fast-check.js'
+import fc, { hasCounterexample } from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
-import { callerOf } from '../../../packages/machine/src/core/work/received-calls.js'
-import { decodeReply, encodeCall } from '../../../packages/machine/src/core/wire.js'
-import { hosted } from './hosted.js'
+import { callerOf } from '../../../packages/machine/src/core/work/received-calls.ts'
+import { decodeReply, encodeCall } from '../../../packages/machine/src/core/wire.ts'
+import { hosted } from './hosted.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -4,8 +4,8 @@ import { INDEXES_OF_A_LIFE, Writer } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
-import { hosted } from './hosted.js'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
+import { hosted } from './hosted.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -1,10 +1,10 @@
 // Effects, whatever workers do: several at work, answers that are lost, workers that die after the deed,
 // replicas that begin from a snapshot. Each effect is done, and always under one key.
 import { command, defineMachine } from '@coppice/machine'
-import fc, { hasCounterexample } from '../seeded-fast-check.js'
+import fc, { hasCounterexample } from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
-import { OUTBOX_COMMANDS } from '../../../packages/machine/src/core/work/outbox.js'
-import { hosted } from './hosted.js'
+import { OUTBOX_COMMANDS } from '../../../packages/machine/src/core/work/outbox.ts'
+import { hosted } from './hosted.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -4,12 +4,12 @@ import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { EffectWorker } from '../../../packages/machine/src/client/effects.js'
-import { WorkerGate } from '../../../packages/machine/src/client/worker-gate.js'
-import { encodeCall } from '../../../packages/machine/src/core/wire.js'
+import { EffectWorker } from '../../../packages/machine/src/client/effects.ts'
+import { WorkerGate } from '../../../packages/machine/src/client/worker-gate.ts'
+import { encodeCall } from '../../../packages/machine/src/core/wire.ts'
 import { rounds } from '../../kit/rounds.mjs'
-import { World } from '../vkv/memory-clerk.js'
-import { newPair } from './pair.js'
+import { World } from '../vkv/memory-clerk.ts'
+import { newPair } from './pair.ts'
 
 const MINUTE = 60_000
 const job = z.object({ name: z.string(), ms: z.number(), isFatal: z.boolean(), failures: z.number() })

@@ -1,7 +1,7 @@
 // Jest's sandboxes share Node's clocks. A cluster that a failed test has left running must not keep them guarded.
 import { uptime } from 'node:os'
 import { expect, test } from 'vitest'
-import { guard } from '../../../packages/machine/src/shell/guard.js'
+import { guard } from '../../../packages/machine/src/shell/guard.ts'
 
 test('the clocks work again if a global cannot be replaced, as in a sandbox that has ended', () => {
   const scope = { name: 'add', rules: { records: 'outcomes', hasStrictGuard: true }, hasCreatedPromise: false }

@@ -3,7 +3,7 @@ import type { AnyMachine } from '@coppice/machine'
 import { CoppiceError, Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect } from 'vitest'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

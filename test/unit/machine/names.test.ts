@@ -3,8 +3,8 @@ import { defineMachine } from '@coppice/machine'
 import { Reader, Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { decodeData } from '../../../packages/machine/src/core/data/decode.js'
-import { encodeData } from '../../../packages/machine/src/core/data/encode.js'
+import { decodeData } from '../../../packages/machine/src/core/data/decode.ts'
+import { encodeData } from '../../../packages/machine/src/core/data/encode.ts'
 
 test('objects decode correctly when their names overflow the cache of names', () => {
   const names = Array.from({ length: 5_000 }, (_, i) => (i % 3 === 0 ? `größe ${i}` : 'n'.repeat(i % 40) + i))

@@ -3,10 +3,10 @@ import type { AnyDefinition } from '@coppice/machine'
 import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect } from 'vitest'
-import { DefinedMachine } from '../../../packages/machine/src/core/machine.js'
-import type { MachinePorts } from '../../../packages/machine/src/core/ports.js'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
-import { guard } from '../../../packages/machine/src/shell/guard.js'
+import { DefinedMachine } from '../../../packages/machine/src/core/machine.ts'
+import type { MachinePorts } from '../../../packages/machine/src/core/ports.ts'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
+import { guard } from '../../../packages/machine/src/shell/guard.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -4,7 +4,7 @@ import { command, query } from '@coppice/machine'
 import { SeededRandom } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { rounds } from '../../kit/index.mjs'
-import { newPair } from './pair.js'
+import { newPair } from './pair.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

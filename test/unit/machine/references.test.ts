@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { command, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
-import { newPair } from './pair.js'
+import { newPair } from './pair.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -1,7 +1,7 @@
 // Whatever a command or a query throws, its replica goes on, and callers hear a text that all replicas have alike.
 import { command, defineMachine, query } from '@coppice/machine'
 import { expect, test } from 'vitest'
-import { hosted } from './hosted.js'
+import { hosted } from './hosted.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -4,11 +4,11 @@ import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { EDIT } from '../../../packages/machine/src/core/state/edit.js'
-import { encodeCall } from '../../../packages/machine/src/core/wire.js'
-import { WorkIndex } from '../../../packages/machine/src/core/work/work-index.js'
-import fc from '../seeded-fast-check.js'
-import { newPair } from './pair.js'
+import { EDIT } from '../../../packages/machine/src/core/state/edit.ts'
+import { encodeCall } from '../../../packages/machine/src/core/wire.ts'
+import { WorkIndex } from '../../../packages/machine/src/core/work/work-index.ts'
+import fc from '../seeded-fast-check.ts'
+import { newPair } from './pair.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

@@ -1,8 +1,8 @@
 // Working copies: edited without a network, merged once, and never lost.
 import { counter, latest, list, map, record, set, text } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { FakeStore } from './fake-store.js'
-import { Device } from './device.js'
+import { FakeStore } from './fake-store.ts'
+import { Device } from './device.ts'
 
 const TRIP = record({ title: latest(), tags: set(), cost: counter(), notes: text() })
 

@@ -1,6 +1,6 @@
 // Workspaces whose disk is a Map, in processes that can crash at any step.
 import { type CopyPorts, type CopyStorage, type MergeStore, Workspace, type WorkspaceOptions } from '@coppice/mergeable'
-import { nextNumber } from '../next-number.js'
+import { nextNumber } from '../next-number.ts'
 
 /** One process. It crashes after a given number of writes and calls. */
 class Life {

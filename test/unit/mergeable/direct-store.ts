@@ -6,8 +6,8 @@ import { CoppiceError } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { type Mergeable, textKv } from '@coppice/vkv/core'
 import { seeded } from '../../kit/random.mjs'
-import { DrivenMachine } from '../vkv/machine-help.js'
-import { Device } from './device.js'
+import { DrivenMachine } from '../vkv/machine-help.ts'
+import { Device } from './device.ts'
 
 export class DirectStore {
   driven: DrivenMachine

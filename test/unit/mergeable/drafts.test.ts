@@ -1,8 +1,8 @@
 // Uses of a draft that cannot take effect throw an error, and unusual edits merge to a value that can be read.
 import { counter, latest, listOf, map, option, pncounter, record, set, sharedText, tuple } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { Device } from './device.js'
-import { DirectStore, twoCopies } from './direct-store.js'
+import { Device } from './device.ts'
+import { DirectStore, twoCopies } from './direct-store.ts'
 
 const TYPE = record({
   title: latest(),

@@ -14,7 +14,7 @@ import {
   textOf,
 } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { stamps } from './random-edits.js'
+import { stamps } from './random-edits.ts'
 
 const codeOf = (work: () => unknown) => {
   try {

@@ -20,10 +20,10 @@ import {
   type SyncOutcome,
   text,
 } from '@coppice/mergeable'
-import { Device } from './device.js'
-import { DirectStore } from './direct-store.js'
-import { RowModel } from './model-rows.js'
-import { drawVersions } from './model-versions.js'
+import { Device } from './device.ts'
+import { DirectStore } from './direct-store.ts'
+import { RowModel } from './model-rows.ts'
+import { drawVersions } from './model-versions.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const KEY = 'document'

@@ -13,8 +13,8 @@ import {
   type ViewOf,
 } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { Device } from './device.js'
-import { DirectStore, twoCopies } from './direct-store.js'
+import { Device } from './device.ts'
+import { DirectStore, twoCopies } from './direct-store.ts'
 
 const V1 = map(record({ title: latest(), cost: counter(), legs: listOf(record({ to: latest() })) }))
 const V2 = map(record({ legs: listOf(record({ km: counter(), to: latest() })), tags: set(), title: latest() }))

@@ -2,9 +2,9 @@
 import { counter, edit, latest, map, type MergeType, record, storedText } from '@coppice/mergeable'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { diff } from '../../../packages/mergeable/src/structure/patch.js'
-import { DirectStore, twoCopies } from './direct-store.js'
-import { stamps } from './random-edits.js'
+import { diff } from '../../../packages/mergeable/src/structure/patch.ts'
+import { DirectStore, twoCopies } from './direct-store.ts'
+import { stamps } from './random-edits.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const SEEDS = Number(process.env['MERGE_SEEDS'] ?? 2)

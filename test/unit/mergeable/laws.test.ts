@@ -1,7 +1,7 @@
 // Laws and the relational definition, on random edits of every type and of nested ones.
 import { checkLaws, deriveMerge, type MergeError, type MergeType, parseType } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { edited } from './random-edits.js'
+import { edited } from './random-edits.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const TYPES = [

@@ -2,10 +2,10 @@
 import { inspect } from 'node:util'
 import { counter, edit, listOf, type MergeType } from '@coppice/mergeable'
 import { expect, test, vi } from 'vitest'
-import { textOf } from '../../../packages/mergeable/src/elements/order.js'
-import { storedText } from '../../../packages/mergeable/src/merge-type.js'
-import { measure } from '../../../packages/mergeable/src/structure/patch.js'
-import fc from '../seeded-fast-check.js'
+import { textOf } from '../../../packages/mergeable/src/elements/order.ts'
+import { storedText } from '../../../packages/mergeable/src/merge-type.ts'
+import { measure } from '../../../packages/mergeable/src/structure/patch.ts'
+import fc from '../seeded-fast-check.ts'
 
 const itemsOf = (type: MergeType, count: number) =>
   type.fromJson(Array.from({ length: count }, (_, i) => ({ id: `"${i}`, value: 10 ** (i % 5) }))) as readonly object[]

@@ -1,13 +1,13 @@
 // The algorithms that read only the changed elements of a `listOf`, compared with those that read its whole text.
 import { counter, edit, latest, listOf, type MergeType, record, sharedText, storedText } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { applyDelta, deltaOf } from '../../../packages/mergeable/src/delta.js'
-import { applyPatch, diff, measure } from '../../../packages/mergeable/src/structure/patch.js'
-import { mergeSequences } from '../../../packages/mergeable/src/types/sequence.js'
+import { applyDelta, deltaOf } from '../../../packages/mergeable/src/delta.ts'
+import { applyPatch, diff, measure } from '../../../packages/mergeable/src/structure/patch.ts'
+import { mergeSequences } from '../../../packages/mergeable/src/types/sequence.ts'
 import { seeded } from '../../kit/random.mjs'
-import fc from '../seeded-fast-check.js'
-import { DirectStore } from './direct-store.js'
-import { stamps } from './random-edits.js'
+import fc from '../seeded-fast-check.ts'
+import { DirectStore } from './direct-store.ts'
+import { stamps } from './random-edits.ts'
 
 type Items = readonly { readonly id: string; readonly value: unknown }[]
 

@@ -3,8 +3,8 @@ import { getEventListeners } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Copy, counter, type MergeStore, text, Workspace } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { Device } from './device.js'
-import { FakeStore } from './fake-store.js'
+import { Device } from './device.ts'
+import { FakeStore } from './fake-store.ts'
 
 const never = () => new Promise<never>(() => undefined)
 

@@ -18,8 +18,8 @@ import {
   type ViewOf,
 } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { Device } from './device.js'
-import { DirectStore, twoCopies } from './direct-store.js'
+import { Device } from './device.ts'
+import { DirectStore, twoCopies } from './direct-store.ts'
 
 /** Opens the copy of a device in a new process, after the previous process has saved `previous`. */
 type Open<T> = (device: Device, previous?: Copy) => Promise<Copy<ViewOf<T>, DraftOf<T>>>

@@ -5,7 +5,7 @@
 // run keep the identity of rows, migrations must be invisible: no row is duplicated, and no edit strays or is dropped.
 // The one exception is a row that is added to a group which a migration has concurrently left out for being empty.
 import type { Superseded } from '@coppice/mergeable'
-import { groupOf, type Row, type Version } from './model-versions.js'
+import { groupOf, type Row, type Version } from './model-versions.ts'
 
 const characterOf = (mark: string): string => String.fromCodePoint(0x4e00 + Number(mark.slice(2, -1)))
 

@@ -2,12 +2,12 @@
 // partial merge against the type's merge, and the sorted map against a Map.
 import { type Delta, type Json, type MergeError, parseType, storedText, textOf } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { applyDelta, composeDeltas, deltaOf } from '../../../packages/mergeable/src/delta.js'
-import { SortedMap } from '../../../packages/mergeable/src/elements/sorted-map.js'
-import { mergePatch } from '../../../packages/mergeable/src/structure/merge-patch.js'
-import { applyPatch, diff, measure } from '../../../packages/mergeable/src/structure/patch.js'
-import { DirectStore } from './direct-store.js'
-import { edited } from './random-edits.js'
+import { applyDelta, composeDeltas, deltaOf } from '../../../packages/mergeable/src/delta.ts'
+import { SortedMap } from '../../../packages/mergeable/src/elements/sorted-map.ts'
+import { mergePatch } from '../../../packages/mergeable/src/structure/merge-patch.ts'
+import { applyPatch, diff, measure } from '../../../packages/mergeable/src/structure/patch.ts'
+import { DirectStore } from './direct-store.ts'
+import { edited } from './random-edits.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const limits = { parse: (text: string) => JSON.parse(text) as Json, maxChars: Infinity }

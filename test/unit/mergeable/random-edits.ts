@@ -1,6 +1,6 @@
 // Random edits of values of every type, through the drafts that users have.
 import { edit, type MergeType } from '@coppice/mergeable'
-import { nextNumber } from '../next-number.js'
+import { nextNumber } from '../next-number.ts'
 /** Tokens of a copy that nobody else has. */
 export function stamps() {
   const by = `copy${nextNumber('copies')}`

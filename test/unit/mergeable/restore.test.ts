@@ -15,8 +15,8 @@ import {
   Workspace,
 } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { Device } from './device.js'
-import { DirectStore, twoCopies } from './direct-store.js'
+import { Device } from './device.ts'
+import { DirectStore, twoCopies } from './direct-store.ts'
 
 const TYPE = record({ orders: set(), total: counter(), notes: sharedText() })
 

@@ -1,7 +1,7 @@
 // The pace of a workspace's saves.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Saver } from '../../../packages/mergeable/src/client/storage/saver.js'
+import { Saver } from '../../../packages/mergeable/src/client/storage/saver.ts'
 
 /** Starts a save whose encoding takes `encodeMs`, and makes a second change while it is written. */
 async function changeTwice(encodeMs: number) {

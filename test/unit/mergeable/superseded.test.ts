@@ -14,8 +14,8 @@ import {
   text,
 } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { Device } from './device.js'
-import { DirectStore, twoCopies } from './direct-store.js'
+import { Device } from './device.ts'
+import { DirectStore, twoCopies } from './direct-store.ts'
 
 test('the first write of a new copy is the newest, also after a pull or with edits meanwhile', async () => {
   const TYPE = map(record({ title: latest() }))

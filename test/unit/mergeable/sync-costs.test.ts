@@ -1,8 +1,8 @@
 // The work of an edit, a sync and a pull follows the change, and not the size of the document.
 import { latest, listOf, map, type MergeType, record, sharedText } from '@coppice/mergeable'
 import { expect, test, vi } from 'vitest'
-import { Device } from './device.js'
-import { DirectStore, twoCopies } from './direct-store.js'
+import { Device } from './device.ts'
+import { DirectStore, twoCopies } from './direct-store.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 type Change = (draft: Any, n: number, isSecond?: boolean) => unknown

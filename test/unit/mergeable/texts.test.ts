@@ -1,7 +1,7 @@
 // The two text types: `text` never invents a number or an emoji, and `sharedText` keeps every insertion whole.
 import { edit, sharedText, text, type TextDraft, type TextRun } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { stamps } from './random-edits.js'
+import { stamps } from './random-edits.ts'
 import { seeded } from '../../kit/random.mjs'
 
 test.each([

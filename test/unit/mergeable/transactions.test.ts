@@ -1,8 +1,8 @@
 // Transactions of working copies: merged whole, or taken back whole and made up for.
 import { type CopiesError, counter, latest, log, type OnConflict, option } from '@coppice/mergeable'
 import { expect, test } from 'vitest'
-import { FakeStore } from './fake-store.js'
-import { Device } from './device.js'
+import { FakeStore } from './fake-store.ts'
+import { Device } from './device.ts'
 
 const SEAT = option(latest())
 

@@ -4,7 +4,7 @@ import {
   authModeFindings,
   isReachable,
   type SeenAuthMode,
-} from '../../../packages/monitoring/src/diagnosis/security/auth-mode.js'
+} from '../../../packages/monitoring/src/diagnosis/security/auth-mode.ts'
 
 const seen = (id: string, address: string, authMode: SeenAuthMode['authMode'], lacking = 0): SeenAuthMode => ({
   id,

@@ -1,6 +1,6 @@
 // What `coppice status` says about certificates: which end soon, and how far the CA is replaced.
 import { expect, test } from 'vitest'
-import { endingSoon, replacementOf } from '../../../packages/monitoring/src/diagnosis/security/certificates.js'
+import { endingSoon, replacementOf } from '../../../packages/monitoring/src/diagnosis/security/certificates.ts'
 
 const DAY_MS = 86_400_000
 const of = (cas: Record<string, string[]>) => Object.entries(cas).map(([id, each]) => ({ id, cas: each, endsMs: 0 }))

@@ -1,7 +1,7 @@
 // When the dashboard takes a disagreement with the config leader for a fault of the network.
 import type { Liveness } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { Disagreements, withDown } from '../../../packages/monitoring/src/cluster/disagreements.js'
+import { Disagreements, withDown } from '../../../packages/monitoring/src/cluster/disagreements.ts'
 
 const liveness = {
   configServers: { up: ['c1'], down: [] },

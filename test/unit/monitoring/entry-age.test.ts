@@ -1,8 +1,8 @@
 // The age of a log entry, which is that of a lock whose fencing token it is.
 import { expect, test } from 'vitest'
-import { COLUMNS } from '../../../packages/monitoring/src/history/columns.js'
-import { entryAge } from '../../../packages/monitoring/src/history/entry-age.js'
-import { History } from '../../../packages/monitoring/src/history/history.js'
+import { COLUMNS } from '../../../packages/monitoring/src/history/columns.ts'
+import { entryAge } from '../../../packages/monitoring/src/history/entry-age.ts'
+import { History } from '../../../packages/monitoring/src/history/history.ts'
 
 const HOUR_S = 3_600
 

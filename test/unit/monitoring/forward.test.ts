@@ -1,6 +1,6 @@
 // The order in which the dashboard asks the members of a group.
 import { expect, test, vi } from 'vitest'
-import { askAnyMember } from '../../../packages/monitoring/src/dashboard-api/forward.js'
+import { askAnyMember } from '../../../packages/monitoring/src/dashboard-api/forward.ts'
 
 const never = () => new Promise<never>(() => undefined)
 const answering = (status: number) => ({ ask: vi.fn(async () => ({ status })), ping: async () => undefined })

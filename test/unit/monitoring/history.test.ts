@@ -1,6 +1,6 @@
 // What a server notes of its last day.
 import { expect, test } from 'vitest'
-import { History } from '../../../packages/monitoring/src/history/history.js'
+import { History } from '../../../packages/monitoring/src/history/history.ts'
 
 const DAY_MS = 24 * 3_600_000
 const START_MS = 1_800_000_000_000

@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import type { Summary } from '@coppice/protocol/internal/routes'
-import { KnownServer } from '../../../packages/monitoring/src/cluster/known-server.js'
+import { KnownServer } from '../../../packages/monitoring/src/cluster/known-server.ts'
 
 test('a request that arrives during the first poll gets the answer of that poll', async () => {
   const summary = { run: 'a', events: [] } as unknown as Summary

@@ -2,13 +2,13 @@
 import { DEFAULT_PARAMS, type ConfigState, type Liveness } from '@coppice/protocol'
 import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { expect, test } from 'vitest'
-import { moveNotices } from '../../../packages/cli/src/change/resize.js'
-import { Reachability } from '../../../packages/configsvc/src/core/liveness/reachability.js'
-import { singleCopyFindings } from '../../../packages/monitoring/src/diagnosis/availability/members.js'
-import { preferenceFindings } from '../../../packages/monitoring/src/diagnosis/availability/placement.js'
-import { toleranceFindings } from '../../../packages/monitoring/src/diagnosis/availability/tolerance.js'
-import { securityFindings } from '../../../packages/monitoring/src/diagnosis/security/index.js'
-import { assess, assessInspected } from '../../../packages/monitoring/src/diagnosis/view/assessment.js'
+import { moveNotices } from '../../../packages/cli/src/change/resize.ts'
+import { Reachability } from '../../../packages/configsvc/src/core/liveness/reachability.ts'
+import { singleCopyFindings } from '../../../packages/monitoring/src/diagnosis/availability/members.ts'
+import { preferenceFindings } from '../../../packages/monitoring/src/diagnosis/availability/placement.ts'
+import { toleranceFindings } from '../../../packages/monitoring/src/diagnosis/availability/tolerance.ts'
+import { securityFindings } from '../../../packages/monitoring/src/diagnosis/security/index.ts'
+import { assess, assessInspected } from '../../../packages/monitoring/src/diagnosis/view/assessment.ts'
 
 /** One host for each letter of `zones`. The first hosts vote. */
 function hostsIn(zones: string, voters = 3, changes: Partial<ConfigState> = {}) {

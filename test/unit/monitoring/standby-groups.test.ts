@@ -1,8 +1,8 @@
 // A standby that lacks a group is a failure in `doctor`, and shows in the metric of its alert (PROTOCOL F7).
 import type { Liveness } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { hostedGroupFindings } from '../../../packages/monitoring/src/diagnosis/deployment/hosted-groups.js'
-import { standbyGroups } from '../../../packages/monitoring/src/metrics/standby-groups.js'
+import { hostedGroupFindings } from '../../../packages/monitoring/src/diagnosis/deployment/hosted-groups.ts'
+import { standbyGroups } from '../../../packages/monitoring/src/metrics/standby-groups.ts'
 
 const groupOn = (up: string[], more = {}) => ({
   members: up.slice(0, 1),

@@ -1,7 +1,7 @@
 // Cluster ids across restores and recoveries.
 import { clusterNameOf, configStateSchema, successorId, supersedes } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 
 const name = fc.stringMatching(/^[a-z0-9][a-z0-9._-]{0,63}$/)
 const rebuild = fc.tuple(

@@ -2,8 +2,8 @@
 import { parseDuration, parseStoredDuration, positiveDuration } from '@coppice/protocol'
 import { textKv } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { durationOption } from '../../../packages/cli/src/base/options.js'
-import { World } from '../vkv/memory-clerk.js'
+import { durationOption } from '../../../packages/cli/src/base/options.ts'
+import { World } from '../vkv/memory-clerk.ts'
 
 const SPELLINGS: readonly (readonly [number | string, number])[] = [
   [250, 250],

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import {
   CompactedError as OtherCompactedError,
   CoppiceError as OtherError,
-} from '../../../packages/protocol/dist/contracts/errors.js'
+} from '../../../packages/protocol/src/contracts/errors.ts'
 
 test('instanceof recognizes errors from another copy of the package', () => {
   expect(OtherError).not.toBe(CoppiceError)

@@ -2,7 +2,7 @@
 import type { GroupLiveness, Liveness } from '@coppice/protocol'
 import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import { expect, test } from 'vitest'
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 
 interface Layout extends Partial<Pick<GroupLiveness, 'wanted' | 'minReplicas' | 'full'>> {
   readonly voters: number

@@ -1,6 +1,6 @@
 // The choice of one process per store at a server's links (PROTOCOL M1).
 import { expect, test } from 'vitest'
-import { Holders } from '../../../packages/protocol/src/identity/holders.js'
+import { Holders } from '../../../packages/protocol/src/identity/holders.ts'
 
 const ORIGINAL = { id: 'r1', storeId: 's', incarnation: 'first', address: 'a:1', moves: 0, uptimeMs: 60_000 }
 const COPY = { ...ORIGINAL, incarnation: 'second', uptimeMs: 0 }

@@ -1,5 +1,5 @@
 // The messages of watches round-trip through their codec, and garbage is refused.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 import {
   DecodeError,

@@ -2,7 +2,7 @@
 import { MAX_TOKEN_PREFIX_CHARS, type UserChange } from '@coppice/protocol'
 import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
 import { expect, test } from 'vitest'
-import { TokenTable } from '../../../packages/replica/src/core/state/tokens/token-table.js'
+import { TokenTable } from '../../../packages/replica/src/core/state/tokens/token-table.ts'
 
 const hashOf = (name: string): string => Buffer.from(name).toString('hex').padEnd(64, '0')
 const creation = (id: string, prefixes: string[] = ['p/']) =>

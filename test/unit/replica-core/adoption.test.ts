@@ -1,7 +1,7 @@
 // Which groups the replica r2 adopts from its peers, and whether it must look again soon.
 import { Adoption } from '@coppice/replica'
 import { expect, test } from 'vitest'
-import { failing, playScript } from '../protocol/scripts.js'
+import { failing, playScript } from '../protocol/scripts.ts'
 
 const view = (up: string[], down: string[] = [], members = up) => ({ up, down, members, wanted: 2, eligible: [] })
 const MAIN = view(['r1', 'r2', 'r3'])

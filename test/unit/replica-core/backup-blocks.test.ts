@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { BLOCK_SNAPSHOT, encodeBlock, packBlock, readBlock } from '../../../packages/replica/src/shell/backup/blocks.js'
-import { ByteQueue } from '../../../packages/replica/src/shell/backup/byte-queue.js'
+import { BLOCK_SNAPSHOT, encodeBlock, packBlock, readBlock } from '../../../packages/replica/src/shell/backup/blocks.ts'
+import { ByteQueue } from '../../../packages/replica/src/shell/backup/byte-queue.ts'
 
 const random = (outputLength: number, seed = 0) =>
   createHash('shake128', { outputLength }).update(String(seed)).digest()

@@ -2,8 +2,8 @@
 import { CHUNK_BYTES } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test, vi } from 'vitest'
-import { BlockReader } from '../../../packages/replica/src/core/journal/block-reader.js'
-import { onFetchBlock } from '../../../packages/replica/src/core/parts/history/block-source.js'
+import { BlockReader } from '../../../packages/replica/src/core/journal/block-reader.ts'
+import { onFetchBlock } from '../../../packages/replica/src/core/parts/history/block-source.ts'
 
 test('a block of several chunks is sent whole, and is refused and repaired once its last byte is damaged', () => {
   const file = Buffer.alloc(CHUNK_BYTES + 10, 'history')

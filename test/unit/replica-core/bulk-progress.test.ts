@@ -1,10 +1,10 @@
 // The progress and the time left of a copy, a backup or a restore.
 import { findCondition } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { Backfill } from '../../../packages/replica/src/core/parts/history/backfill.js'
-import { BulkProgress } from '../../../packages/replica/src/core/services/bulk-progress.js'
-import { packed } from './harness/clerk.js'
-import { addAll, startCluster, type Setup } from './harness/setup.js'
+import { Backfill } from '../../../packages/replica/src/core/parts/history/backfill.ts'
+import { BulkProgress } from '../../../packages/replica/src/core/services/bulk-progress.ts'
+import { packed } from './harness/clerk.ts'
+import { addAll, startCluster, type Setup } from './harness/setup.ts'
 
 const MiB = 1024 * 1024
 

@@ -1,8 +1,8 @@
 // A replica uses the optional members of a state machine.
 import type { HistoryCapability, StateCapture, StateMachine, StateMachineCore, TimeCapability } from '@coppice/replica'
 import { describe, expect, expectTypeOf, test } from 'vitest'
-import { CounterMachine } from './harness/counter-machine.js'
-import { addAll, startCluster } from './harness/setup.js'
+import { CounterMachine } from './harness/counter-machine.ts'
+import { addAll, startCluster } from './harness/setup.ts'
 
 /** The counter that may change when there is no space, or that has expired. */
 const KEY = 7

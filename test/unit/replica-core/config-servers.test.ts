@@ -3,7 +3,7 @@
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { Configuration } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { Cluster } from './harness/cluster.js'
+import { Cluster } from './harness/cluster.ts'
 
 const entry = (id: string) => ({ id, storeId: `store-${id}`, address: `${id}:1` })
 

@@ -1,8 +1,8 @@
 // PROTOCOL 5 R8: a record whose outcomes continue in further records takes effect whole or not at all.
 import type { Supervision } from '@coppice/replica'
 import { expect, test } from 'vitest'
-import { CounterMachine } from './harness/counter-machine.js'
-import { addAll, change, startCluster } from './harness/setup.js'
+import { CounterMachine } from './harness/counter-machine.ts'
+import { addAll, change, startCluster } from './harness/setup.ts'
 
 /** Every record with an addition has three bytes of outcomes, which need three records. */
 class Verbose extends CounterMachine {

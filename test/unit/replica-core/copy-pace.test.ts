@@ -1,8 +1,8 @@
 // The rate at which a member supplies a copy (PROTOCOL 5 R11), against a model of a device that it shares with commits.
 import { Recent } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { CopyPace } from '../../../packages/replica/src/core/parts/transfer/copy-pace.js'
-import { CommitWaits } from '../../../packages/replica/src/core/services/commit-waits.js'
+import { CopyPace } from '../../../packages/replica/src/core/parts/transfer/copy-pace.ts'
+import { CommitWaits } from '../../../packages/replica/src/core/services/commit-waits.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const MiB = 1024 * 1024

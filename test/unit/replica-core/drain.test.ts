@@ -2,8 +2,8 @@
 // primary says and does, what the next one holds, and how a drain ends that nobody carries on.
 import { expect, it } from 'vitest'
 import type { ConfigToReplica } from '@coppice/protocol'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 const NEXT = ['b', 'a', 'c']
 

@@ -3,10 +3,10 @@
 import { NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { ReplicaEffect, ReplicaInput } from '@coppice/replica'
 import { describe, expect, it } from 'vitest'
-import { packed } from './harness/clerk.js'
-import { addOp, readOp } from './harness/counter-machine.js'
-import { addAll, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { packed } from './harness/clerk.ts'
+import { addOp, readOp } from './harness/counter-machine.ts'
+import { addAll, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 /** One step of a core, its effects not executed. */
 function step(s: Setup, id: string, input: ReplicaInput): ReplicaEffect[] {

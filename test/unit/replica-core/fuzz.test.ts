@@ -2,10 +2,10 @@
 // controllers that die at any step. Every answer is checked against what was told before; at the
 // end every addition ran exactly once and all members agree.
 import { expect, it } from 'vitest'
-import { Cluster } from './harness/cluster.js'
-import { Controller } from './harness/controller.js'
-import { TestClerk } from './harness/clerk.js'
-import type { Seen } from './harness/clerk.js'
+import { Cluster } from './harness/cluster.ts'
+import { Controller } from './harness/controller.ts'
+import { TestClerk } from './harness/clerk.ts'
+import type { Seen } from './harness/clerk.ts'
 import { seeded } from '../../kit/random.mjs'
 
 const IDS = ['a', 'b', 'c', 'd']

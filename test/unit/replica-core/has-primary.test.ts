@@ -1,7 +1,7 @@
 // When a backup reports that it has a primary.
 import { expect, test } from 'vitest'
-import { REPLICATION } from '../../../packages/replica/src/core/tuning.js'
-import { startCluster } from './harness/setup.js'
+import { REPLICATION } from '../../../packages/replica/src/core/tuning.ts'
+import { startCluster } from './harness/setup.ts'
 
 test('a backup has a primary until the heartbeat of an idle one would be overdue', () => {
   const { c } = startCluster()

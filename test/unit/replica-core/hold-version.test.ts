@@ -4,8 +4,8 @@ import { holdProblem, PREVIOUS, previousReads, THIS_RELEASE, type Release } from
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { describeDowngrade, downgradeOf } from '../../../packages/cli/src/inspection/downgrade.js'
-import { Versions } from '../../../packages/replica/src/core/state/versions.js'
+import { describeDowngrade, downgradeOf } from '../../../packages/cli/src/inspection/downgrade.ts'
+import { Versions } from '../../../packages/replica/src/core/state/versions.ts'
 
 const versionsOf = (hold?: Release) => new Versions(new KvMachine(nodeBytes), undefined, hold)
 const downgradeAt = (format: string) => downgradeOf([{ id: 'r1', groups: [{ group: 'main', format }] }], ['main'])

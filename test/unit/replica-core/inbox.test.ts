@@ -1,12 +1,12 @@
 // Which waiting requests an overloaded primary admits, rejects and drops (PROTOCOL 5 R9).
 import { MAX_UNCOMMITTED_BYTES, type ReadsMessage, type RefusedMessage, type RequestsMessage } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { BatchSize } from '../../../packages/replica/src/core/parts/inbox/batch-size.js'
-import { Inbox } from '../../../packages/replica/src/core/parts/inbox/inbox.js'
-import { endOf, firstOf, type WriteMessage } from '../../../packages/replica/src/core/parts/inbox/messages.js'
-import { WriteWindow } from '../../../packages/replica/src/core/parts/inbox/write-window.js'
-import { packed } from './harness/clerk.js'
-import { fakeServices } from './harness/fake-services.js'
+import { BatchSize } from '../../../packages/replica/src/core/parts/inbox/batch-size.ts'
+import { Inbox } from '../../../packages/replica/src/core/parts/inbox/inbox.ts'
+import { endOf, firstOf, type WriteMessage } from '../../../packages/replica/src/core/parts/inbox/messages.ts'
+import { WriteWindow } from '../../../packages/replica/src/core/parts/inbox/write-window.ts'
+import { packed } from './harness/clerk.ts'
+import { fakeServices } from './harness/fake-services.ts'
 
 const RENEWAL = 9
 

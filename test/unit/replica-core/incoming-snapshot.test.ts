@@ -1,8 +1,8 @@
 // Which chunks of a snapshot are asked for: a window at a time, again only those that are missing.
 import { describe, expect, it } from 'vitest'
 import { TRANSFER_WINDOW_BYTES } from '@coppice/protocol'
-import { IncomingSnapshot } from '../../../packages/replica/src/core/parts/transfer/incoming-snapshot.js'
-import { addAll, startCluster } from './harness/setup.js'
+import { IncomingSnapshot } from '../../../packages/replica/src/core/parts/transfer/incoming-snapshot.ts'
+import { addAll, startCluster } from './harness/setup.ts'
 
 const MiB = 1024 * 1024
 

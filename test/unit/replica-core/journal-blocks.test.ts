@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { changeIndex, changeTopicEnd, CHANGE_HEADER_BYTES, readChanges } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { appendPortable, Journal, PortableChunks, PortableHistory } from '@coppice/replica'
-import { PIECE_CHANGES } from '../../../packages/replica/src/core/journal/pieces.js'
+import { PIECE_CHANGES } from '../../../packages/replica/src/core/journal/pieces.ts'
 
 const utf8 = new TextEncoder()
 

@@ -1,9 +1,9 @@
 // The summaries and filters by which readers skip blocks of the journal.
 import { Journal, mayHold, mayMatch, probeOf, type Block } from '@coppice/replica'
 import { expect, test } from 'vitest'
-import { BlockFilters } from '../../../packages/replica/src/core/journal/filter.js'
+import { BlockFilters } from '../../../packages/replica/src/core/journal/filter.ts'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 
 /** The first character of a name is its stream. */
 function blockOf(names: readonly string[]): Block {

@@ -2,8 +2,8 @@
 import { FREE_DISK_WATERMARK_BYTES, readChanges } from '@coppice/protocol'
 import type { JournalUser } from '@coppice/replica'
 import { expect, test } from 'vitest'
-import { CounterMachine } from './harness/counter-machine.js'
-import { addAll, change, startCluster, type Setup } from './harness/setup.js'
+import { CounterMachine } from './harness/counter-machine.ts'
+import { addAll, change, startCluster, type Setup } from './harness/setup.ts'
 
 const CHANGES = 3_000
 const SHARE_BYTES = 4_000

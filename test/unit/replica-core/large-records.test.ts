@@ -3,9 +3,9 @@
 import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { ReplicaToClient, Report } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { packed, TestClerk } from './harness/clerk.js'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { packed, TestClerk } from './harness/clerk.ts'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 type Message = { readonly kind: string; readonly record?: Uint8Array; readonly records?: Uint8Array }
 

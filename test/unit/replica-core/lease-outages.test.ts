@@ -2,9 +2,9 @@
 import { encodePut, type KvMachine } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { bytes } from '../vkv/machine-help.js'
-import { change } from './harness/setup.js'
-import { StoreClient } from './harness/store-client.js'
+import { bytes } from '../vkv/machine-help.ts'
+import { change } from './harness/setup.ts'
+import { StoreClient } from './harness/store-client.ts'
 
 function withLease(ttlSeconds: number, version = 'vkv/11', servers = {}) {
   const client = new StoreClient(servers, version)

@@ -1,7 +1,7 @@
 // The messages of clients that wait while a core is being loaded.
 import { MAX_UNCOMMITTED_BYTES, NEWEST_PROTOCOL } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { LoadingInbox, type ClientInput } from '../../../packages/replica/src/core/parts/inbox/loading-inbox.js'
+import { LoadingInbox, type ClientInput } from '../../../packages/replica/src/core/parts/inbox/loading-inbox.ts'
 
 function requests(connection: number, buffer: Uint8Array, start = 0): ClientInput {
   const ops = { buffer, start, end: buffer.length }

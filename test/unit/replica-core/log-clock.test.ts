@@ -1,8 +1,8 @@
 // The log's time at one replica: it goes on by the clock that heard of it last, and never runs
 // ahead of true time.
 import { expect, test } from 'vitest'
-import { LogClock, timeSince } from '../../../packages/replica/src/core/services/time/log-clock.js'
-import { TrueTime } from '../../../packages/replica/src/core/services/time/true-time.js'
+import { LogClock, timeSince } from '../../../packages/replica/src/core/services/time/log-clock.ts'
+import { TrueTime } from '../../../packages/replica/src/core/services/time/true-time.ts'
 
 const DRIFT = 0.05
 const END = { epoch: 3, elapsedMs: 1_000 }

@@ -1,6 +1,6 @@
 // Any valid token may ask for a replica's condition, so the keys of lost values are named only to some.
 import { expect, test } from 'vitest'
-import { onControlRequest } from '../../../packages/replica/src/core/node/dispatch/control-requests.js'
+import { onControlRequest } from '../../../packages/replica/src/core/node/dispatch/control-requests.ts'
 
 const READER = { read: true, write: false, lock: false, prefixes: [] }
 

@@ -2,10 +2,10 @@
 // ticks come when they are due.
 import { NEWEST_PROTOCOL, type RequestsMessage } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { packed, TestClerk } from './harness/clerk.js'
-import { addOp, TIMED_KEY } from './harness/counter-machine.js'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { packed, TestClerk } from './harness/clerk.ts'
+import { addOp, TIMED_KEY } from './harness/counter-machine.ts'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 function message(s: Setup, firstRequestId: number, ...keys: number[]): RequestsMessage {
   const ops = packed(keys.map((key) => addOp(key)))

@@ -1,8 +1,8 @@
 // Rounds of pings (PROTOCOL 4): who waits is told, whatever the others do when they are.
 import type { Sender } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { Ping } from '../../../packages/replica/src/core/parts/reads/ping.js'
-import { fakeServices } from './harness/fake-services.js'
+import { Ping } from '../../../packages/replica/src/core/parts/reads/ping.ts'
+import { fakeServices } from './harness/fake-services.ts'
 
 /** A member that pings `b`. */
 function setUp() {

@@ -5,11 +5,11 @@ import { expect, test } from 'vitest'
 import {
   encodeKeepAlive,
   encodeOpenSession,
-} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { packed } from './harness/clerk.js'
-import { change } from './harness/setup.js'
-import { StoreClient } from './harness/store-client.js'
-import { operator, program } from './harness/token-user.js'
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { packed } from './harness/clerk.ts'
+import { change } from './harness/setup.ts'
+import { StoreClient } from './harness/store-client.ts'
+import { operator, program } from './harness/token-user.ts'
 
 function start() {
   const { setup: s } = new StoreClient()

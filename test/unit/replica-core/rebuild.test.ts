@@ -2,14 +2,14 @@
 // comes back from the disk when the snapshot does not.
 import { DecodeError, type RefusedMessage } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
-import { Journal } from '../../../packages/replica/src/core/journal/journal.js'
-import { Rebuild } from '../../../packages/replica/src/core/parts/transfer/rebuild.js'
-import { testBytes } from './harness/bytes.js'
-import { packed } from './harness/clerk.js'
-import { CounterMachine, readOp } from './harness/counter-machine.js'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.ts'
+import { Journal } from '../../../packages/replica/src/core/journal/journal.ts'
+import { Rebuild } from '../../../packages/replica/src/core/parts/transfer/rebuild.ts'
+import { testBytes } from './harness/bytes.ts'
+import { packed } from './harness/clerk.ts'
+import { CounterMachine, readOp } from './harness/counter-machine.ts'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 const HEADER = { snapshotId: 's', index: 9, lineage: [], chunks: 3, totalBytes: 0, digest: '' }
 const PRELUDE = Uint8Array.of(0, 5, 0, 0, 0, 0, 0, 0, 0)

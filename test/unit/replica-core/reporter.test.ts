@@ -1,8 +1,8 @@
 // What a quiescent replica tells its config servers (PROTOCOL 2).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { Reporter } from '../../../packages/replica/src/core/parts/health/report.js'
-import { fakeServices } from './harness/fake-services.js'
+import { Reporter } from '../../../packages/replica/src/core/parts/health/report.ts'
+import { fakeServices } from './harness/fake-services.ts'
 
 const configServers = ['c1', 'c2', 'c3'].map((id) => ({ id }))
 const meta = { group: 'g', storeId: 's', epoch: 1, checkpointId: 'x', sealedFor: 0, claim: 0, lineage: [[0, 0]] }

@@ -3,9 +3,9 @@
 // before (PROTOCOL 5, 6).
 import type { LogChunkMessage, RepliesMessage, SnapshotChunkMessage } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
-import { packed } from './harness/clerk.js'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { packed } from './harness/clerk.ts'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 const STATE_OPERATIONS = 3_000
 const ADD_TO_KEY_1 = Uint8Array.of(1, 1)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import {
   intervalBytes,
   isWorthEarlySnapshot,
-} from '../../../packages/replica/src/core/parts/snapshots/snapshot-schedule.js'
+} from '../../../packages/replica/src/core/parts/snapshots/snapshot-schedule.ts'
 
 const MiB = 1024 * 1024
 const OPTIONS = { snapshotEveryBytes: 128 * MiB }

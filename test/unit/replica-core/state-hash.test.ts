@@ -1,7 +1,7 @@
 // The hash of the state at one index at all members (I9), while they serve.
 import { describe, expect, it } from 'vitest'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 interface Answer {
   index: number

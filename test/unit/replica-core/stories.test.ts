@@ -1,9 +1,9 @@
 // The core in whole conversations: three cores, perfect or precisely broken network (PROTOCOL 2–6).
 import { describe, expect, it } from 'vitest'
-import { bigReplyOp } from './harness/counter-machine.js'
-import { packed } from './harness/clerk.js'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { bigReplyOp } from './harness/counter-machine.ts'
+import { packed } from './harness/clerk.ts'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 const value = (s: Setup, id: string, key: number): number => s.c.server(id).machine.counters.get(key)?.value ?? 0
 const hashes = (s: Setup, ids: string[]): Set<string> => new Set(ids.map((id) => s.c.view(id).stateHash()))

@@ -1,6 +1,6 @@
 // The order of pending entries and of the tasks that run between them.
 import { expect, test } from 'vitest'
-import { DueEntries } from '../../../packages/replica/src/core/services/due-entries.js'
+import { DueEntries } from '../../../packages/replica/src/core/services/due-entries.ts'
 
 /** An entry takes three slices. */
 function setUp() {

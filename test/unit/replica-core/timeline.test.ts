@@ -1,9 +1,9 @@
 // The timeline bounds the time that log time has not counted, whichever epochs a replica knows.
 import type { Lineage, TimelineSpan } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { restoredTimeline, Timeline, withSkip } from '../../../packages/replica/src/core/services/time/timeline.js'
-import fc from '../seeded-fast-check.js'
-import { addAll, change, startCluster } from './harness/setup.js'
+import { restoredTimeline, Timeline, withSkip } from '../../../packages/replica/src/core/services/time/timeline.ts'
+import fc from '../seeded-fast-check.ts'
+import { addAll, change, startCluster } from './harness/setup.ts'
 
 const lineageOf = (...starts: number[]): Lineage => [[0, 0], ...starts.map((start, i) => [i + 1, start] as const)]
 const exactly = (ms: number) => ({ leastMs: ms, mostMs: ms })

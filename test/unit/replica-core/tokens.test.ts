@@ -1,10 +1,10 @@
 // Who may do what (PROTOCOL 10), at replicas that run, lag, lack leases, are left out or learn.
 import { MAX_RECORD_BYTES, NEWEST_PROTOCOL } from '@coppice/protocol'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { packed } from './harness/clerk.js'
-import { CounterMachine } from './harness/counter-machine.js'
-import { change, startCluster } from './harness/setup.js'
-import { hashOf, operator, program } from './harness/token-user.js'
+import { packed } from './harness/clerk.ts'
+import { CounterMachine } from './harness/counter-machine.ts'
+import { change, startCluster } from './harness/setup.ts'
+import { hashOf, operator, program } from './harness/token-user.ts'
 
 const MEMBERS = ['a', 'b', 'c']
 const revokedRefusal = { kind: 'refused', reason: 'denied', message: 'token app was revoked' }

@@ -1,6 +1,6 @@
 // Who tells a client what time it is.
 import { expect, test } from 'vitest'
-import { startCluster } from './harness/setup.js'
+import { startCluster } from './harness/setup.ts'
 
 // Another primary may have told a later time than this one knows.
 test.each([true, false])('an isolated primary does not report the time (leases: %s)', (leaseReads) => {

@@ -1,7 +1,7 @@
 // The table of users and roles (PROTOCOL 10): retries, snapshots and the size limit.
 import type { UserChange } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { UserTable } from '../../../packages/replica/src/core/state/tokens/user-table.js'
+import { UserTable } from '../../../packages/replica/src/core/state/tokens/user-table.ts'
 
 const add = (user: string): UserChange => ({ kind: 'user.add', user, certificateHash: user, password: null })
 const grant = (role: string, key: string): UserChange => ({

@@ -2,13 +2,13 @@
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { VersionSwitch } from '../../../packages/replica/src/core/parts/writes/version-switch.js'
-import { DueEntries } from '../../../packages/replica/src/core/services/due-entries.js'
-import { TestClerk } from './harness/clerk.js'
-import { Cluster } from './harness/cluster.js'
-import { Controller } from './harness/controller.js'
-import { CounterMachine } from './harness/counter-machine.js'
-import { addAll, change, startCluster, type Setup } from './harness/setup.js'
+import { VersionSwitch } from '../../../packages/replica/src/core/parts/writes/version-switch.ts'
+import { DueEntries } from '../../../packages/replica/src/core/services/due-entries.ts'
+import { TestClerk } from './harness/clerk.ts'
+import { Cluster } from './harness/cluster.ts'
+import { Controller } from './harness/controller.ts'
+import { CounterMachine } from './harness/counter-machine.ts'
+import { addAll, change, startCluster, type Setup } from './harness/setup.ts'
 
 const switches = (c: Cluster) => c.events.filter(({ name }) => name === 'versionSwitched').map(({ fields }) => fields)
 

@@ -1,7 +1,7 @@
 // Names of what a group may go by: the machine's version and the log's.
 import { describe, expect, it } from 'vitest'
-import { Versions } from '../../../packages/replica/src/core/state/versions.js'
-import { CounterMachine } from './harness/counter-machine.js'
+import { Versions } from '../../../packages/replica/src/core/state/versions.ts'
+import { CounterMachine } from './harness/counter-machine.ts'
 
 class TwoCounters extends CounterMachine {
   readonly versions = ['counter-1', 'counter-2']

@@ -3,14 +3,14 @@
 import { expect, test } from 'vitest'
 import { MAX_WATCH_BYTES_UNDER_WAY, readChanges, WATCH_CREDIT_BYTES } from '@coppice/protocol'
 import type { ReplicaToClient } from '@coppice/protocol'
-import { Journal } from '../../../packages/replica/dist/core/journal/journal.js'
-import type { Lease } from '../../../packages/replica/dist/core/parts/lease.js'
-import type { Ping } from '../../../packages/replica/dist/core/parts/reads/ping.js'
-import type { Reporter } from '../../../packages/replica/dist/core/parts/health/report.js'
-import { Watches } from '../../../packages/replica/dist/core/parts/watches/watches.js'
-import { FREE } from '../../../packages/replica/src/core/state/tokens/permit.js'
-import { testBytes } from './harness/bytes.js'
-import { fakeServices } from './harness/fake-services.js'
+import { Journal } from '../../../packages/replica/src/core/journal/journal.ts'
+import type { Lease } from '../../../packages/replica/src/core/parts/lease.ts'
+import type { Ping } from '../../../packages/replica/src/core/parts/reads/ping.ts'
+import type { Reporter } from '../../../packages/replica/src/core/parts/health/report.ts'
+import { Watches } from '../../../packages/replica/src/core/parts/watches/watches.ts'
+import { FREE } from '../../../packages/replica/src/core/state/tokens/permit.ts'
+import { testBytes } from './harness/bytes.ts'
+import { fakeServices } from './harness/fake-services.ts'
 
 const WATCHERS = 3_000
 const TOPIC = Uint8Array.of(1)

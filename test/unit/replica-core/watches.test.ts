@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest'
 import { MAX_WATCHES_PER_CONNECTION, readChanges } from '@coppice/protocol'
 import type { ReplicaToClient, WatchEndMessage } from '@coppice/protocol'
-import { addAll, change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { addAll, change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 const WINDOW = 1_000_000
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { DiskQueue } from '../../../packages/replica/src/core/services/disk-queue.js'
-import { fakeServices } from './harness/fake-services.js'
+import { DiskQueue } from '../../../packages/replica/src/core/services/disk-queue.ts'
+import { fakeServices } from './harness/fake-services.ts'
 
 test('a write that began after a pause keeps its duration when the pause is forgiven', () => {
   const durations: number[] = []

@@ -3,9 +3,9 @@
 import { beforeEach, expect, it } from 'vitest'
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { Affinity, Report } from '@coppice/protocol'
-import { TestClerk } from './harness/clerk.js'
-import { change, startCluster } from './harness/setup.js'
-import type { Setup } from './harness/setup.js'
+import { TestClerk } from './harness/clerk.ts'
+import { change, startCluster } from './harness/setup.ts'
+import type { Setup } from './harness/setup.ts'
 
 const AUTO: Affinity = { ...DEFAULT_PARAMS.affinity, mode: 'auto', windowMs: 1_500 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { InlineSyncPolicy } from '../../../packages/replica/src/shell/log/inline-sync-policy.js'
+import { InlineSyncPolicy } from '../../../packages/replica/src/shell/log/inline-sync-policy.ts'
 
 /** Counts the writes in the thread pool until the next inline write. */
 function poolWrites(policy: InlineSyncPolicy): number {

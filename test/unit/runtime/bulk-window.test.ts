@@ -1,6 +1,6 @@
 // The window for a tunnel's bulk data, on a simulated path with unlimited buffers.
 import { expect, test } from 'vitest'
-import { BulkWindow } from '../../../packages/runtime/src/network/tunnel/bulk-window.js'
+import { BulkWindow } from '../../../packages/runtime/src/network/tunnel/bulk-window.ts'
 
 const FRAME_BYTES = 128 * 1024
 const RUN_MS = 20_000

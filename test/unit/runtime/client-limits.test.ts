@@ -1,7 +1,7 @@
 // What of a process's open files and memory clients may take.
 import { expect, test } from 'vitest'
-import { connectionLimits, retryWhileOutOfFiles } from '../../../packages/runtime/dist/process/open-files.js'
-import { SendBudget } from '../../../packages/runtime/dist/network/link/send-budget.js'
+import { connectionLimits, retryWhileOutOfFiles } from '../../../packages/runtime/src/process/open-files.ts'
+import { SendBudget } from '../../../packages/runtime/src/network/link/send-budget.ts'
 
 const MiB = 1024 * 1024
 

@@ -1,6 +1,6 @@
 // How a process's scheduler counters are turned into a delay.
 import { expect, test } from 'vitest'
-import { loadBetween } from '../../../packages/runtime/src/process/cpu-load.js'
+import { loadBetween } from '../../../packages/runtime/src/process/cpu-load.ts'
 
 const START = { at: 5_000, usedMs: 700, ranMs: 600, waitedMs: 90 }
 

@@ -5,9 +5,9 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { FRAGMENT_BYTES, MAX_FRAME_BYTES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import * as wsModule from 'ws'
-import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.js'
-import { SOCKET_LIMITS } from '../../../packages/runtime/src/network/websocket/socket.js'
-import { Prng } from '../../../packages/sim/src/kernel/prng.js'
+import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.ts'
+import { SOCKET_LIMITS } from '../../../packages/runtime/src/network/websocket/socket.ts'
+import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
 
 const { Receiver } = wsModule as unknown as { Receiver: new (options: object) => Writable }
 

@@ -3,8 +3,8 @@
 import { crc32 } from 'node:zlib'
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.js'
-import { Prng } from '../../../packages/sim/src/kernel/prng.js'
+import { FrameReader } from '../../../packages/runtime/src/network/websocket/frame-reader.ts'
+import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
 
 const BINARY = 0x82
 const TEXT = 0x81

@@ -9,7 +9,7 @@ import {
   Reassembly,
   writeU32,
 } from '@coppice/protocol'
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 
 const [FRAME_FIRST, FRAME_MIDDLE, FRAME_LAST] = [0xf3, 0xf4, 0xf5]

@@ -2,9 +2,9 @@
 // would stop the process.
 import { DecodeError, decodeMessage, encodeMessage, Reassembly, type LinkKind, type Message } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
-import { decodeHello, decodeRefusal } from '../../../packages/runtime/src/network/link/hello.js'
+import { decodeHello, decodeRefusal } from '../../../packages/runtime/src/network/link/hello.ts'
 
 const LINKS: LinkKind[] = ['config-config', 'replica-config', 'replica-replica', 'client-config', 'client-replica']
 const KINDS = [0, 1, 2, 3, 4, 5, 16, 17, 18, 19, 20, 32, 33, 34, 35, 36, 48, 49, 200]

@@ -1,6 +1,6 @@
 // What a machine's clocks tell together, with clocks that sleep, stand still and are set.
 import { describe, expect, test } from 'vitest'
-import { MachineClock } from '../../../packages/runtime/src/process/time/host-clock.js'
+import { MachineClock } from '../../../packages/runtime/src/process/time/host-clock.ts'
 
 /** A machine whose clocks a test moves. */
 class Machine {

@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 
 test('any bytes decode as with Buffer, also malformed ones and a byte order mark', async () => {
   const bytes = fc.array(fc.constantFrom(0x00, 0x61, 0x80, 0xa0, 0xbb, 0xbf, 0xc3, 0xe0, 0xed, 0xef, 0xf0, 0xff))

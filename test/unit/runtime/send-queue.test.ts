@@ -2,8 +2,8 @@
 import { BULK_WINDOW_BYTES } from '@coppice/protocol'
 import type { Channel } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { SendQueue } from '../../../packages/runtime/src/network/link/send-queue.js'
-import { afterSending } from '../../../packages/runtime/src/process/time/turn.js'
+import { SendQueue } from '../../../packages/runtime/src/network/link/send-queue.ts'
+import { afterSending } from '../../../packages/runtime/src/process/time/turn.ts'
 
 /** The bytes of a message that a socket with unlimited space has taken when the turn's entries are applied. */
 function takenBeforeApplying(length: number): Promise<number> {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { PortState } from '../../../packages/runtime/src/network/websocket/probe-port.js'
-import { PortProber } from '../../../packages/runtime/src/network/server/port-prober.js'
+import type { PortState } from '../../../packages/runtime/src/network/websocket/probe-port.ts'
+import { PortProber } from '../../../packages/runtime/src/network/server/port-prober.ts'
 
 const SERVER = { id: 'r1', storeId: 's1' }
 

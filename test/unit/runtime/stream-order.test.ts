@@ -20,7 +20,7 @@ import {
 } from '@coppice/protocol'
 import { nodeText, type Channel, type ChannelOwner } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { Link } from '../../../packages/runtime/src/network/link/link.js'
+import { Link } from '../../../packages/runtime/src/network/link/link.ts'
 
 const SEEDS = Number(process.env['STREAM_ORDER_SEEDS'] ?? 12)
 const THRESHOLDS = [

@@ -1,7 +1,7 @@
 // The decisions of a host's reconciler: for each state of the cluster, the effects of one look in their order.
 import { Reconciler, type Machine } from '@coppice/server/internal/core'
 import { expect, test } from 'vitest'
-import { failing, playScript } from '../protocol/scripts.js'
+import { failing, playScript } from '../protocol/scripts.ts'
 
 const server = (letter: string, port: number) => (n: number) => ({ id: `${letter}${n}`, address: `h${n}:${port}` })
 const [config, replica] = [server('c', 7101), server('r', 7111)]

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { WriteQueue } from '../../../packages/sim/src/kernel/disk.js'
-import { Kernel } from '../../../packages/sim/src/kernel/kernel.js'
-import { Prng } from '../../../packages/sim/src/kernel/prng.js'
+import { WriteQueue } from '../../../packages/sim/src/kernel/disk.ts'
+import { Kernel } from '../../../packages/sim/src/kernel/kernel.ts'
+import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
 
 function disk(seed: number) {
   const kernel = new Kernel()

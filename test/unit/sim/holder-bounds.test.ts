@@ -1,7 +1,7 @@
 // The simulator's bounds for the expiry of a holder, against times that are worked out from the manual.
 import type { ShortTrouble } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { HolderBounds } from '../../../packages/sim/src/oracle/holder-bounds.js'
+import { HolderBounds } from '../../../packages/sim/src/oracle/holder-bounds.ts'
 
 type Trouble = [stalledAt: number, endsAt: number, short?: ShortTrouble]
 

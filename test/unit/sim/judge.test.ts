@@ -2,8 +2,8 @@
 import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
-import { judge, Truth } from '../../../packages/sim/src/own-machine/judge.js'
-import { Record } from '../../../packages/sim/src/own-machine/recorded-clerk.js'
+import { judge, Truth } from '../../../packages/sim/src/own-machine/judge.ts'
+import { Record } from '../../../packages/sim/src/own-machine/recorded-clerk.ts'
 
 /** It counts its entries, and every query asks for the count. */
 function counter() {

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { nodeText } from '@coppice/runtime'
-import { EventQueue } from '../../../packages/sim/src/kernel/event-queue.js'
-import { Kernel } from '../../../packages/sim/src/kernel/kernel.js'
-import { NodeClock } from '../../../packages/sim/src/kernel/clock.js'
-import { Network } from '../../../packages/sim/src/kernel/network.js'
-import { Trace } from '../../../packages/sim/src/kernel/trace.js'
-import { ClientHost } from '../../../packages/sim/src/hosts/client-host.js'
-import { Prng } from '../../../packages/sim/src/kernel/prng.js'
-import { setTraps } from '../../../packages/sim/src/kernel/traps.js'
+import { EventQueue } from '../../../packages/sim/src/kernel/event-queue.ts'
+import { Kernel } from '../../../packages/sim/src/kernel/kernel.ts'
+import { NodeClock } from '../../../packages/sim/src/kernel/clock.ts'
+import { Network } from '../../../packages/sim/src/kernel/network.ts'
+import { Trace } from '../../../packages/sim/src/kernel/trace.ts'
+import { ClientHost } from '../../../packages/sim/src/hosts/client-host.ts'
+import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
+import { setTraps } from '../../../packages/sim/src/kernel/traps.ts'
 
 describe('prng', () => {
   test('equal seeds give equal numbers, and other seeds give others', () => {

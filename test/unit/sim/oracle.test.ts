@@ -4,10 +4,10 @@ import type { ConfigState } from '@coppice/protocol'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { CHANGE_EXPIRE, CHANGE_PUT, encodePut, STREAM_KEYS } from '@coppice/vkv/core'
 import { encodeTxn, STEP_PUT_LASTING, type Step } from '@coppice/vkv/internal'
-import { Endings } from '../../../packages/sim/src/oracle/expiry.js'
-import { Logs } from '../../../packages/sim/src/oracle/logs.js'
-import { Registers } from '../../../packages/sim/src/oracle/registers.js'
-import { History } from '../../../packages/sim/src/workload/history.js'
+import { Endings } from '../../../packages/sim/src/oracle/expiry.ts'
+import { Logs } from '../../../packages/sim/src/oracle/logs.ts'
+import { Registers } from '../../../packages/sim/src/oracle/registers.ts'
+import { History } from '../../../packages/sim/src/workload/history.ts'
 
 const servers = (...ids: string[]) => ids.map((id) => ({ id, storeId: id, address: `${id}:1` }))
 const three = servers('c1', 'c2', 'c3')

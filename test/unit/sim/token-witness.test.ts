@@ -1,7 +1,7 @@
 // What the witness of tokens takes for a broken I11.
 import type { Message } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { TokenWitness } from '../../../packages/sim/src/oracle/token-witness.js'
+import { TokenWitness } from '../../../packages/sim/src/oracle/token-witness.ts'
 
 const HASH = 'a'.repeat(64)
 const question: Message = { kind: 'status', requestId: 1 }

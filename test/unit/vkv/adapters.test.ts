@@ -4,8 +4,8 @@ import { expect, expectTypeOf, test } from 'vitest'
 import { MAX_KEY_BYTES } from '@coppice/protocol'
 import { textKv, type Conditional, type TxnStep, type WrittenEntry } from '@coppice/vkv/core'
 import { AdapterStore } from '@coppice/vkv/adapter'
-import { World } from './memory-clerk.js'
-import { bytes } from './machine-help.js'
+import { World } from './memory-clerk.ts'
+import { bytes } from './machine-help.ts'
 
 function setUp() {
   const world = new World(1, [])

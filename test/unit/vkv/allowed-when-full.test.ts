@@ -6,13 +6,13 @@ import {
   encodeAcquire,
   encodeRelease,
   encodeRenew,
-} from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
+} from '../../../packages/vkv/src/core/wire/operations/lock-operations.ts'
 import {
   encodeEndSession,
   encodeKeepAlive,
   encodeOpenSession,
-} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { DrivenMachine } from './machine-help.js'
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { DrivenMachine } from './machine-help.ts'
 
 const machine = new KvMachine(nodeBytes)
 const key = Buffer.from('key')

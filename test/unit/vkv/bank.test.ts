@@ -4,8 +4,8 @@ import { expect, test } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { type CrashPoint, decodeGetReply, encodeGet } from '@coppice/vkv/core'
 import { Bank, CRASH_POINTS, listLocks, QUERY_GET_MANY } from '@coppice/vkv/internal'
-import { type MemoryClerk, World } from './memory-clerk.js'
-import { bytes, text } from './machine-help.js'
+import { type MemoryClerk, World } from './memory-clerk.ts'
+import { bytes, text } from './machine-help.ts'
 
 const ACCOUNTS = ['alice', 'bob', 'carol', 'dave']
 const TOTAL = 400

@@ -2,13 +2,13 @@
 import { expect, test, vi } from 'vitest'
 import { Writer } from '@coppice/protocol'
 import { encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
-import { MIN_PREFETCH_KEYS } from '../../../packages/vkv/src/core/native/prefetch.js'
-import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
-import { hashKey } from '../../../packages/vkv/src/core/table/hash-index.js'
-import { Leaf } from '../../../packages/vkv/src/core/table/key-leaf.js'
-import { Table } from '../../../packages/vkv/src/core/table/table.js'
-import fc from '../seeded-fast-check.js'
-import { bytes, DrivenMachine, text } from './machine-help.js'
+import { MIN_PREFETCH_KEYS } from '../../../packages/vkv/src/core/native/prefetch.ts'
+import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.ts'
+import { hashKey } from '../../../packages/vkv/src/core/table/hash-index.ts'
+import { Leaf } from '../../../packages/vkv/src/core/table/key-leaf.ts'
+import { Table } from '../../../packages/vkv/src/core/table/table.ts'
+import fc from '../seeded-fast-check.ts'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
 
 const keyOf = (n: number) => `key-${String(n).padStart(6, '0')}`
 

@@ -1,6 +1,6 @@
 // Leases of client caches in the machine: granted, revoked by writers, given back, ended by the
 // log's time.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { readU53 } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { decodeWriteReply, encodeDelete, encodePut } from '@coppice/vkv/core'
@@ -22,7 +22,7 @@ import {
   LEASE_REFUSED,
   LEASE_UNKNOWN,
 } from '@coppice/vkv/internal'
-import { bytes, DrivenMachine, text } from './machine-help.js'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
 
 const TTL = 1_000
 

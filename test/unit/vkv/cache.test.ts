@@ -2,7 +2,7 @@
 import { CoppiceError } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { Db } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const open = (world: World) => {
   const clerk = world.client()

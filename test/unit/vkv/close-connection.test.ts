@@ -1,7 +1,7 @@
 // A connection that is closed gives everything back: its holders are told first, then the store.
 import { expect, test } from 'vitest'
 import { Db } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const failed = <T>(promise: Promise<T>): Promise<unknown> =>
   promise.then(

@@ -2,8 +2,8 @@
 import { counter, option } from '@coppice/mergeable'
 import { textKv } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { Device } from '../mergeable/device.js'
-import { World } from './memory-clerk.js'
+import { Device } from '../mergeable/device.ts'
+import { World } from './memory-clerk.ts'
 
 const edit = (value: string, more = {}) => ({
   key: 'n',

@@ -5,8 +5,8 @@ import { CoppiceError } from '@coppice/protocol'
 import { CHANGE_DELETE, Db, encodePut, KvMachine, STREAM_KEYS, textKv } from '@coppice/vkv/core'
 import { encodeDeleteRange } from '@coppice/vkv/internal'
 import { nodeBytes } from '@coppice/runtime'
-import { World } from './memory-clerk.js'
-import { bytes } from './machine-help.js'
+import { World } from './memory-clerk.ts'
+import { bytes } from './machine-help.ts'
 
 function setUp() {
   const world = new World(1, [])

@@ -1,13 +1,13 @@
 // What a token allows of the store: every operation, query and watch there is, each name in them,
 // and each step of a transaction.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/operations/purge-history.js'
-import { encodeWaiters } from '../../../packages/vkv/src/core/wire/queries/waiters.js'
-import { encodeListQuotas, encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.js'
-import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
-import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
+import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/operations/purge-history.ts'
+import { encodeWaiters } from '../../../packages/vkv/src/core/wire/queries/waiters.ts'
+import { encodeListQuotas, encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.ts'
+import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.ts'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.ts'
 import type { Allowed } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import {
@@ -82,7 +82,7 @@ import {
   writeLockTopic,
 } from '@coppice/vkv/internal'
 import { Writer } from '@coppice/protocol'
-import { bytes } from './machine-help.js'
+import { bytes } from './machine-help.ts'
 
 const machine = new KvMachine(nodeBytes)
 const TABLE_KEYS = 0

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { CompactedError } from '@coppice/protocol'
 import { Db, type Leader } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const failed = <T>(promise: Promise<T>) =>
   promise.then(

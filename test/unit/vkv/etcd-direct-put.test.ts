@@ -4,8 +4,8 @@ import { encodeDelete, encodePut } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { decodeCacheOpened, encodeCacheLease, encodeCacheOpen, encodeMerge } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import fc from '../seeded-fast-check.js'
-import { bytes, DrivenMachine } from './machine-help.js'
+import fc from '../seeded-fast-check.ts'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 const NONE = new Uint8Array(0)
 const LEASE = 7n

@@ -3,12 +3,12 @@
 import { Writer } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { encodeFrame, PREFIX_BYTES } from '../../../packages/etcd-api/src/grpc/frames.js'
-import { WatchResponse } from '../../../packages/etcd-api/src/schema/kv.js'
+import { encodeFrame, PREFIX_BYTES } from '../../../packages/etcd-api/src/grpc/frames.ts'
+import { WatchResponse } from '../../../packages/etcd-api/src/schema/kv.ts'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../seeded-fast-check.js'
-import { bytes, text } from './machine-help.js'
-import { below, deleteBelow, EventReader, filterOf, put, WatchedMachine } from './watched-machine.js'
+import fc from '../seeded-fast-check.ts'
+import { bytes, text } from './machine-help.ts'
+import { below, deleteBelow, EventReader, filterOf, put, WatchedMachine } from './watched-machine.ts'
 
 const encoded = (events: etcd.KeyEvent[]): Buffer => encodeFrame(WatchResponse, { events }).subarray(PREFIX_BYTES)
 

@@ -10,7 +10,7 @@ import {
   QUERY_GET_AT,
 } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import { bytes, DrivenMachine, text } from './machine-help.js'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
 
 const { EtcdStatus } = etcd
 const NONE = new Uint8Array(0)

@@ -2,7 +2,7 @@
 import { CoppiceError } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { describe, expect, test } from 'vitest'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 function setUp(version: string) {
   const world = new World(1, [])

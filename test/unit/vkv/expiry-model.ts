@@ -1,6 +1,6 @@
 // What keys with a ttl, sessions and idempotency keys should do, told as plainly as possible: maps
 // that are searched from end to end.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { decodeWriteReply, encodeDelete, encodeOnce, encodePut, type WriteReply } from '@coppice/vkv/core'
 import {
   decodeTxnReply,
@@ -20,7 +20,7 @@ import {
   type Step,
   type TxnReply,
 } from '@coppice/vkv/internal'
-import { bytes, text } from './machine-help.js'
+import { bytes, text } from './machine-help.ts'
 
 export type Command =
   | { kind: 'put'; key: string; value: string; ttlMs: number; session: number; once: string }

@@ -1,6 +1,6 @@
 // What ends by itself, in the machine: against a naive model, over captures, and the rules one by
 // one.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 import { MAX_SESSION_KEYS } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
@@ -30,8 +30,8 @@ import {
   STREAM_SESSIONS,
   TABLE_SESSIONS,
 } from '@coppice/vkv/internal'
-import { commands, encode, Model, replyOf, type Command } from './expiry-model.js'
-import { bytes, DrivenMachine, text } from './machine-help.js'
+import { commands, encode, Model, replyOf, type Command } from './expiry-model.ts'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
 
 const get = (m: DrivenMachine, key: string) => text(decodeGetReply(m.read(encodeGet(bytes(key))).reply)?.value)
 const open = (m: DrivenMachine, ttlMs: number) => decodeOpenReply(m.apply(encodeOpenSession(ttlMs, bytes('')))) ?? 0

@@ -5,10 +5,10 @@ import { encodePut } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { encodeOpenSession } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import { encodeAcquire, encodeRenew } from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
-import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
-import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { bytes, DrivenMachine } from './machine-help.js'
+import { encodeAcquire, encodeRenew } from '../../../packages/vkv/src/core/wire/operations/lock-operations.ts'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.ts'
+import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 type Renew = (driven: DrivenMachine) => boolean
 

@@ -1,7 +1,7 @@
 // Text with half a surrogate pair has no bytes of its own: an encoder would make one name of two.
 import { expect, test } from 'vitest'
 import { Db } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const HALF = 'a\ud800'
 const LONG = `${'b'.repeat(300)}\udc00`

@@ -1,7 +1,7 @@
 // A lock that goes from one process to another, or is taken away by an operator.
 import { expect, test } from 'vitest'
 import { Db } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 function setUp() {
   const world = new World(1)

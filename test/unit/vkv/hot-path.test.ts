@@ -4,8 +4,8 @@ import { expect, test } from 'vitest'
 import { copyOfRange, MAX_KEY_BYTES } from '@coppice/protocol'
 import { AdapterStore } from '@coppice/vkv/adapter'
 import { type Codec, textKv } from '@coppice/vkv/core'
-import { bytes } from './machine-help.js'
-import { World } from './memory-clerk.js'
+import { bytes } from './machine-help.ts'
+import { World } from './memory-clerk.ts'
 
 function setUp(): { world: World; kv: ReturnType<typeof textKv> } {
   const world = new World(1)

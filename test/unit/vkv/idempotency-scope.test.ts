@@ -1,12 +1,12 @@
 // Which tokens share their idempotency keys, compared with a model that keeps a list of the applied writes.
 import { decodeWriteReply, encodePut } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { TokenTable } from '../../../packages/replica/src/core/state/tokens/token-table.js'
-import { encodeOnce } from '../../../packages/vkv/src/core/wire/operations/idempotency.js'
-import { encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.js'
+import { TokenTable } from '../../../packages/replica/src/core/state/tokens/token-table.ts'
+import { encodeOnce } from '../../../packages/vkv/src/core/wire/operations/idempotency.ts'
+import { encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.ts'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../seeded-fast-check.js'
-import { bytes, DrivenMachine } from './machine-help.js'
+import fc from '../seeded-fast-check.ts'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 const KEEP_MS = 10_000
 const PREFIXES = {

@@ -11,8 +11,8 @@ import {
   STEP_PUT_KEEPING,
 } from '@coppice/vkv/internal'
 import { nodeBytes } from '@coppice/runtime'
-import { World } from './memory-clerk.js'
-import { bytes } from './machine-help.js'
+import { World } from './memory-clerk.ts'
+import { bytes } from './machine-help.ts'
 
 function setUp() {
   const world = new World(1, [])

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { CoppiceError, MAX_VALUE_BYTES } from '@coppice/protocol'
 import { textKv } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
-import { bytes } from './machine-help.js'
+import { World } from './memory-clerk.ts'
+import { bytes } from './machine-help.ts'
 
 function setUp(): { world: World; clerk: ReturnType<World['client']>; kv: ReturnType<typeof textKv> } {
   const world = new World(1, [])

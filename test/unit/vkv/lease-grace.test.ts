@@ -3,7 +3,7 @@ import { encodePut } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { encodeOpenSession } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import { bytes, DrivenMachine } from './machine-help.js'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 function withLease(ttlSeconds: number, version = 'vkv/9'): DrivenMachine {
   const driven = new DrivenMachine()

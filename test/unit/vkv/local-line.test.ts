@@ -3,8 +3,8 @@ import { expect, test, vi } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import { GRANT_MS } from '@coppice/vkv/internal'
-import { OP_ACQUIRE } from '../../../packages/vkv/src/core/wire/operations/operations.js'
-import { World } from './memory-clerk.js'
+import { OP_ACQUIRE } from '../../../packages/vkv/src/core/wire/operations/operations.ts'
+import { World } from './memory-clerk.ts'
 
 const ENDLESS = { ttl: '1h', wait: Infinity }
 /** Long enough for a call to join a queue, and too short for a line to count as stalled. */

@@ -1,6 +1,6 @@
 // The table of locks against a naive model: queue order, grants, fences, lapses, sessions that end,
 // captures in between.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 import { Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
@@ -19,14 +19,14 @@ import {
   GRANT_MS,
   ParsedOperation,
 } from '@coppice/vkv/internal'
-import { ExpiryIndex, EXPIRY_LOCK, readOrdered } from '../../../packages/vkv/src/core/table/expiry-index.js'
-import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
-import { Owners } from '../../../packages/vkv/src/core/store/lifetimes/owners.js'
-import { Grace } from '../../../packages/vkv/src/core/store/grace.js'
-import { LockTable } from '../../../packages/vkv/src/core/store/locks/lock-table.js'
-import { Table } from '../../../packages/vkv/src/core/table/table.js'
-import { TableHash } from '../../../packages/vkv/src/core/table/table-hash.js'
-import { bytes, text } from './machine-help.js'
+import { ExpiryIndex, EXPIRY_LOCK, readOrdered } from '../../../packages/vkv/src/core/table/expiry-index.ts'
+import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.ts'
+import { Owners } from '../../../packages/vkv/src/core/store/lifetimes/owners.ts'
+import { Grace } from '../../../packages/vkv/src/core/store/grace.ts'
+import { LockTable } from '../../../packages/vkv/src/core/store/locks/lock-table.ts'
+import { Table } from '../../../packages/vkv/src/core/table/table.ts'
+import { TableHash } from '../../../packages/vkv/src/core/table/table-hash.ts'
+import { bytes, text } from './machine-help.ts'
 
 const KINDS: Record<number, string> = {
   [CHANGE_LOCK_HELD]: 'held',

@@ -24,7 +24,7 @@ import {
   GRANT_MS,
   STREAM_LOCKS,
 } from '@coppice/vkv/internal'
-import { bytes, DrivenMachine } from './machine-help.js'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 const L = bytes('lock')
 const a = bytes('a')

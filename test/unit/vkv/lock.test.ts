@@ -11,8 +11,8 @@ import {
   STREAM_LOCKS,
   withLock,
 } from '@coppice/vkv/internal'
-import { OP_KEEP_ALIVE } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { type MemoryClerk, World } from './memory-clerk.js'
+import { OP_KEEP_ALIVE } from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { type MemoryClerk, World } from './memory-clerk.ts'
 
 const failed = <T>(promise: Promise<T>) =>
   promise.then(

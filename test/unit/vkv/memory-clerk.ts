@@ -13,7 +13,7 @@ import type {
 } from '@coppice/clerk/core'
 import type { ClosableClerk, KvPorts, Mergeable } from '@coppice/vkv/core'
 import { nodeText } from '@coppice/runtime'
-import { DrivenMachine } from './machine-help.js'
+import { DrivenMachine } from './machine-help.ts'
 import { seeded as generatorOf } from '../../kit/random.mjs'
 
 export function seeded(seed: number): Random {

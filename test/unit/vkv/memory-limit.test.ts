@@ -4,10 +4,10 @@ import { encodeDelete, encodePut, KvMachine } from '@coppice/vkv/core'
 import { decodePastStatus, encodeDeleteRange, encodePastOfKey, QUERY_GET_AT } from '@coppice/vkv/internal'
 import type { StateCapture } from '@coppice/replica'
 import { expect, test } from 'vitest'
-import type { Log } from '../../../packages/replica/src/core/storage/log/log.js'
-import { Space } from '../../../packages/replica/src/core/services/space.js'
-import { JournaledMachine } from './journaled-machine.js'
-import { bytes, DrivenMachine } from './machine-help.js'
+import type { Log } from '../../../packages/replica/src/core/storage/log/log.ts'
+import { Space } from '../../../packages/replica/src/core/services/space.ts'
+import { JournaledMachine } from './journaled-machine.ts'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 const MiB = 1024 * 1024
 

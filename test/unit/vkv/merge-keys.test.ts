@@ -1,6 +1,6 @@
 // A client lists the keys of its queued merges without the servers' parser.
 import { expect, test } from 'vitest'
-import { encodeMerge, keysOfMerge } from '../../../packages/vkv/src/core/wire/operations/merge-operations.js'
+import { encodeMerge, keysOfMerge } from '../../../packages/vkv/src/core/wire/operations/merge-operations.ts'
 
 const bytes = (text: string) => new TextEncoder().encode(text)
 

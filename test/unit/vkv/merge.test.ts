@@ -3,8 +3,8 @@
 import { parseType, record, counter, set, ruleFor, textOf, type MergeAnswer, type MergeEdit } from '@coppice/mergeable'
 import { textKv, type Kv, type Mergeable } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { edited } from '../mergeable/random-edits.js'
-import { World } from './memory-clerk.js'
+import { edited } from '../mergeable/random-edits.ts'
+import { World } from './memory-clerk.ts'
 import { seeded } from '../../kit/random.mjs'
 
 function started(own: readonly Mergeable[] = [], seed = 1) {

@@ -2,7 +2,7 @@
 // sent, with a message that names it.
 import { Db } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const WHO_KNOWS = undefined as never
 const untyped = (steps: object) => steps as Record<'get' | 'getMany' | 'delete', (...args: unknown[]) => never>

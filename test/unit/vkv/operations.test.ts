@@ -1,5 +1,5 @@
 // The codec refuses every malformed operation and query by name, and never anything well-formed.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
@@ -14,7 +14,7 @@ import {
   KvMachine,
 } from '@coppice/vkv/core'
 import { encodeAcquire, encodeRelease, encodeRenew } from '@coppice/vkv/internal'
-import { bytes } from './machine-help.js'
+import { bytes } from './machine-help.ts'
 
 const machine = new KvMachine(nodeBytes)
 const operationProblem = (b: Uint8Array) => machine.validateOperation(b, 0, b.length)

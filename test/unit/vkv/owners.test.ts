@@ -25,7 +25,7 @@ import {
   LEASE_UNKNOWN,
 } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
-import { bytes, DrivenMachine } from './machine-help.js'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 const OWN = { serial: 7, scopes: ['read', 'write', 'lock'] } as const
 const OTHER = { ...OWN, serial: 8 }

@@ -1,5 +1,5 @@
 // The store as it was: every entry of a busy life is read back as a plain copy of it says.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test, vi } from 'vitest'
 import { encodeDelete, encodePut, textKv } from '@coppice/vkv/core'
 import {
@@ -26,8 +26,8 @@ import {
   STEP_PUT,
   type PastState,
 } from '@coppice/vkv/internal'
-import { bytes, DrivenMachine, text } from './machine-help.js'
-import { World } from './memory-clerk.js'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
+import { World } from './memory-clerk.ts'
 
 type Entries = readonly (readonly [key: string, version: number, value: string])[]
 

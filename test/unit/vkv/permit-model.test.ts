@@ -1,21 +1,21 @@
 // The store's semaphore against a plain model: a list of holders and a list of waiters.
 import { expect, test } from 'vitest'
-import { decodeLock } from '../../../packages/vkv/src/core/store/locks/lock-record.js'
-import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.js'
+import { decodeLock } from '../../../packages/vkv/src/core/store/locks/lock-record.ts'
+import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.ts'
 import {
   encodeAcquire,
   encodeRelease,
   encodeRenew,
-} from '../../../packages/vkv/src/core/wire/operations/lock-operations.js'
-import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.js'
-import { decodeAcquireReply, decodeConfirmation } from '../../../packages/vkv/src/core/wire/replies/replies.js'
+} from '../../../packages/vkv/src/core/wire/operations/lock-operations.ts'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations/operations.ts'
+import { decodeAcquireReply, decodeConfirmation } from '../../../packages/vkv/src/core/wire/replies/replies.ts'
 import {
   encodeEndSession,
   encodeOpenSession,
-} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
 import { rounds } from '../../kit/rounds.mjs'
-import { bytes, DrivenMachine, text } from './machine-help.js'
-import { seeded } from './memory-clerk.js'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
+import { seeded } from './memory-clerk.ts'
 
 const OWNER = bytes('owner')
 const CONFIRM_MS = 3_000

@@ -2,7 +2,7 @@
 import { finish } from '@coppice/replica'
 import { Db, type HeldLock, type LockOptions } from '@coppice/vkv/core'
 import { describe, expect, test } from 'vitest'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 function start(version = 'vkv/11', suspend?: boolean) {
   const world = new World(1)

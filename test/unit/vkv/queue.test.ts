@@ -4,7 +4,7 @@ import { Db, type Job } from '@coppice/vkv/core'
 import { encodeTxn, OP_TXN, OP_WORK, STEP_CANCEL, workDone } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
 import * as z from 'zod'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const CANCEL_A = { kind: STEP_CANCEL, key: Buffer.from('mail\0a') } as const
 

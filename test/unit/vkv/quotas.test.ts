@@ -13,12 +13,12 @@ import * as etcd from '@coppice/vkv/etcd'
 import * as wire from '@coppice/vkv/internal'
 import { Writer } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { COUNTED_KEYS_PER_STEP } from '../../../packages/vkv/src/core/store/quotas.js'
-import { encodeOnce } from '../../../packages/vkv/src/core/wire/operations/idempotency.js'
-import * as quotas from '../../../packages/vkv/src/core/wire/quotas.js'
+import { COUNTED_KEYS_PER_STEP } from '../../../packages/vkv/src/core/store/quotas.ts'
+import { encodeOnce } from '../../../packages/vkv/src/core/wire/operations/idempotency.ts'
+import * as quotas from '../../../packages/vkv/src/core/wire/quotas.ts'
 import { rounds } from '../../kit/index.mjs'
-import fc from '../seeded-fast-check.js'
-import { bytes, DrivenMachine, text } from './machine-help.js'
+import fc from '../seeded-fast-check.ts'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
 
 const setQuota = (prefix: string, limit: number): Uint8Array => quotas.encodeSetQuota(bytes(prefix), limit)
 const refusalOf = (m: DrivenMachine, b: Uint8Array): string | undefined => m.machine.quotaRefusal(b, 0, b.length)

@@ -1,8 +1,8 @@
 // Which reads are put off while nobody leads who could end a key: those that would show it.
 import { expect, test } from 'vitest'
 import { Db } from '@coppice/vkv/core'
-import * as q from '../../../packages/vkv/src/core/wire/queries/queries.js'
-import { World } from './memory-clerk.js'
+import * as q from '../../../packages/vkv/src/core/wire/queries/queries.ts'
+import { World } from './memory-clerk.ts'
 
 const bytes = (text: string) => new TextEncoder().encode(text)
 const QUERIES = {

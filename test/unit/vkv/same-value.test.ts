@@ -4,8 +4,8 @@ import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { textKv } from '@coppice/vkv/core'
-import { differenceOf } from '../../../packages/vkv/src/client/values/same-value.js'
-import { World } from './memory-clerk.js'
+import { differenceOf } from '../../../packages/vkv/src/client/values/same-value.ts'
+import { World } from './memory-clerk.ts'
 
 const setUp = (): { world: World; kv: ReturnType<typeof textKv> } => {
   const world = new World(1, [])

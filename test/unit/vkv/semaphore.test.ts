@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type PermitOptions } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const REFUSED = { code: 'INVALID_ARGUMENT', outcome: 'not-applied' } as const
 

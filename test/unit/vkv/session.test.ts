@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { DELETE, Db, type Session, textKv } from '@coppice/vkv/core'
 import { END_EXPIRED, safeSessionMs, STREAM_SESSIONS } from '@coppice/vkv/internal'
-import { type MemoryClerk, World } from './memory-clerk.js'
+import { type MemoryClerk, World } from './memory-clerk.ts'
 
 const failed = <T>(promise: Promise<T>) =>
   promise.then(

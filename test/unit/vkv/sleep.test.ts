@@ -2,7 +2,7 @@
 // or message has told it.
 import { expect, test } from 'vitest'
 import { Db } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 test('after a long suspension, the first check shows that everything was lost', async () => {
   const world = new World(1)

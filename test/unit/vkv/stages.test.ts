@@ -7,7 +7,7 @@ import { CoppiceError } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import type { Clerk } from '@coppice/clerk/core'
 import { Db, type Options } from '@coppice/vkv/core'
-import { bytesOf, errorOf, FakeCluster, FakeSignal } from '../clerk/support/fake-cluster.js'
+import { bytesOf, errorOf, FakeCluster, FakeSignal } from '../clerk/support/fake-cluster.ts'
 
 /** Calls whose first step is a write, and such whose first step is a read. */
 const WRITES: Readonly<Record<string, (db: Db, options: Options) => Promise<unknown>>> = {

@@ -1,13 +1,13 @@
 // Which writes unbind a key from the session of a registration, in each version of the store.
 import { expect, test } from 'vitest'
-import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.js'
-import { encodePut } from '../../../packages/vkv/src/core/wire/operations/operations.js'
+import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.ts'
+import { encodePut } from '../../../packages/vkv/src/core/wire/operations/operations.ts'
 import {
   encodeEndSession,
   encodeOpenSession,
   OP_OPEN_STICKY_SESSION,
-} from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { bytes, DrivenMachine } from './machine-help.js'
+} from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { bytes, DrivenMachine } from './machine-help.ts'
 
 const OPEN = encodeOpenSession(10_000, bytes(''), OP_OPEN_STICKY_SESSION)
 

@@ -3,7 +3,7 @@
 import { expect, test, vi } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const TTL = { ttl: 2_000 }
 

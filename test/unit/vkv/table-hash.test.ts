@@ -1,11 +1,11 @@
 // The hash of tables, taken in slices while they change.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 import { nodeBytes } from '@coppice/runtime'
-import { TableCapture } from '../../../packages/vkv/src/core/table/capture.js'
-import { TableHash } from '../../../packages/vkv/src/core/table/table-hash.js'
-import { Table } from '../../../packages/vkv/src/core/table/table.js'
-import { bytes } from './machine-help.js'
+import { TableCapture } from '../../../packages/vkv/src/core/table/capture.ts'
+import { TableHash } from '../../../packages/vkv/src/core/table/table-hash.ts'
+import { Table } from '../../../packages/vkv/src/core/table/table.ts'
+import { bytes } from './machine-help.ts'
 
 interface Change {
   readonly table: number

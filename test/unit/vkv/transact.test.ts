@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import * as z from 'zod'
 import { Db, DELETE, type Transaction } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 function setUp(seed = 1, historyBytes?: number) {
   const world = new World(seed, [], historyBytes)

@@ -36,7 +36,7 @@ import {
   type Step,
   type TxnOperation,
 } from '@coppice/vkv/internal'
-import { bytes, DrivenMachine, text } from './machine-help.js'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
 
 const plain = { guards: [], comparisons: [], success: [], failure: [] }
 const put = (key: string, value = 'v'): Step => ({ kind: STEP_PUT, key: bytes(key), value: bytes(value) })

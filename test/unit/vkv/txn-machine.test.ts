@@ -1,6 +1,6 @@
 // Transactions in the machine: against a naive model, cut and random bytes, bounds, guards, what
 // watchers are told.
-import fc from '../seeded-fast-check.js'
+import fc from '../seeded-fast-check.ts'
 import { expect, test } from 'vitest'
 import { MAX_STORED_REPLY_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
@@ -43,7 +43,7 @@ import {
   VERSION_EQUAL,
   VERSION_NOT_EQUAL,
 } from '@coppice/vkv/internal'
-import { bytes, DrivenMachine, text } from './machine-help.js'
+import { bytes, DrivenMachine, text } from './machine-help.ts'
 
 const KEYS = ['a', 'b', 'c', 'd']
 const key = fc.constantFrom(...KEYS)

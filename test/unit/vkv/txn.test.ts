@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { type CoppiceError, MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
 import { Db, InvalidValueError, type Kv, type KvEntry, textKv, type Written } from '@coppice/vkv/core'
 import { MAX_TXN_PARTS } from '@coppice/vkv/internal'
-import { World, type MemoryClerk } from './memory-clerk.js'
-import { bytes } from './machine-help.js'
+import { World, type MemoryClerk } from './memory-clerk.ts'
+import { bytes } from './machine-help.ts'
 
 function setUp(): { world: World; clerk: MemoryClerk; kv: Kv } {
   const world = new World(1, [])

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest'
 import * as z from 'zod'
 import { textKv, type Kv } from '@coppice/vkv/core'
-import fc from '../seeded-fast-check.js'
-import { World } from './memory-clerk.js'
+import fc from '../seeded-fast-check.ts'
+import { World } from './memory-clerk.ts'
 
 function setUp() {
   const world = new World(1, [])

@@ -2,7 +2,7 @@
 // for another.
 import { expect, test } from 'vitest'
 import { Db, DELETE, textKv, type Kv } from '@coppice/vkv/core'
-import { World } from './memory-clerk.js'
+import { World } from './memory-clerk.ts'
 
 const more = (n: string | undefined): string => String(Number(n ?? '0') + 1)
 const many = <T>(count: number, call: (i: number) => Promise<T>): Promise<T>[] =>

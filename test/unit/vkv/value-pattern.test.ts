@@ -1,8 +1,8 @@
 // The patterns by which the store compares a value that omits generated defaults, when it replays a log of 0.8.0.
 import { expect, test } from 'vitest'
-import { matchesPattern } from '../../../packages/vkv/src/core/native/replay/value-pattern.js'
-import fc from '../seeded-fast-check.js'
-import { bytes } from './machine-help.js'
+import { matchesPattern } from '../../../packages/vkv/src/core/native/replay/value-pattern.ts'
+import fc from '../seeded-fast-check.ts'
+import { bytes } from './machine-help.ts'
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null
 const fieldOf = (object: Record<string, unknown>, name: string) =>

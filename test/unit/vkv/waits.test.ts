@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest'
 import { CoppiceError, type ErrorCode } from '@coppice/protocol'
 import { Db, type HeldLock, type LockOptions } from '@coppice/vkv/core'
-import { OP_KEEP_ALIVE, OP_OPEN_SESSION } from '../../../packages/vkv/src/core/wire/operations/session-operations.js'
-import { World } from './memory-clerk.js'
+import { OP_KEEP_ALIVE, OP_OPEN_SESSION } from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { World } from './memory-clerk.ts'
 
 type Acquire = (db: Db, options: LockOptions) => Promise<HeldLock>
 const permit: Acquire = (db, options) => db.semaphore('s', { limit: 1 }).acquire(options)

@@ -4,8 +4,8 @@ import { CompactedError } from '@coppice/protocol'
 import type { Change, CoppiceError, Index } from '@coppice/protocol'
 import type { WatchFilter, WatchHandle, WatchHandler } from '@coppice/clerk/core'
 import { CHANGE_PUT, Db, type Watch, type WatchEvent } from '@coppice/vkv/core'
-import { bytes } from './machine-help.js'
-import { MemoryClerk, World } from './memory-clerk.js'
+import { bytes } from './machine-help.ts'
+import { MemoryClerk, World } from './memory-clerk.ts'
 
 function db(seed = 1): { world: World; clerk: MemoryClerk; db: Db } {
   const world = new World(seed)

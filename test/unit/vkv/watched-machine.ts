@@ -3,11 +3,11 @@ import type { WatchHandler } from '@coppice/clerk/core'
 import { CompactedError, CoppiceError, readChanges, type Clock, type ReplicaToClient } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import * as etcd from '@coppice/vkv/etcd'
-import { Watches } from '../../../packages/replica/src/core/parts/watches/watches.js'
-import type { EventClerk } from '../../../packages/vkv/src/client/etcd/event-source.js'
-import { fakeServices } from '../replica-core/harness/fake-services.js'
-import { JournaledMachine } from './journaled-machine.js'
-import { bytes } from './machine-help.js'
+import { Watches } from '../../../packages/replica/src/core/parts/watches/watches.ts'
+import type { EventClerk } from '../../../packages/vkv/src/client/etcd/event-source.ts'
+import { fakeServices } from '../replica-core/harness/fake-services.ts'
+import { JournaledMachine } from './journaled-machine.ts'
+import { bytes } from './machine-help.ts'
 
 const FLAGS = { prevKv: false, lease: 0n, ignoreValue: false, ignoreLease: false }
 

@@ -9,24 +9,18 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import type { ClerkLike, WatchFilter, WatchHandle } from './api.js'
-import { callName } from './calls/observed.js'
-import { drainOf, endOfLateLoop, Loop } from './drain.js'
+import type { ClerkLike, WatchFilter, WatchHandle } from './api.ts'
+import { callName } from './calls/observed.ts'
+import { drainOf, endOfLateLoop, Loop } from './drain.ts'
 
-/**
- * The next item of a watch: a change, or a notification that all changes below `next` have been delivered.
- * @internal
- */
+/** The next item of a watch: a change, or a notification that all changes below `next` have been delivered. */
 export interface Told {
   readonly change: Change | undefined
   /** The index from which another watch can resume after this item. */
   readonly next: Index
 }
 
-/**
- * Options of one watch.
- * @internal
- */
+/** Options of one watch. */
 export interface ToldOptions {
   /** The key or topic that a timeout names. */
   readonly key?: string
@@ -58,10 +52,7 @@ const TURN_MS = 10
 
 const ENDED = { code: 'ABORTED', outcome: 'not-applied', retryable: false } as const
 
-/**
- * Starts watching as soon as it is constructed.
- * @internal
- */
+/** Starts watching as soon as it is constructed. */
 export class ToldChanges<Event> {
   readonly loop: Loop
   readonly #eventOf: (batch: Told) => Event

@@ -2,10 +2,10 @@
 // application's running work has ended.
 import type { CoppiceError } from '@coppice/protocol'
 import { sleepOn } from '@coppice/protocol'
-import type { ClerkLike } from './api.js'
-import { refusedCall } from './calls/failures.js'
+import type { ClerkLike } from './api.ts'
+import { refusedCall } from './calls/failures.ts'
 
-/** @internal Counts the pieces of work that are running. */
+/** Counts the pieces of work that are running. */
 export class WorkCount {
   #count = 0
   #waiters: (() => void)[] = []
@@ -30,14 +30,14 @@ export class WorkCount {
   }
 }
 
-/** @internal Carries a value through the awaits of a function, as Node's AsyncLocalStorage does. */
+/** Carries a value through the awaits of a function, as Node's AsyncLocalStorage does. */
 export interface AsyncContext<Value> {
   run<T>(value: Value, work: () => T): T
   getStore(): Value | undefined
   disable(): void
 }
 
-/** @internal Work that has started during a drain. */
+/** Work that has started during a drain. */
 export interface LateWork {
   isRunning: boolean
 }
@@ -47,7 +47,6 @@ export interface LateWork {
  * A call does not show where it comes from, so all calls are admitted until the earlier work has ended. Work that starts
  * meanwhile runs in an async context, which admits its calls afterwards. A context slows down every promise of the
  * process, so none is used before the drain.
- * @internal
  */
 export class Drain {
   /** Work whose calls cannot be recognized: it has started before the drain, or has joined it. */
@@ -122,7 +121,7 @@ export class Drain {
 
 const byClerk = new WeakMap<ClerkLike, Drain>()
 
-/** @internal A real clerk has its drain as a property, so that all loaded copies of this package find the same one. */
+/** A real clerk has its drain as a property, so that all loaded copies of this package find the same one. */
 export function drainOf(clerk: ClerkLike): Drain {
   let drain = clerk.drain ?? byClerk.get(clerk)
   if (drain === undefined) byClerk.set(clerk, (drain = new Drain()))
@@ -135,7 +134,7 @@ export function drainOf(clerk: ClerkLike): Drain {
  */
 const LATE_LOOP_MS = 20
 
-/** @internal Resolves when a loop that has started during a drain should end. Throws CLOSED on a closed connection. */
+/** Resolves when a loop that has started during a drain should end. Throws CLOSED on a closed connection. */
 export async function endOfLateLoop(clerk: ClerkLike, what: string): Promise<void> {
   if (clerk.state === 'closed') throw refusedCall('CLOSED', `${what}: the connection was closed`)
   await sleepOn(clerk.clock, LATE_LOOP_MS)
@@ -144,7 +143,6 @@ export async function endOfLateLoop(clerk: ClerkLike, what: string): Promise<voi
 /**
  * Counts the body of a `for await` loop as running work. A program that calls `next` by hand may never come back, so
  * nothing counts until the iterator has been asked for a loop.
- * @internal
  */
 export class Loop {
   readonly #work: WorkCount

@@ -1,8 +1,7 @@
 // A state whose changes are reported to listeners.
-import type { ClerkLike } from './api.js'
-import { inContext } from './calls/observed.js'
+import type { ClerkLike } from './api.ts'
+import { inContext } from './calls/observed.ts'
 
-/** @internal */
 export class Observable<State> {
   #value: State
   #listeners: Map<unknown, (state: State) => void> | undefined

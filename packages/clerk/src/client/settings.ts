@@ -1,7 +1,7 @@
 // The defaults of a clerk.
 import { CLERK_WINDOW, DEFAULT_GROUP } from '@coppice/protocol'
 import type { GroupName } from '@coppice/protocol'
-import type { ClerkOptions } from './api.js'
+import type { ClerkOptions } from './api.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_IN_FLIGHT = 1_024

@@ -3,7 +3,7 @@
 // that write. Delivery therefore waits until the index of the client's first write after the `watch` call is known. The
 // watch starts at that index or at the replica's start index, whichever is lower.
 import type { Change, Index } from '@coppice/protocol'
-import type { Marker } from './writes/markers.js'
+import type { Marker } from './writes/markers.ts'
 
 /** One message to a watcher. */
 export interface WatchBatch {

@@ -20,10 +20,10 @@ import {
   type Dial,
   type Routes,
 } from '@coppice/runtime'
-import { AdminClient } from '../client/admin/admin.js'
-import { Clerk } from '../client/clerk.js'
-import type { ConnectOptions } from './options.js'
-import { type ClusterUrl, type Target, targetOf } from './target.js'
+import { AdminClient } from '../client/admin/admin.ts'
+import { Clerk } from '../client/clerk.ts'
+import type { ConnectOptions } from './options.ts'
+import { type ClusterUrl, type Target, targetOf } from './target.ts'
 
 /** With more clerks than this, their own connections can make a process stall. */
 const CROWD = 64
@@ -48,7 +48,6 @@ export async function connectClerk(url?: ClusterUrl, options: ConnectOptions = {
 /**
  * Like `connectClerk`, but returns at once and connects in the background; early calls wait for the connection. Throws
  * INVALID_ARGUMENT synchronously.
- * @internal
  */
 export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?: Dial): Clerk {
   const target = targetOf(url, options, dial)
@@ -110,13 +109,13 @@ export function connectAdmin(url?: ClusterUrl, options: ConnectOptions = {}, dia
 
 const secrets = { create: randomSecret, hash: tokenHash }
 
-/** @internal Ports through which a clerk reaches the two kinds of servers. */
+/** Ports through which a clerk reaches the two kinds of servers. */
 export interface ClientDialers {
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
 }
 
-/** @internal Dialers that learn the cluster id from the first server and then reject servers of any other cluster. */
+/** Dialers that learn the cluster id from the first server and then reject servers of any other cluster. */
 export function clientDialers(group: GroupName, token: string | undefined, dial?: Dial): ClientDialers {
   return dialersFor(group, token, dial, false)
 }

@@ -10,7 +10,7 @@ import {
   type Duration,
 } from '@coppice/protocol'
 import * as z from 'zod/mini'
-import { isSignal } from '../client/calls/failures.js'
+import { isSignal } from '../client/calls/failures.ts'
 
 const duration = z
   .union([z.number(), z.string()])
@@ -117,10 +117,7 @@ export interface ConnectOptions {
   readonly signal?: AbortSignalLike | undefined
 }
 
-/**
- * Throws INVALID_ARGUMENT naming each wrong field.
- * @internal
- */
+/** Throws INVALID_ARGUMENT naming each wrong field. */
 export function checkConnectOptions(options: ConnectOptions): void {
   const parsed = optionsSchema.safeParse(options)
   if (parsed.success) return

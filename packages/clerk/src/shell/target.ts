@@ -8,8 +8,8 @@ import {
   type GroupName,
 } from '@coppice/protocol'
 import { certificatesIn, environment, proxyDial, Routes, secureDial, type Dial } from '@coppice/runtime'
-import { refusedCall } from '../client/calls/failures.js'
-import { type ConnectOptions, checkConnectOptions } from './options.js'
+import { refusedCall } from '../client/calls/failures.ts'
+import { type ConnectOptions, checkConnectOptions } from './options.ts'
 
 /**
  * `coppice://host:port,host:port[/group][?ca=sha256:…]`, or a list of addresses of config servers. With `ca`, the

@@ -1,5 +1,5 @@
 // The Grafana dashboard. It works for any cluster, which the user selects with a variable.
-import { OF, ROWS, type Panel } from './panels.js'
+import { OF, ROWS, type Panel } from './panels.ts'
 
 const SOURCE = { type: 'prometheus', uid: '${datasource}' } as const
 const COLUMNS = 24

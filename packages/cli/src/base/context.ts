@@ -8,9 +8,9 @@ import { readMachine, readClusterFile, type ClusterFile } from '@coppice/server/
 import { ownCredentials } from '@coppice/server/internal/security'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
-import type { Actor } from './cluster-choice.js'
-import { settingsOf } from './settings.js'
-import type { Settings } from './settings.js'
+import type { Actor } from './cluster-choice.ts'
+import { settingsOf } from './settings.ts'
+import type { Settings } from './settings.ts'
 
 /** Returns the settings for a command, including the global options. */
 export function settingsFor(command: Command, actor: Actor = 'client'): Settings {
@@ -62,7 +62,7 @@ interface Way {
 export async function wayTo(settings: Settings): Promise<Way> {
   const { group, token, ca, addressMap, proxy } = settings
   if (proxy === true) return { options: { group, token, ca, addressMap, proxy }, dial: undefined }
-  const { reachOwnServers } = await import('../host/own-servers.js')
+  const { reachOwnServers } = await import('../host/own-servers.ts')
   await reachOwnServers(settings)
   const credentials = ownCredentials(settings)
   const options = { group, token, ca: ca ?? credentials?.roots, addressMap }
@@ -131,7 +131,7 @@ async function unlessNoGroup<T>(settings: Settings, work: Promise<T>, find: () =
   let timer: NodeJS.Timeout | undefined
   const missing = new Promise<never>((_resolve, reject) => {
     const check = async (): Promise<void> => {
-      const { groupsNow } = await import('../groups/ask-groups.js')
+      const { groupsNow } = await import('../groups/ask-groups.ts')
       const groups = await groupsNow({ ...settings, group: DEFAULT_GROUP, timeoutMs: undefined }, 3 * NEW_GROUP_MS)
       if (groups.has(DEFAULT_GROUP) && !groups.has(group))
         reject(

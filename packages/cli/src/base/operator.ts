@@ -1,10 +1,10 @@
 // Gives backups and security access to the cluster that the settings name.
 import type { Operator } from '@coppice/server/internal/base'
-import { groupsAt, HostsOneGroup, groupsEver } from '../groups/ask-groups.js'
-import { clusterIn, shareAddress } from './cluster-choice.js'
-import { configAddresses, withAdmin } from './context.js'
-import { httpWayTo } from './http-way.js'
-import type { Settings } from './settings.js'
+import { groupsAt, HostsOneGroup, groupsEver } from '../groups/ask-groups.ts'
+import { clusterIn, shareAddress } from './cluster-choice.ts'
+import { configAddresses, withAdmin } from './context.ts'
+import { httpWayTo } from './http-way.ts'
+import type { Settings } from './settings.ts'
 
 export function operatorOf(settings: Settings): Settings & Operator {
   const { config, data } = settings

@@ -1,7 +1,7 @@
 // Reads a token from a file or stdin. This keeps it out of the argument list, which all users of a host can see.
 import { readSync } from 'node:fs'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { fileName, readText } from './text-file.js'
+import { fileName, readText } from './text-file.ts'
 
 /** The maximum length of a token that servers accept. */
 export const MAX_TOKEN_CHARS = 255

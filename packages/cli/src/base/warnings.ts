@@ -1,5 +1,5 @@
 // Warnings about a state that the user should know. They change neither stdout nor the exit code.
-import { note, paint } from './output.js'
+import { note, paint } from './output.ts'
 
 const seen = new Set<string>()
 /** The warnings that have not been printed yet, or undefined if each is printed at once. */

@@ -3,10 +3,10 @@ import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import type { RecordedData } from './recorder.js'
-import type { ClientSpec, FromClient, ToClient } from './spec.js'
+import type { RecordedData } from './recorder.ts'
+import type { ClientSpec, FromClient, ToClient } from './spec.ts'
 
-const SCRIPT = fileURLToPath(new URL('./client-process.js', import.meta.url))
+const SCRIPT = fileURLToPath(new URL('./client-process.ts', import.meta.url))
 
 const CLOSE_MS = 3_000
 

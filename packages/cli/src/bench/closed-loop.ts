@@ -1,9 +1,9 @@
 // The closed loop: a fixed number of callers, each of which starts its next operation as soon as the previous one
 // completes.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { perform, settled } from './perform.js'
-import type { Bench } from './perform.js'
-import type { Store } from './store.js'
+import { perform, settled } from './perform.ts'
+import type { Bench } from './perform.ts'
+import type { Store } from './store.ts'
 
 /** The pause after a failure, which keeps a store that fails immediately from starving the event loop. */
 const PAUSE_MS = 1

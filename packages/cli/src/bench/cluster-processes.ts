@@ -1,7 +1,7 @@
 // Finds the cluster's server processes on this host. Only their CPU time can be read from /proc.
-import { devCluster, withAdmin } from '../base/context.js'
-import type { Settings } from '../base/settings.js'
-import type { Watched } from './run.js'
+import { devCluster, withAdmin } from '../base/context.ts'
+import type { Settings } from '../base/settings.ts'
+import type { Watched } from './run.ts'
 
 const TIMEOUT_MS = 10_000
 const ASK_MS = 1_000

@@ -1,7 +1,7 @@
 // The load generator's adapter for Coppice. The adapter uses the public API, as an application would.
 import { connect, type Db, type DbOptions } from '@coppice/vkv'
-import type { Dataset } from './dataset.js'
-import type { Store } from './store.js'
+import type { Dataset } from './dataset.ts'
+import type { Store } from './store.ts'
 
 export interface CoppiceOptions {
   /** Config servers. */

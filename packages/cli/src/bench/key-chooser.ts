@@ -1,8 +1,8 @@
 // Chooses the key of an operation: uniformly, zipfian with the hot keys scattered over the key space (as in YCSB), or
 // skewed towards the latest inserts.
-import { mix32 } from './random.js'
-import type { Random } from './random.js'
-import { Zipfian } from './zipfian.js'
+import { mix32 } from './random.ts'
+import type { Random } from './random.ts'
+import { Zipfian } from './zipfian.ts'
 
 export const DISTRIBUTIONS = ['uniform', 'zipfian', 'latest'] as const
 export type Distribution = (typeof DISTRIBUTIONS)[number]

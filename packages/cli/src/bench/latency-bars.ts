@@ -1,5 +1,5 @@
 // Draws a latency distribution as text, with one bar for each bucket of 1, 2, 5, 10 … ms.
-import type { Histogram } from './histogram.js'
+import type { Histogram } from './histogram.ts'
 
 const WIDTH = 50
 const FIRST_MS = 0.01

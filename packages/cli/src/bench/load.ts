@@ -1,5 +1,5 @@
 // Loads the keys that a workload reads into the store, concurrently. Existing keys are kept.
-import type { Store } from './store.js'
+import type { Store } from './store.ts'
 
 const MAX_AT_ONCE = 1_024
 /** The maximum bytes of values in flight. */

@@ -1,6 +1,6 @@
 // The named workloads, with the share of each kind of operation and the key distribution. A to F are the published
 // mixes of YCSB (Cooper et al., SoCC'10), without E because it scans. The others are for comparisons with plain stores.
-import type { Distribution } from './key-chooser.js'
+import type { Distribution } from './key-chooser.ts'
 
 export const KINDS = ['get', 'put', 'insert', 'readModifyWrite'] as const
 /**

@@ -1,10 +1,10 @@
 // The open loop: operations start at scheduled times, whether or not earlier ones have completed, and their latency is
 // measured from the scheduled time. A stall of the store therefore affects every operation that should have started
 // during it (no coordinated omission).
-import { perform, settled } from './perform.js'
-import type { Bench } from './perform.js'
-import type { Random } from './random.js'
-import type { Store } from './store.js'
+import { perform, settled } from './perform.ts'
+import type { Bench } from './perform.ts'
+import type { Random } from './random.ts'
+import type { Store } from './store.ts'
 
 /**
  * Scheduled times are rounded up to ticks, which is the resolution of timers. Operations that are due in one tick start

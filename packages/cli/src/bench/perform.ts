@@ -1,9 +1,9 @@
 // Performs one operation of a workload on a store, and records its outcome.
-import { GET, INSERT, READ_MODIFY_WRITE } from './mixes.js'
-import type { KindIndex } from './mixes.js'
-import type { Recorder } from './recorder.js'
-import type { Store } from './store.js'
-import type { Workload } from './workload.js'
+import { GET, INSERT, READ_MODIFY_WRITE } from './mixes.ts'
+import type { KindIndex } from './mixes.ts'
+import type { Recorder } from './recorder.ts'
+import type { Store } from './store.ts'
+import type { Workload } from './workload.ts'
 
 /** The state that all callers of a process share. */
 export interface Bench {

@@ -1,9 +1,9 @@
 // The measurements of one client process: latencies per kind of operation, completions per second, and failures per
 // error code.
-import { Histogram } from './histogram.js'
-import type { HistogramData } from './histogram.js'
-import { KINDS } from './mixes.js'
-import type { KindIndex } from './mixes.js'
+import { Histogram } from './histogram.ts'
+import type { HistogramData } from './histogram.ts'
+import { KINDS } from './mixes.ts'
+import type { KindIndex } from './mixes.ts'
 
 /** The measured part of a run, on the clock of the process. */
 export interface Window {

@@ -1,10 +1,10 @@
 // Formats a benchmark result as JSON and as text.
-import { table } from '../base/output.js'
-import { latencyBars } from './latency-bars.js'
-import type { Histogram } from './histogram.js'
-import { sharesText } from './mixes.js'
-import type { BenchResult } from './run.js'
-import type { BenchSpec } from './spec.js'
+import { table } from '../base/output.ts'
+import { latencyBars } from './latency-bars.ts'
+import type { Histogram } from './histogram.ts'
+import { sharesText } from './mixes.ts'
+import type { BenchResult } from './run.ts'
+import type { BenchSpec } from './spec.ts'
 
 const PERCENTILES = { p50: 0.5, p90: 0.9, p99: 0.99, p999: 0.999 }
 

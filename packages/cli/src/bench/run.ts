@@ -1,12 +1,12 @@
 // One benchmark run: starts the client processes, has them load keys and then run together, and merges their
 // measurements with the CPU time that every process used.
 import { cpuMsOf } from '@coppice/server/internal/process'
-import { Client } from './client.js'
-import { Histogram } from './histogram.js'
-import { KINDS } from './mixes.js'
-import type { Kind } from './mixes.js'
-import type { RecordedData } from './recorder.js'
-import type { BenchSpec } from './spec.js'
+import { Client } from './client.ts'
+import { Histogram } from './histogram.ts'
+import { KINDS } from './mixes.ts'
+import type { Kind } from './mixes.ts'
+import type { RecordedData } from './recorder.ts'
+import type { BenchSpec } from './spec.ts'
 
 /** A process whose CPU time is measured. */
 export interface Watched {

@@ -1,9 +1,9 @@
 // The specification of a benchmark run: the workload, its arrival process and the store. The specification is plain
 // JSON, because it is sent to the client processes.
-import type { Distribution } from './key-chooser.js'
-import type { Mix } from './mixes.js'
-import type { RecordedData } from './recorder.js'
-import type { StoreSpec } from './store.js'
+import type { Distribution } from './key-chooser.ts'
+import type { Mix } from './mixes.ts'
+import type { RecordedData } from './recorder.ts'
+import type { StoreSpec } from './store.ts'
 
 export type Arrival =
   | { readonly kind: 'closed'; readonly callers: number }

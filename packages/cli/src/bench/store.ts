@@ -1,6 +1,6 @@
 // The load generator's interface to a store, through which Coppice, Redis and etcd are measured. Keys are numbers, and
 // the adapter supplies the values.
-import type { Dataset } from './dataset.js'
+import type { Dataset } from './dataset.ts'
 
 export interface Store {
   /** Writes a value of the configured size. On failure it rejects with an error whose `code` gives the reason. */

@@ -1,10 +1,10 @@
 // Chooses the kind and key of each operation of one client process. All callers of the process share one workload.
-import { Inserts } from './inserts.js'
-import { keyChooser } from './key-chooser.js'
-import type { ChooseKey, Distribution } from './key-chooser.js'
-import { GET, INSERT, KINDS, PUT, READ_MODIFY_WRITE } from './mixes.js'
-import type { KindIndex, Mix } from './mixes.js'
-import { Random } from './random.js'
+import { Inserts } from './inserts.ts'
+import { keyChooser } from './key-chooser.ts'
+import type { ChooseKey, Distribution } from './key-chooser.ts'
+import { GET, INSERT, KINDS, PUT, READ_MODIFY_WRITE } from './mixes.ts'
+import type { KindIndex, Mix } from './mixes.ts'
+import { Random } from './random.ts'
 
 export interface WorkloadOptions {
   readonly mix: Mix

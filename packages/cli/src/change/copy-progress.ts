@@ -3,7 +3,7 @@ import type { AdminClient } from '@coppice/clerk'
 import { findCondition, within, type ConfigState, type NodeId } from '@coppice/protocol'
 import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import { endProgress, showProgress } from '@coppice/server/internal/base'
-import { askReplicas } from './preview.js'
+import { askReplicas } from './preview.ts'
 
 const ASK_EVERY_MS = 1_000
 

@@ -4,8 +4,8 @@ import type { AdminClient } from '@coppice/clerk'
 import { minReplicasOf } from '@coppice/monitoring/diagnostics'
 import { groupOptionOf, type ConfigState, type NodeId, type ProcessStatus } from '@coppice/protocol'
 import { askNamedServer, type Answer } from '@coppice/server/internal/base'
-import { bytesText } from '../base/output.js'
-import { layoutOptionsOf, toleratedFailures } from './member-list.js'
+import { bytesText } from '../base/output.ts'
+import { layoutOptionsOf, toleratedFailures } from './member-list.ts'
 
 export interface Joining {
   readonly id: NodeId

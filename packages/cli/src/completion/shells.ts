@@ -1,6 +1,6 @@
 // Completion scripts for shells. Each script determines the current command from the words before the cursor, and
 // offers what may follow it.
-import type { Completions, ValueOption } from './words.js'
+import type { Completions, ValueOption } from './words.ts'
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const
 export type Shell = (typeof SHELLS)[number]

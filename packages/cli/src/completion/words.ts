@@ -1,6 +1,6 @@
 // Derives the completions from the command definitions, so that there is no second list to maintain.
 import type { Command } from 'commander'
-import { liveIdsOf, type LiveIds } from './live-ids.js'
+import { liveIdsOf, type LiveIds } from './live-ids.ts'
 
 export interface Word {
   readonly word: string

@@ -2,9 +2,9 @@
 // meanings.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { Option, type Command } from 'commander'
-import { shellWord } from '../base/command-line.js'
-import { onOneLine } from '../base/output.js'
-import { pathOf, type Line } from './line.js'
+import { shellWord } from '../base/command-line.ts'
+import { onOneLine } from '../base/output.ts'
+import { pathOf, type Line } from './line.ts'
 
 /** Subcommands of this and of similar programs. */
 const VERBS = new Set(

@@ -1,9 +1,9 @@
 // The convention of the command line (docs/command.md#conventions). It is applied to the whole tree, so a new command
 // follows it by using the usual names: `ls`, `rm`, `--yes`, and the placeholders `prefix`, `duration`, `file` and `dir`.
 import type { Command } from 'commander'
-import { addLiteralOption } from './doubts.js'
-import { addPrefixOption } from './prefix.js'
-import { addSynonyms } from './synonyms.js'
+import { addLiteralOption } from './doubts.ts'
+import { addPrefixOption } from './prefix.ts'
+import { addSynonyms } from './synonyms.ts'
 
 /** Completes all subcommands of `parent`. Call it once, after the last one has been added. */
 export function applyConvention(parent: Command): Command {

@@ -1,7 +1,7 @@
 // A command that selects keys or locks by a prefix takes it in two forms: as `--prefix TEXT`, and as an operand with
 // the switch `--prefix`, which is etcdctl's form. A command that has nothing else to take also takes the bare operand.
 import { Option, type Command } from 'commander'
-import { isFlag, readLine } from './line.js'
+import { isFlag, readLine } from './line.ts'
 
 /** Gives a command whose operand is a prefix the option that means the same. */
 export function addPrefixOption(command: Command): void {

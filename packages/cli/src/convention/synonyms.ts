@@ -1,6 +1,6 @@
 // The spellings that mean the same in every command.
 import type { Command } from 'commander'
-import { subcommandOf } from './line.js'
+import { subcommandOf } from './line.ts'
 
 const LISTING = ['ls', 'list']
 const REMOVING = ['rm', 'del', 'delete', 'remove']

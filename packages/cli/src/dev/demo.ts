@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { showProgress } from '@coppice/server/internal/base'
-import { fileOfCheckout } from '../base/checkout.js'
-import { note, paint } from '../base/output.js'
+import { fileOfCheckout } from '../base/checkout.ts'
+import { note, paint } from '../base/output.ts'
 
-const ATTACHED = fileURLToPath(new URL('./attached.js', import.meta.url))
+const ATTACHED = fileURLToPath(new URL('./attached.ts', import.meta.url))
 /** The line that the demo prints every second. */
 const COUNTS = /^bank: (\d+ transfers) \(.*\), (.*)$/
 const TERM_GRACE_MS = 3_000

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { GroupView } from '@coppice/clerk'
 import { whenAborted, type EpochSummary } from '@coppice/protocol'
 import { FileChanges } from '@coppice/runtime/server'
-import { note, paint } from '../base/output.js'
+import { note, paint } from '../base/output.ts'
 
 const FORM_TIMEOUT_MS = 60_000
 /** The interval of polls until the group has formed. */

@@ -2,7 +2,7 @@
 // start reuses the ports, because they are part of the cluster's configuration.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { ClusterFile, ClusterProcess } from '@coppice/server/internal/host'
-import { freePorts, refuseTaken } from '../base/free-ports.js'
+import { freePorts, refuseTaken } from '../base/free-ports.ts'
 
 export interface LayoutOptions {
   readonly configServers: number

@@ -1,13 +1,13 @@
 // Starts, monitors, restarts and stops the processes of a dev cluster, and records them in cluster.json.
 import { Child, startTimeOf } from '@coppice/server/internal/process'
-import { COMMAND_FILE } from '../base/command-file.js'
+import { COMMAND_FILE } from '../base/command-file.ts'
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeClusterFile, type ClusterFile, type ClusterProcess } from '@coppice/server/internal/host'
-import { note, paint } from '../base/output.js'
-import { argumentsOf, type SettingFlags } from '../settings/flags.js'
-import { carryOut, HELD_DIR } from './breaking.js'
-import { untilRegistered } from './registration.js'
+import { note, paint } from '../base/output.ts'
+import { argumentsOf, type SettingFlags } from '../settings/flags.ts'
+import { carryOut, HELD_DIR } from './breaking.ts'
+import { untilRegistered } from './registration.ts'
 
 export class Supervisor {
   readonly #dataDir: string

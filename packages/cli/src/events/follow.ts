@@ -2,8 +2,8 @@
 // time order.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HttpWay } from '@coppice/server/internal/base'
-import type { KnownServer } from '../inspection/known-servers.js'
-import { ServerEvents, type SeenEvent } from './server-events.js'
+import type { KnownServer } from '../inspection/known-servers.ts'
+import { ServerEvents, type SeenEvent } from './server-events.ts'
 
 /**
  * How long an event is buffered before it is shown, in ms, so that earlier events from other servers can still be

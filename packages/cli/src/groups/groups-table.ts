@@ -1,6 +1,6 @@
 // Formats the status of a cluster's groups, one row per group.
 import type { GroupStats, GroupName } from '@coppice/protocol'
-import { table } from '../base/output.js'
+import { table } from '../base/output.ts'
 
 export function groupsTable(groups: ReadonlyMap<GroupName, GroupStats>): string {
   const rows = [...groups].map(([name, { epoch, wanted, serving, silent, spares, hasPrimary, isFull }]) => [

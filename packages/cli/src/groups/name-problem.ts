@@ -1,6 +1,6 @@
 // Validates the name of a new group. Names are never reused, so removed groups count too.
 import { MAX_GROUPS } from '@coppice/protocol'
-import type { Groups } from './ask-groups.js'
+import type { Groups } from './ask-groups.ts'
 
 /** Returns an error message, or undefined if the name is available. */
 export function nameProblem(group: string, { here, ended }: Pick<Groups, 'here' | 'ended'>): string | undefined {

@@ -2,12 +2,12 @@
 import { randomBytes } from 'node:crypto'
 import type { GroupView } from '@coppice/clerk'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
-import { withAdmin } from '../base/context.js'
-import { note } from '../base/output.js'
-import type { Settings } from '../base/settings.js'
-import { advising } from '../change/unknown-outcome.js'
-import { allGroups, drop, groupsAt, type Place } from './ask-groups.js'
-import { unknownGroupMessage } from './create-group.js'
+import { withAdmin } from '../base/context.ts'
+import { note } from '../base/output.ts'
+import type { Settings } from '../base/settings.ts'
+import { advising } from '../change/unknown-outcome.ts'
+import { allGroups, drop, groupsAt, type Place } from './ask-groups.ts'
+import { unknownGroupMessage } from './create-group.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 

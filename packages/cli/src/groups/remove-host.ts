@@ -5,12 +5,12 @@ import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_GROUP, historyHolders, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
 import { registeredReplicas, sharesHost } from '@coppice/protocol/internal/helpers'
 import { askNamedServer, ExitError, EXIT, askServers, type Server } from '@coppice/server/internal/base'
-import { withAdmin } from '../base/context.js'
-import { httpWayTo } from '../base/http-way.js'
-import { note } from '../base/output.js'
-import type { Settings } from '../base/settings.js'
-import { advising } from '../change/unknown-outcome.js'
-import { groupsEver } from './ask-groups.js'
+import { withAdmin } from '../base/context.ts'
+import { httpWayTo } from '../base/http-way.ts'
+import { note } from '../base/output.ts'
+import type { Settings } from '../base/settings.ts'
+import { advising } from '../change/unknown-outcome.ts'
+import { groupsEver } from './ask-groups.ts'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 /** An election, or the leader's detection of a failure, completes within this time. */

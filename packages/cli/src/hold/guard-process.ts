@@ -1,7 +1,7 @@
 // The guard process that guard.ts starts for a command under a lock. The guard kills the command when the lock may have
 // expired. It also sends the command SIGTERM if the process that holds the lock has died.
-import { ProcessTree } from './process-tree.js'
-import { guardClock, type GuardOrder } from './guard.js'
+import { ProcessTree } from './process-tree.ts'
+import { guardClock, type GuardOrder } from './guard.ts'
 
 const POLL_MS = 50
 let order = JSON.parse(process.argv[2]!) as GuardOrder

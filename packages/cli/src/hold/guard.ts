@@ -3,7 +3,7 @@
 // new deadline whenever the lock is renewed.
 import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { ProcessTree, type FamilyMark } from './process-tree.js'
+import { ProcessTree, type FamilyMark } from './process-tree.ts'
 
 /** The message that the holder sends to the guard. */
 export interface GuardOrder {
@@ -15,7 +15,7 @@ export interface GuardOrder {
   readonly killAt: number
 }
 
-const PROGRAM = fileURLToPath(new URL('./guard-process.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('./guard-process.ts', import.meta.url))
 /** The guard needs very little memory. */
 const SMALL = ['--max-old-space-size=32', '--max-semi-space-size=1']
 

@@ -1,6 +1,6 @@
 // The messages of a command that supervises a user's program.
 import { writeAvailable } from '@coppice/runtime'
-import { onOneLine } from '../base/output.js'
+import { onOneLine } from '../base/output.ts'
 
 /**
  * Like `note`, for use while a child command shares stderr. The child may have filled the pipe, and the shared

@@ -5,10 +5,10 @@ import { randomUUID } from 'node:crypto'
 import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import { whenAborted } from '@coppice/protocol'
-import { passHangupOn } from '../base/interruption.js'
-import { noteAside } from './note-aside.js'
-import { ProcessTree, sharedGroup, type FamilyMark } from './process-tree.js'
-import { Guard, guardAhead, guardClock, type GuardOrder } from './guard.js'
+import { passHangupOn } from '../base/interruption.ts'
+import { noteAside } from './note-aside.ts'
+import { ProcessTree, sharedGroup, type FamilyMark } from './process-tree.ts'
+import { Guard, guardAhead, guardClock, type GuardOrder } from './guard.ts'
 
 /** The exit code that a shell reports for a command that cannot be found or run. */
 const EXIT_NOT_FOUND = 127

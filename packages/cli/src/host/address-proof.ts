@@ -10,8 +10,8 @@ import type { JoinLine } from '@coppice/server/authority'
 import { parseHostPort } from '@coppice/protocol'
 import { hostOfAddress, isLoopback } from '@coppice/protocol/internal/helpers'
 import { randomId, type Credentials } from '@coppice/runtime'
-import type { Settings } from '../base/settings.js'
-import type { Place } from './place.js'
+import type { Settings } from '../base/settings.ts'
+import type { Place } from './place.ts'
 
 /**
  * How long a failed dial is repeated by default, in ms. A load balancer accepts connections, but forwards them only after

@@ -4,8 +4,8 @@ import { createInterface } from 'node:readline'
 import type { JoinLine } from '@coppice/server/authority'
 import { parseClusterUrl } from '@coppice/clerk'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { note } from '../base/output.js'
-import { readText } from '../base/text-file.js'
+import { note } from '../base/output.ts'
+import { readText } from '../base/text-file.ts'
 
 const VARIABLE = 'COPPICE_JOIN'
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { dialProblem } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine, MachineServer } from '@coppice/server/internal/host'
-import type { Place } from './place.js'
+import type { Place } from './place.ts'
 
 /** `others` lists the cluster's config servers. The list is empty for the first host of a cluster. */
 export function newMachine(

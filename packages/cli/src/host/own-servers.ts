@@ -4,9 +4,9 @@ import { localHostOf, probePort, reachLocally } from '@coppice/runtime/internal/
 import { messageOf } from '@coppice/server/internal/base'
 import { readMachine } from '@coppice/server/internal/host'
 import { usesDataDir } from '@coppice/server/internal/security'
-import type { Settings } from '../base/settings.js'
-import { warn } from '../base/warnings.js'
-import { readFlags } from '../settings/stored-flags.js'
+import type { Settings } from '../base/settings.ts'
+import { warn } from '../base/warnings.ts'
+import { readFlags } from '../settings/stored-flags.ts'
 
 /** The data directories whose servers have been found on this host. */
 const found = new Set<string>()

@@ -2,7 +2,7 @@
 import { dialProblem, isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { REPLICA_PORT_OFFSET } from '@coppice/protocol/internal/helpers'
 import { InvalidArgumentError } from 'commander'
-import { refuseTaken } from '../base/free-ports.js'
+import { refuseTaken } from '../base/free-ports.ts'
 
 const CONFIG_PORT = 7101
 /**

@@ -2,7 +2,7 @@
 import type { Finding } from '@coppice/monitoring/diagnostics'
 import { hasStore, fenceOf } from '@coppice/runtime/server'
 import { fencedHostIn } from '@coppice/server/internal/host'
-import type { ServerHere } from './local-servers.js'
+import type { ServerHere } from './local-servers.ts'
 
 export async function fenceFindings(here: readonly ServerHere[], dataDir: string): Promise<Finding[]> {
   const fence = here.map(({ dir }) => fenceOf(dir)).find(Boolean)

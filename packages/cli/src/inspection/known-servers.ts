@@ -3,8 +3,8 @@
 import type { StartedBy } from '@coppice/monitoring/diagnostics'
 import type { ConfigState, ServerEntry } from '@coppice/protocol'
 import { readMachine } from '@coppice/server/internal/host'
-import { configAddresses, devCluster } from '../base/context.js'
-import type { Settings } from '../base/settings.js'
+import { configAddresses, devCluster } from '../base/context.ts'
+import type { Settings } from '../base/settings.ts'
 
 /** The placeholder id of a server that is known only by its address. */
 export const UNKNOWN = '?'

@@ -9,10 +9,10 @@ import { readMachine, serverDirs, type ClusterFile } from '@coppice/server/inter
 import { isRunning, startTimeOf } from '@coppice/server/internal/process'
 import { usesDataDir } from '@coppice/server/internal/security'
 import * as z from 'zod'
-import { shellWord } from '../base/command-line.js'
-import { devCluster } from '../base/context.js'
-import type { Settings } from '../base/settings.js'
-import { HELD_DIR } from '../dev/breaking.js'
+import { shellWord } from '../base/command-line.ts'
+import { devCluster } from '../base/context.ts'
+import type { Settings } from '../base/settings.ts'
+import { HELD_DIR } from '../dev/breaking.ts'
 
 const lockSchema = z.object({ pid: z.number().int().positive(), what: z.string() })
 const UNIT_FILES = ['/etc/systemd/system/coppice.service', '/lib/systemd/system/coppice.service']

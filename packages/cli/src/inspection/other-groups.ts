@@ -2,7 +2,7 @@
 // its replicas.
 import type { Diagnosis, InspectedServer, InspectedCluster } from '@coppice/monitoring/diagnostics'
 import type { ConfigState, Liveness, ServerEntry } from '@coppice/protocol'
-import type { ServerQueries } from './server-queries.js'
+import type { ServerQueries } from './server-queries.ts'
 
 /**
  * The maximum number of groups that are inspected in full. Further groups are checked only through the config leader,

@@ -5,12 +5,12 @@ import type { ConfigState, ProcessStatus } from '@coppice/protocol'
 import type { JsonPath, ReplyOf, Vitals } from '@coppice/protocol/internal/routes'
 import { ASK_MS, EXIT, exitCodeOf, messageOf, tryRoute, type HttpWay } from '@coppice/server/internal/base'
 import { authModeNameOf, authModeAt } from '@coppice/server/internal/security'
-import { configAddresses, wayTo } from '../base/context.js'
-import { httpWayTo } from '../base/http-way.js'
-import type { Settings } from '../base/settings.js'
-import { ServerEvents, type SeenEvent } from '../events/server-events.js'
-import { knownServers, type KnownServer } from './known-servers.js'
-import { silentOf, type Silent } from './silence.js'
+import { configAddresses, wayTo } from '../base/context.ts'
+import { httpWayTo } from '../base/http-way.ts'
+import type { Settings } from '../base/settings.ts'
+import { ServerEvents, type SeenEvent } from '../events/server-events.ts'
+import { knownServers, type KnownServer } from './known-servers.ts'
+import { silentOf, type Silent } from './silence.ts'
 
 /** In a full inspection, a server that has not responded within this time counts as stalled. */
 const TIMEOUT_MS = 1_500

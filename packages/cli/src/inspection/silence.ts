@@ -6,7 +6,7 @@ import { CoppiceError, FREE_DISK_WATERMARK_BYTES, parseHostPort } from '@coppice
 import { endpointOf } from '@coppice/runtime/internal/helpers'
 import { messageOf, type CrashReason } from '@coppice/server/internal/base'
 import { cpuMsOf, stateOf } from '@coppice/server/internal/process'
-import type { ServerHere } from './local-servers.js'
+import type { ServerHere } from './local-servers.ts'
 
 const PROBE_MS = 700
 /**

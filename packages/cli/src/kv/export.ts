@@ -5,12 +5,12 @@ import { dirname, resolve, sep } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import type { KeyRecord } from '@coppice/vkv/internal'
-import { interruptible } from '../base/interruption.js'
-import { endWithReader, note, Progress } from '../base/output.js'
-import { lineOf } from './key-lines.js'
-import { Transfer } from './transfer.js'
-import { TreeDigest } from './tree-digest.js'
-import { under } from './walk.js'
+import { interruptible } from '../base/interruption.ts'
+import { endWithReader, note, Progress } from '../base/output.ts'
+import { lineOf } from './key-lines.ts'
+import { Transfer } from './transfer.ts'
+import { TreeDigest } from './tree-digest.ts'
+import { under } from './walk.ts'
 
 export interface ExportOptions {
   /** A directory, a file of lines, or - for stdout. */

@@ -4,9 +4,9 @@ import { MAX_KEY_BYTES, MAX_VALUE_BYTES, problemOfText } from '@coppice/protocol
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { KeyRecord } from '@coppice/vkv/internal'
 import * as z from 'zod'
-import { jsonText } from '../base/output.js'
-import { parseJsonText } from '../base/text-file.js'
-import { jsonField, shownName, textOf } from './show.js'
+import { jsonText } from '../base/output.ts'
+import { parseJsonText } from '../base/text-file.ts'
+import { jsonField, shownName, textOf } from './show.ts'
 
 export function lineOf({ key, value, ttlMs, session, mergeable }: KeyRecord): string {
   return `${jsonText({ ...jsonField('key', key), ...jsonField('value', value), ttlMs, session, ...mergeable })}\n`

@@ -4,8 +4,8 @@ import { positiveDuration, type Index, type Millis } from '@coppice/protocol'
 import { EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { InvalidArgumentError } from 'commander'
-import { table } from '../base/output.js'
-import { agoText, shownName } from './show.js'
+import { table } from '../base/output.ts'
+import { agoText, shownName } from './show.ts'
 
 export type Moment = { readonly index: Index } | { readonly agoMs: Millis } | { readonly unixMs: Millis }
 

@@ -1,5 +1,5 @@
 // Formats bytes for a terminal or for JSON: as text if they are valid UTF-8, and otherwise escaped or as base64.
-import { onOneLine } from '../base/output.js'
+import { onOneLine } from '../base/output.ts'
 
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 

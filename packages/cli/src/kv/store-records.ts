@@ -2,8 +2,8 @@
 import { nodeText } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
 import type { KeyRecord } from '@coppice/vkv/internal'
-import { refusalMessage } from './merge-answers.js'
-import { Pool } from './pool.js'
+import { refusalMessage } from './merge-answers.ts'
+import { Pool } from './pool.ts'
 
 const BATCH_KEYS = 250
 const BATCH_BYTES = 256 * 1024

@@ -1,8 +1,8 @@
 // The bookkeeping that import and export share: the transferred files or keys, the omitted ones with their reasons, and
 // the final report.
 import { EXIT } from '@coppice/server/internal/base'
-import { bytesText, jsonText, note, onOneLine, paint, print, printJson, type Progress } from '../base/output.js'
-import { shownName } from './show.js'
+import { bytesText, jsonText, note, onOneLine, paint, print, printJson, type Progress } from '../base/output.ts'
+import { shownName } from './show.ts'
 
 interface LeftOut {
   readonly path: string

@@ -3,9 +3,9 @@
 import { CoppiceError } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
-import { refusalMessage } from './merge-answers.js'
-import { Pool } from './pool.js'
-import type { LeftAlone, UndoStep } from './undo-plan.js'
+import { refusalMessage } from './merge-answers.ts'
+import { Pool } from './pool.ts'
+import type { LeftAlone, UndoStep } from './undo-plan.ts'
 
 /** The number of keys per transaction. Each key takes two parts: a condition and a write. */
 const KEYS_PER_TXN = 500

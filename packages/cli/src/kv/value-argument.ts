@@ -3,8 +3,8 @@ import { createReadStream, existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
-import { bytesText } from '../base/output.js'
-import { fileName } from '../base/text-file.js'
+import { bytesText } from '../base/output.ts'
+import { fileName } from '../base/text-file.ts'
 
 /** The argument `-` stands for stdin. */
 export async function valueOfArgument(argument: string): Promise<Buffer> {

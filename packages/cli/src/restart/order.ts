@@ -3,7 +3,7 @@
 // primary.
 import type { InspectedServer } from '@coppice/monitoring/diagnostics'
 import type { NodeId } from '@coppice/protocol'
-import type { Health } from './readiness.js'
+import type { Health } from './readiness.ts'
 
 export type Part = 'config server' | 'config leader' | 'spare' | 'backup' | 'primary'
 

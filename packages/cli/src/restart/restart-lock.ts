@@ -3,7 +3,7 @@
 import { CoppiceError } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
-import { note } from '../base/output.js'
+import { note } from '../base/output.ts'
 
 const LOCK = 'coppice/restart'
 /** The ttl of the lock. It is longer than a failover, so that the failure of a member does not make the lock expire. */

@@ -4,9 +4,9 @@ import { spawn } from 'node:child_process'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { ClusterFile } from '@coppice/server/internal/host'
 import { isRunning } from '@coppice/server/internal/process'
-import { devCluster } from '../base/context.js'
-import type { Settings } from '../base/settings.js'
-import type { Target } from './order.js'
+import { devCluster } from '../base/context.ts'
+import type { Settings } from '../base/settings.ts'
+import type { Target } from './order.ts'
 
 /** Makes a server shut down gracefully and start again. The caller checks whether it is back. */
 export type Restart = (target: Target, withinMs: number) => Promise<void>

@@ -6,10 +6,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
-import { kindOf, successorOf, targetsOf } from './order.js'
-import type { Part, Target } from './order.js'
-import type { Health } from './readiness.js'
-import type { Restart } from './restart-methods.js'
+import { kindOf, successorOf, targetsOf } from './order.ts'
+import type { Part, Target } from './order.ts'
+import type { Health } from './readiness.ts'
+import type { Restart } from './restart-methods.ts'
 
 const POLL_MS = 200
 /** After this time, the command reports what it is waiting for. */

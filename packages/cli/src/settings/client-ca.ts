@@ -1,6 +1,6 @@
 // Reads the CAs of users from the file that a flag names.
 import { existsSync } from 'node:fs'
-import { readKeyFile } from '../base/text-file.js'
+import { readKeyFile } from '../base/text-file.ts'
 
 /** Returns the certificates as PEM. Throws a usage error if the file has none. */
 export async function readClientCa(file: string, flag = '--etcd-client-ca'): Promise<string> {

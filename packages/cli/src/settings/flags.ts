@@ -1,7 +1,7 @@
 // Server settings as flags: adds them to a command, reads them, and passes them on to a child process.
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
-import { SERVER_SETTINGS, type Role, type SettingName } from './table.js'
+import { SERVER_SETTINGS, type Role, type SettingName } from './table.ts'
 
 /** Settings as they were typed. */
 export type SettingFlags = { [Name in SettingName]?: string | boolean | undefined }

@@ -1,8 +1,8 @@
 // Translates server settings into the options of `serveConfig` and `serveReplica`.
 import type { ServeConfigOptions, ServeReplicaOptions } from '@coppice/server'
-import { COMMAND_FILE } from '../base/command-file.js'
-import { readClientCa, storedClientCa } from './client-ca.js'
-import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.js'
+import { COMMAND_FILE } from '../base/command-file.ts'
+import { readClientCa, storedClientCa } from './client-ca.ts'
+import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.ts'
 
 type Replica = Pick<ServeReplicaOptions, 'id' | 'dataDir' | 'logger'>
 

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { readStateFile } from '@coppice/server/internal/base'
 import { HOST_SETTINGS_FILE } from '@coppice/server/internal/host'
 import * as z from 'zod'
-import { unitAdvice } from '../base/options.js'
-import type { SettingFlags } from './flags.js'
-import { serverSettingsSchema } from './table.js'
+import { unitAdvice } from '../base/options.ts'
+import type { SettingFlags } from './flags.ts'
+import { serverSettingsSchema } from './table.ts'
 
 /** The settings of later releases are ignored and kept. */
 const fileSchema = z

@@ -1,8 +1,8 @@
 // The kinds of values that settings have. Each schema takes the text of a flag or variable, or a value of coppice.json.
 import { parseHostPort, parseSize, positiveDuration } from '@coppice/protocol'
 import * as z from 'zod'
-import { unitAdvice } from '../base/options.js'
-import { note } from '../base/output.js'
+import { unitAdvice } from '../base/options.ts'
+import { note } from '../base/output.ts'
 
 /** A schema from a parser that returns undefined for invalid input. `explain` may give a more exact message. */
 function parsedBy<T>(

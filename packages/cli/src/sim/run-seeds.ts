@@ -33,7 +33,7 @@ export async function runSeeds(
 
 function runWorker(task: WorkerTask, report: (result: RunResult) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    const worker = new Worker(new URL('./seed-worker.js', import.meta.url), { workerData: task })
+    const worker = new Worker(new URL('./seed-worker.ts', import.meta.url), { workerData: task })
     worker.on('message', report)
     worker.on('error', reject)
     worker.on('exit', (code) => (code === 0 ? resolve() : reject(new Error(`a worker exited with code ${code}`))))

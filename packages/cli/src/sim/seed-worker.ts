@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { runSeed } from '@coppice/sim'
-import type { WorkerTask } from './run-seeds.js'
+import type { WorkerTask } from './run-seeds.ts'
 
 const { first, end, stride, forMs } = workerData as WorkerTask
 const begun = performance.now()

@@ -2,8 +2,8 @@
 import { problemOfText } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import * as z from 'zod'
-import { durationSchema } from '../settings/values.js'
-import { parseJsonText } from '../base/text-file.js'
+import { durationSchema } from '../settings/values.ts'
+import { parseJsonText } from '../base/text-file.ts'
 
 // A string without lone surrogates. A lone surrogate cannot be encoded in UTF-8, so a different string would be stored.
 const textSchema = z.string().refine((text) => problemOfText(text) === undefined, {

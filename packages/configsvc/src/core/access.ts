@@ -3,7 +3,7 @@
 // do.
 import { DEFAULT_GROUP, NO_TOKEN, countLacking } from '@coppice/protocol'
 import type { Caller, ClientToConfig, ConnectionId, Denial, GroupName, Scope } from '@coppice/protocol'
-import type { MemberQuestions } from './member-questions.js'
+import type { MemberQuestions } from './member-questions.ts'
 
 /** Callbacks for the outcome of an authorization. */
 export interface Judged {

@@ -3,7 +3,7 @@
 // replicas and clerks find it.
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigServerEntry, ConfigState, GroupName, Sender, StoreId } from '@coppice/protocol'
-import type { Proposer } from './register/proposer.js'
+import type { Proposer } from './register/proposer.ts'
 
 export class AddressTracker {
   readonly #proposers: ReadonlyMap<GroupName, Proposer>

@@ -2,7 +2,7 @@
 // another from the leader to a quorum, so a distant leader leaves the members without leases. These functions are pure.
 import type { ConfigServerEntry, ConfigState, NodeId } from '@coppice/protocol'
 import { hostOfAddress } from '@coppice/protocol/internal/helpers'
-import { preferredOf } from './group/preference.js'
+import { preferredOf } from './group/preference.ts'
 
 /** How well a voter's host suits the leader. A standby that has stepped in ranks below other members, as it will step back. */
 export function suitability(main: ConfigState, voter: ConfigServerEntry): number {

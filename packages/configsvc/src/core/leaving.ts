@@ -1,8 +1,8 @@
 // A config leader that is shutting down asks another server to start an election at once, which avoids the election
 // timeout (PROTOCOL P5).
 import type { Millis } from '@coppice/protocol'
-import { LEAVE_ATTEMPT_MS } from './tuning.js'
-import type { Leadership } from './leadership.js'
+import { LEAVE_ATTEMPT_MS } from './tuning.ts'
+import type { Leadership } from './leadership.ts'
 
 export class Leaving {
   #since: Millis | undefined

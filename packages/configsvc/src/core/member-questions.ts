@@ -3,7 +3,7 @@
 // a query is in flight must wait for the next query, because an answer is valid only for requests that arrived before
 // the query was sent.
 import type { FromConfigServer, GroupName, Millis, NodeId, ReplicaToConfig, Scope, Sender } from '@coppice/protocol'
-import { ASK_ACCESS_MS, MAX_ASKING_ACCESS, REPEAT_MS } from './tuning.js'
+import { ASK_ACCESS_MS, MAX_ASKING_ACCESS, REPEAT_MS } from './tuning.ts'
 
 /** A member's answer about a token. */
 export type AccessAnswer = Extract<ReplicaToConfig, { readonly kind: 'access' }>

@@ -8,7 +8,7 @@ import type {
   NodeId,
 } from '@coppice/protocol'
 import { UNKNOWN_ADDRESS } from '@coppice/protocol'
-import type { ConfigEffect, RegisterWrite } from './io.js'
+import type { ConfigEffect, RegisterWrite } from './io.ts'
 
 export class Outbox {
   readonly #self: NodeId

@@ -1,7 +1,7 @@
 // The read-only view of a config server's core, for the simulator and the shell.
 import type { Accepted, Ballot, ClusterId, ConfigState, GroupName } from '@coppice/protocol'
 
-/** @internal A read-only view of a config server's core. */
+/** A read-only view of a config server's core. */
 export interface ConfigView {
   readonly isLeader: boolean
   /** Ballot under which this server leads. */

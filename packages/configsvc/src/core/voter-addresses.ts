@@ -2,7 +2,7 @@
 // former address, and the register cannot tell them before they have met. Only addresses from live links are passed on,
 // because stored ones may belong to the original of a cloned cluster (M4).
 import type { ConfigServerEntry, NodeId } from '@coppice/protocol'
-import type { Outbox } from './outbox.js'
+import type { Outbox } from './outbox.ts'
 
 export class VoterAddresses {
   readonly #out: Outbox

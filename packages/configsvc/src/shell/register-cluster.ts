@@ -2,14 +2,13 @@
 // all of them are rewritten. All acceptors make the same change, so a ballot still identifies exactly one value.
 import { existsSync } from 'node:fs'
 import { openStoredCluster, type Lmdb, type StoredCluster } from '@coppice/runtime/server'
-import type { RecoveredRegister } from '../core/io.js'
-import { entriesOf, readAll, REMEDY, TABLE } from './register-store.js'
-import { registerDir } from './register-dir.js'
+import type { RecoveredRegister } from '../core/io.ts'
+import { entriesOf, readAll, REMEDY, TABLE } from './register-store.ts'
+import { registerDir } from './register-dir.ts'
 
 /**
  * Opens a stopped config server's register to read or change its cluster id. Returns undefined if the directory has no
  * register. Rejects with a StartupError if the register cannot be used.
- * @internal
  */
 export async function openRegisterCluster(dir: string): Promise<StoredCluster | undefined> {
   const path = registerDir(dir)

@@ -9,9 +9,9 @@ import { randomId } from '@coppice/runtime'
 import { hasStore, SpaceWait, STORE_NAMES, StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { DataDirLock, Lmdb, LmdbTable } from '@coppice/runtime/server'
 import * as z from 'zod/mini'
-import { ZERO_BALLOT } from '../core/register/ballot.js'
-import type { RecoveredRegister, RegisterWrite } from '../core/io.js'
-import { registerDir } from './register-dir.js'
+import { ZERO_BALLOT } from '../core/register/ballot.ts'
+import type { RecoveredRegister, RegisterWrite } from '../core/io.ts'
+import { registerDir } from './register-dir.ts'
 
 const FORMAT_VERSION = 1
 /** The one table of a register. */
@@ -40,7 +40,7 @@ interface Format {
   readonly storeId: StoreId
 }
 
-/** @internal The register on disk. */
+/** The register on disk. */
 export interface RegisterStore {
   readonly recovered: RecoveredRegister
   /** Called once when a commit failed: the process must stop. Set by the host. */
@@ -58,7 +58,6 @@ export interface RegisterStore {
 /**
  * Locks the directory, opens its register and verifies every record. An empty directory is initialized with a new
  * storeId. Rejects with a StartupError that gives the reason.
- * @internal
  */
 export async function openRegisterStore(dir: string, id: NodeId): Promise<RegisterStore> {
   const lock = await lockDataDir(dir, `config server ${id}`, (name) => join(dir, name) === registerDir(dir))

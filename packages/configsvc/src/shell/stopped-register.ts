@@ -3,15 +3,12 @@ import { existsSync } from 'node:fs'
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { lockForReading } from '@coppice/runtime/internal/files'
 import { openLmdb } from '@coppice/runtime/server'
-import type { RegisterWrite } from '../core/io.js'
-import { foundingRegister, type Founding } from '../core/register/founding.js'
-import { openRegisterStore, readAll, REMEDY, TABLE } from './register-store.js'
-import { registerDir } from './register-dir.js'
+import type { RegisterWrite } from '../core/io.ts'
+import { foundingRegister, type Founding } from '../core/register/founding.ts'
+import { openRegisterStore, readAll, REMEDY, TABLE } from './register-store.ts'
+import { registerDir } from './register-dir.ts'
 
-/**
- * The content of a stopped config server's register: the newest accepted value of each group, and the server's id.
- * @internal
- */
+/** The content of a stopped config server's register: the newest accepted value of each group, and the server's id. */
 export interface StoppedRegister {
   /** The config server's id, or undefined if no accepted value lists this server's store. */
   readonly id: NodeId | undefined
@@ -21,7 +18,6 @@ export interface StoppedRegister {
 /**
  * Reads the register of a stopped config server, and writes nothing. Returns undefined if the directory has no register. Rejects with a
  * StartupError if the directory is in use or the register is corrupt.
- * @internal
  */
 export async function readStoppedRegister(dir: string): Promise<StoppedRegister | undefined> {
   const path = registerDir(dir)
@@ -42,10 +38,7 @@ export async function readStoppedRegister(dir: string): Promise<StoppedRegister 
   }
 }
 
-/**
- * Creates the register of a rebuilt cluster in a directory that has none, and resolves when it is durable.
- * @internal
- */
+/** Creates the register of a rebuilt cluster in a directory that has none, and resolves when it is durable. */
 export async function foundRegister(
   dir: string,
   server: { readonly id: NodeId; readonly address: string },

@@ -1,7 +1,7 @@
 // Receives updates from the server of this page, and switches to another server when that one fails.
-import type { ClusterUpdate } from './api/cluster-api.js'
-import { hasUnsavedEdits } from './keys/key-panel.js'
-import { get, urlOf, type RequestError } from './base/requests.js'
+import type { ClusterUpdate } from './api/cluster-api.ts'
+import { hasUnsavedEdits } from './keys/key-panel.ts'
+import { get, urlOf, type RequestError } from './base/requests.ts'
 
 const GONE_MS = 3_000
 const ANSWER_MS = 1_500

@@ -3,8 +3,8 @@ import type { Clerk } from '@coppice/clerk'
 import { DEFAULT_GROUP, Deadline, type GroupName, type Millis } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
-import type { Network } from './network.js'
-import type { Server } from './server.js'
+import type { Network } from './network.ts'
+import type { Server } from './server.ts'
 
 /** Options of `advance`. */
 export interface AdvanceOptions {

@@ -24,11 +24,11 @@ import {
 } from '@coppice/protocol'
 import { randomId, type Dial } from '@coppice/runtime'
 import { connect, type Db, type DbOptions } from '@coppice/vkv'
-import { advance, type AdvanceOptions } from './advance.js'
-import type { Network } from './network.js'
-import type { Settings } from './options.js'
-import type { Server } from './server.js'
-import { statusOf, type EmbeddedStatus } from './status.js'
+import { advance, type AdvanceOptions } from './advance.ts'
+import type { Network } from './network.ts'
+import type { Settings } from './options.ts'
+import type { Server } from './server.ts'
+import { statusOf, type EmbeddedStatus } from './status.ts'
 
 /** The options of a clerk of an embedded cluster. */
 export interface EmbeddedConnectOptions extends ConnectOptions {

@@ -6,8 +6,8 @@ import type { GroupName, Millis, NodeId } from '@coppice/protocol'
 import { formatMeta, StoreContent } from '@coppice/replica'
 import { openReplicaStore, type NotedTime, type ReplicaStorage, type TimeNotes } from '@coppice/replica/server'
 import { monotonicMs, randomId } from '@coppice/runtime'
-import { MemoryRegister, type RegisterContent } from './memory-register.js'
-import { MemoryStore } from './memory-store.js'
+import { MemoryRegister, type RegisterContent } from './memory-register.ts'
+import { MemoryStore } from './memory-store.ts'
 
 export interface Disks {
   /** Returns the directory of a server, or undefined if its data is in memory. */

@@ -3,9 +3,9 @@
 // unless a heartbeat timeout has closed the connection.
 import { setImmediate, type Channel, type Dial, type Listener, type Transport } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
-import { Gate } from './gate.js'
-import { PipeEnd, type PipeNetwork } from './pipe.js'
-import { SkippedTime } from './time.js'
+import { Gate } from './gate.ts'
+import { PipeEnd, type PipeNetwork } from './pipe.ts'
+import { SkippedTime } from './time.ts'
 
 type OnChannel = (channel: Channel, from: string) => void
 /** The remaining parameters of `listen`. */

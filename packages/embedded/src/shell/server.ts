@@ -1,7 +1,7 @@
 // One server of the cluster as a test sees it: a process that is running, paused or crashed.
 import { CoppiceError, type NodeId } from '@coppice/protocol'
 import type { HostedReplica } from '@coppice/replica/server'
-import type { Network } from './network.js'
+import type { Network } from './network.ts'
 
 /** The controls of a running replica or config server. */
 export interface Process extends Partial<Pick<HostedReplica, 'idleTime' | 'skipTime'>> {

@@ -7,12 +7,12 @@ import { hostReplica, type HostReplicaOptions } from '@coppice/replica/server'
 import { clearTimeout, setTimeout } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
 import { storeParts } from '@coppice/server/internal/store'
-import { EmbeddedCluster } from './cluster.js'
-import { disksIn, type Disks } from './disks.js'
-import { Network } from './network.js'
-import { settingsOf, type EmbeddedLogLine, type EmbeddedOptions, type Group, type Settings } from './options.js'
-import { freeAddresses } from './ports.js'
-import { Server, type Process } from './server.js'
+import { EmbeddedCluster } from './cluster.ts'
+import { disksIn, type Disks } from './disks.ts'
+import { Network } from './network.ts'
+import { settingsOf, type EmbeddedLogLine, type EmbeddedOptions, type Group, type Settings } from './options.ts'
+import { freeAddresses } from './ports.ts'
+import { Server, type Process } from './server.ts'
 
 /** Longest time from the start of the servers to a primary, ms. */
 const FORM_MS = 30_000

@@ -1,7 +1,7 @@
 // The status of an embedded cluster, for tests.
 import type { AdminCallOptions, AdminClient } from '@coppice/clerk'
 import { CoppiceError, type AbortSignalLike, type Epoch, type NodeId, type ProcessStatus } from '@coppice/protocol'
-import type { Server, ServerState } from './server.js'
+import type { Server, ServerState } from './server.ts'
 
 /** The timeout of a status request to a server in this process, in ms. */
 const ANSWER_MS = 500

@@ -2,7 +2,7 @@
 // Only the log's time, the servers' wall clock and the clocks by which clients judge their locks and caches move.
 import { CoppiceError, Deadline, type Clock, type Index, type Millis, type NodeId } from '@coppice/protocol'
 import { nextTurn, sleep, systemClock, wallMs } from '@coppice/runtime'
-import type { Server } from './server.js'
+import type { Server } from './server.ts'
 
 /** A commit in memory takes a few turns of the event loop. A longer wait polls with a timer. */
 const QUICK_TURNS = 20

@@ -2,9 +2,9 @@
 import { MAX_USER_NAME_CHARS } from '@coppice/protocol'
 import { isCertificateToken, loginToken, monotonicMs } from '@coppice/runtime'
 import { noteWait } from '@coppice/runtime/internal/helpers'
-import { Code, EtcdError, loginFailed, needsCertificate } from '../errors.js'
-import { authenticate } from '../services/admission.js'
-import type { Call } from '../services/method.js'
+import { Code, EtcdError, loginFailed, needsCertificate } from '../errors.ts'
+import { authenticate } from '../services/admission.ts'
+import type { Call } from '../services/method.ts'
 
 /** Makes a token that names a user in the audit log, and is valid nowhere. */
 const NO_KEY = new Uint8Array(32)

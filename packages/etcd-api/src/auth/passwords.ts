@@ -5,8 +5,8 @@ import { createHmac, randomBytes, scrypt } from 'node:crypto'
 import type { PasswordHash } from '@coppice/protocol'
 import { setNewest } from '@coppice/protocol'
 import { loginToken, monotonicMs, sleep, tokenHash } from '@coppice/runtime'
-import { CANCELED, invalidArgument, tooManyRequests } from '../errors.js'
-import { type Cancelable } from '../store/store.js'
+import { CANCELED, invalidArgument, tooManyRequests } from '../errors.ts'
+import { type Cancelable } from '../store/store.ts'
 
 /** The cost of `scrypt-14-8-1`. It takes 16 MiB. */
 const SCRYPT_COST = { N: 2 ** 14, r: 8, p: 1 }

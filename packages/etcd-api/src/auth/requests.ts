@@ -4,10 +4,10 @@ import { MAX_KEY_BYTES, parseUsersRequest } from '@coppice/protocol'
 import type { PasswordHash, Permission, UserChange, UsersAnswer, UsersFailure, UsersRequest } from '@coppice/protocol'
 import { tokenHash, userCertificateToken } from '@coppice/runtime'
 import type { KeyRange } from '@coppice/vkv/etcd'
-import { Code, EtcdError, invalidArgument } from '../errors.js'
-import type * as pb from '../schema/auth.js'
-import { asBuffer } from '../schema/fields.js'
-import type { Decoded } from '../schema/message.js'
+import { Code, EtcdError, invalidArgument } from '../errors.ts'
+import type * as pb from '../schema/auth.ts'
+import { asBuffer } from '../schema/fields.ts'
+import type { Decoded } from '../schema/message.ts'
 
 /** A user's tokens contain the name, and must fit into the 255 characters that a handshake allows. */
 const MAX_NAME_BYTES = 128

@@ -2,15 +2,15 @@
 // callers on one connection.
 import { admitsPassword } from '@coppice/runtime/internal/helpers'
 import { AUTHENTICATED, type Http2Connection, type RequestHead, type ServerConnection } from '@coppice/runtime/server'
-import { tokenOfConnection } from '../credentials.js'
-import { Code, EtcdError, toEtcdError, tooManyRequests } from '../errors.js'
-import { METHODS } from '../services/index.js'
-import type { Gateway } from '../services/method.js'
-import { ConnectionSlots } from '../services/slots.js'
-import { unsupported } from '../services/unsupported.js'
-import { GrpcCall, type CallOwner } from './call.js'
-import { asRetried } from './retries.js'
-import { errorBlock } from './status.js'
+import { tokenOfConnection } from '../credentials.ts'
+import { Code, EtcdError, toEtcdError, tooManyRequests } from '../errors.ts'
+import { METHODS } from '../services/index.ts'
+import type { Gateway } from '../services/method.ts'
+import { ConnectionSlots } from '../services/slots.ts'
+import { unsupported } from '../services/unsupported.ts'
+import { GrpcCall, type CallOwner } from './call.ts'
+import { asRetried } from './retries.ts'
+import { errorBlock } from './status.ts'
 
 const BY_NAME = new Map(METHODS.map((method) => [method.name, method]))
 

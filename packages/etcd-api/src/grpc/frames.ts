@@ -3,11 +3,11 @@
 import { gunzipSync } from 'node:zlib'
 import protobuf from 'protobufjs/minimal.js'
 import { readU32 } from '@coppice/runtime/server'
-import { Code, EtcdError } from '../errors.js'
-import { RequestBuffer, spaceForRequest, tooManyLargeRequests } from '../request-budget.js'
-import { asBuffer } from '../schema/fields.js'
-import type { Message } from '../schema/message.js'
-import { lengthOf, type Part } from '../schema/paged-list.js'
+import { Code, EtcdError } from '../errors.ts'
+import { RequestBuffer, spaceForRequest, tooManyLargeRequests } from '../request-budget.ts'
+import { asBuffer } from '../schema/fields.ts'
+import type { Message } from '../schema/message.ts'
+import { lengthOf, type Part } from '../schema/paged-list.ts'
 
 export const PREFIX_BYTES = 5
 /** No message with a paged list has a field 15. The length of such a short field takes one byte. */

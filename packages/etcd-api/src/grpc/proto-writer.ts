@@ -2,9 +2,9 @@
 // its default value is left out. Field numbers must be below 16.
 import { Writer } from '@coppice/protocol'
 import { readU32, writeU32 } from '@coppice/runtime/server'
-import { asBuffer, LENGTH_DELIMITED, VARINT } from '../schema/fields.js'
-import type { Header } from '../schema/kv.js'
-import { PREFIX_BYTES } from './frames.js'
+import { asBuffer, LENGTH_DELIMITED, VARINT } from '../schema/fields.ts'
+import type { Header } from '../schema/kv.ts'
+import { PREFIX_BYTES } from './frames.ts'
 
 /** Room for the prefix and the header of a response. */
 const HEADER_BYTES = 64

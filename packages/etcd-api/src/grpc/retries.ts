@@ -5,9 +5,9 @@
 //   the login for a stream      it logs in before each stream. If it knows the message of a failure, it replaces the
 //                               error with one that has no gRPC code, which ends its watches even after UNAVAILABLE.
 //   another call fails          it reports the error, so writes keep etcd's errors, which programs match.
-import { Code, EtcdError, NO_LEADER, TOO_MANY_LEASES, TOO_MANY_REQUESTS } from '../errors.js'
-import { LOGIN_METHOD } from '../services/auth.js'
-import type { Method } from '../services/method.js'
+import { Code, EtcdError, NO_LEADER, TOO_MANY_LEASES, TOO_MANY_REQUESTS } from '../errors.ts'
+import { LOGIN_METHOD } from '../services/auth.ts'
+import type { Method } from '../services/method.ts'
 
 /** The unary calls that the Go client repeats, besides the login. */
 const REPEATABLE = new Set(

@@ -1,6 +1,6 @@
 // The header blocks of gRPC responses.
 import { encodeHeaders } from '@coppice/runtime/server'
-import { CANCELED, Code, SERVER_STOPPED, type EtcdError } from '../errors.js'
+import { CANCELED, Code, SERVER_STOPPED, type EtcdError } from '../errors.ts'
 
 const HEADERS = { ':status': '200', 'content-type': 'application/grpc' }
 /** Several gRPC libraries accept only 8 KiB of trailers. */

@@ -1,12 +1,12 @@
 // Copies the users and roles of a running etcd cluster. etcd does not give out passwords, so the operator supplies them.
 import { CoppiceError, type Permission, type UserChange } from '@coppice/protocol'
-import { hashPassword } from '../auth/passwords.js'
-import { addUser, decodeAnswer, encodeRequest, requestFor, storedPermission } from '../auth/requests.js'
-import { Code, EtcdError, hasCode, invalidArgument } from '../errors.js'
-import * as pb from '../schema/auth.js'
-import { Empty } from '../schema/kv.js'
-import type { SourceClient } from './source.js'
-import type { ImportedUsers, UsersTarget } from './types.js'
+import { hashPassword } from '../auth/passwords.ts'
+import { addUser, decodeAnswer, encodeRequest, requestFor, storedPermission } from '../auth/requests.ts'
+import { Code, EtcdError, hasCode, invalidArgument } from '../errors.ts'
+import * as pb from '../schema/auth.ts'
+import { Empty } from '../schema/kv.ts'
+import type { SourceClient } from './source.ts'
+import type { ImportedUsers, UsersTarget } from './types.ts'
 
 /** An import may be repeated, and etcd 3.4 stores permissions whose ranges are empty. */
 const TOLERATED = ['userExists', 'roleExists', 'emptyRange'] as const

@@ -2,12 +2,12 @@
 import { once } from 'node:events'
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from 'node:http2'
 import { CoppiceError } from '@coppice/protocol'
-import { Code, EtcdError, hasCode } from '../errors.js'
-import { encodeFrame, FrameReader } from '../grpc/frames.js'
-import { AuthenticateRequest, AuthenticateResponse } from '../schema/auth.js'
-import { RangeRequest, RangeResponse } from '../schema/kv.js'
-import { decodeResponse, type Message } from '../schema/message.js'
-import type { EtcdSource } from './types.js'
+import { Code, EtcdError, hasCode } from '../errors.ts'
+import { encodeFrame, FrameReader } from '../grpc/frames.ts'
+import { AuthenticateRequest, AuthenticateResponse } from '../schema/auth.ts'
+import { RangeRequest, RangeResponse } from '../schema/kv.ts'
+import { decodeResponse, type Message } from '../schema/message.ts'
+import type { EtcdSource } from './types.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
 /** A call fails after this many ms without a byte from etcd. */

@@ -2,7 +2,7 @@
 // of protobufjs.
 import type { Tokens } from '@coppice/clerk/core'
 
-/** @internal The address of an etcd cluster, and the credentials for it. */
+/** The address of an etcd cluster, and the credentials for it. */
 export interface EtcdSource {
   /** The client ports as host:port. The first one that accepts a connection is used. */
   readonly endpoints: readonly string[]
@@ -17,7 +17,7 @@ export interface EtcdSource {
   readonly user?: { readonly name: string; readonly password: string } | undefined
 }
 
-/** @internal The outcome of an import. */
+/** The outcome of an import. */
 export interface EtcdImport extends ImportedUsers {
   /** The number of copied keys. */
   readonly keys: number
@@ -35,7 +35,7 @@ export interface EtcdImport extends ImportedUsers {
   readonly revision: number
 }
 
-/** @internal The group that receives the users and roles, and the passwords by user name. */
+/** The group that receives the users and roles, and the passwords by user name. */
 export interface UsersTarget {
   readonly tokens: Pick<Tokens, 'askUsers'>
   readonly passwords: ReadonlyMap<string, string>
@@ -43,7 +43,7 @@ export interface UsersTarget {
   readonly beforeProtectedCopy?: (() => Promise<void>) | undefined
 }
 
-/** @internal The users and roles of an import. */
+/** The users and roles of an import. */
 export interface ImportedUsers {
   readonly users: readonly string[]
   readonly roles: readonly string[]

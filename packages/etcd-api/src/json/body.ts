@@ -1,9 +1,9 @@
 // Reads the body of a JSON request: one object, or several in a row for a streaming method.
 import { MAX_ETCD_TXN_DEPTH } from '@coppice/protocol'
 import { jsonShapeProblem } from '@coppice/runtime/server'
-import { CANCELED, invalidArgument, requestTooLarge } from '../errors.js'
-import type { IncomingMessage } from '../node-types.js'
-import { RequestBuffer } from '../request-budget.js'
+import { CANCELED, invalidArgument, requestTooLarge } from '../errors.ts'
+import type { IncomingMessage } from '../node-types.ts'
+import { RequestBuffer } from '../request-budget.ts'
 
 /** A nested transaction takes three levels. The largest transaction has about 100,000 tokens. */
 const MAX_SHAPE = { depth: 4 * MAX_ETCD_TXN_DEPTH, tokens: 300_000 }

@@ -1,6 +1,6 @@
 // Writes the responses of a JSON stream, each as one HTTP chunk. OpenStack's etcd3gw parses every chunk as one JSON value.
-import type { ServerResponse } from '../node-types.js'
-import { linesOf } from './lines.js'
+import type { ServerResponse } from '../node-types.ts'
+import { linesOf } from './lines.ts'
 
 /** A chunk begins with its size, so its parts must be held until the last one. A longer response takes several chunks. */
 const MAX_HELD_BYTES = 12 * 1024 * 1024

@@ -1,7 +1,7 @@
 // The lines of a JSON stream, and the HTTP status of an error, as etcd's gateway has them.
 import { STATUS_CODES } from 'node:http'
-import { Code, type EtcdError } from '../errors.js'
-import type { Method } from '../services/method.js'
+import { Code, type EtcdError } from '../errors.ts'
+import type { Method } from '../services/method.ts'
 
 const HTTP_STATUS: Readonly<Record<number, number>> = {
   [Code.INVALID_ARGUMENT]: 400,

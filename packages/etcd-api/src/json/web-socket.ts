@@ -2,14 +2,14 @@
 // message to the client. An error is a message too, because a browser cannot see the status of a failed handshake.
 import { once } from 'node:events'
 import type { TextSocket, WebSocketOffer } from '@coppice/runtime/server'
-import { SERVER_STOPPED, type EtcdError } from '../errors.js'
-import type { IncomingMessage, Socket } from '../node-types.js'
-import { asBuffer } from '../schema/fields.js'
-import { maxRequestBytes, runStream } from '../services/admission.js'
-import type { Call, StreamingMethod, Write } from '../services/method.js'
-import { maxJsonBytes, parseBody } from './body.js'
-import type { Carrier } from './call.js'
-import { errorLine, linesOf, resultLine } from './lines.js'
+import { SERVER_STOPPED, type EtcdError } from '../errors.ts'
+import type { IncomingMessage, Socket } from '../node-types.ts'
+import { asBuffer } from '../schema/fields.ts'
+import { maxRequestBytes, runStream } from '../services/admission.ts'
+import type { Call, StreamingMethod, Write } from '../services/method.ts'
+import { maxJsonBytes, parseBody } from './body.ts'
+import type { Carrier } from './call.ts'
+import { errorLine, linesOf, resultLine } from './lines.ts'
 
 /** A browser cannot set headers, so it offers this subprotocol, and its token as a second one. */
 const BEARER = 'Bearer'

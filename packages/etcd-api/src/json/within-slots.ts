@@ -1,9 +1,9 @@
 // Runs a unary JSON call within the memory slots that gRPC calls take too.
-import type { ServerResponse } from '../node-types.js'
-import { hasPagedList } from '../schema/message.js'
-import { PagedList } from '../schema/paged-list.js'
-import type { Call, UnaryMethod } from '../services/method.js'
-import { PAGED_RESPONSE_BYTES, poolFor } from '../services/slots.js'
+import type { ServerResponse } from '../node-types.ts'
+import { hasPagedList } from '../schema/message.ts'
+import { PagedList } from '../schema/paged-list.ts'
+import type { Call, UnaryMethod } from '../services/method.ts'
+import { PAGED_RESPONSE_BYTES, poolFor } from '../services/slots.ts'
 
 /** The text of a response, or a value whose paged lists are read while it is sent. */
 type Result = string | { readonly paged: unknown }

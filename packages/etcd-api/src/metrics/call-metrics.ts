@@ -3,7 +3,7 @@
 import { Durations, type Millis } from '@coppice/protocol'
 import type { Metric } from '@coppice/protocol/internal/helpers'
 import { monotonicMs } from '@coppice/runtime'
-import type { Method } from '../services/method.js'
+import type { Method } from '../services/method.ts'
 
 /** The names of gRPC's status codes, by number. */
 const CODES = `OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied

@@ -2,8 +2,8 @@
 import { counter, gauge, histogram } from '@coppice/monitoring'
 import { usableBytesOf, type ReplicaStats } from '@coppice/protocol'
 import type { Metric } from '@coppice/protocol/internal/helpers'
-import { dbSizeOf } from '../services/db-size.js'
-import type { Gateway } from '../services/method.js'
+import { dbSizeOf } from '../services/db-size.ts'
+import type { Gateway } from '../services/method.ts'
 
 /** A primary that has waited this long for a commit does not count as a leader, in ms. An etcd leader would resign. */
 const STALLED_MS = 2_000

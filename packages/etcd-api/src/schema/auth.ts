@@ -1,7 +1,7 @@
 // The messages of etcd's Auth service.
-import { bool, bytes, enumOf, integer, string } from './fields.js'
-import { header } from './kv.js'
-import { message, repeated } from './message.js'
+import { bool, bytes, enumOf, integer, string } from './fields.ts'
+import { header } from './kv.ts'
+import { message, repeated } from './message.ts'
 
 export const AuthenticateRequest = message({ name: [1, string], password: [2, string] })
 export const AuthenticateResponse = message({ header, token: [2, string] })

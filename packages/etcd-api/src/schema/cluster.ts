@@ -1,7 +1,7 @@
 // The messages of etcd's Lock, Election, Cluster and Maintenance services, and of gRPC's health service.
-import { bool, bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.js'
-import { Empty, header, KeyValue } from './kv.js'
-import { message, repeated } from './message.js'
+import { bool, bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.ts'
+import { Empty, header, KeyValue } from './kv.ts'
+import { message, repeated } from './message.ts'
 
 export const LockRequest = message({ name: [1, bytes], lease: [2, int64] })
 export const LockResponse = message({ header, key: [2, bytes] })

@@ -2,7 +2,7 @@
 // message therefore serves both gRPC and the JSON gateway.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import type { Reader, Writer } from 'protobufjs/minimal.js'
-import type { Part } from './paged-list.js'
+import type { Part } from './paged-list.ts'
 
 export const VARINT = 0
 export const LENGTH_DELIMITED = 2

@@ -1,8 +1,8 @@
 // The messages of etcd's KV, Watch and Lease services.
 import type { TxnRequest as Txn } from '@coppice/vkv/etcd'
-import { bool, bytes, enumOf, int64, integer, string, uint64 } from './fields.js'
-import { lazy, message, repeated, type Encodable, type Message } from './message.js'
-import type { PagedList } from './paged-list.js'
+import { bool, bytes, enumOf, int64, integer, string, uint64 } from './fields.ts'
+import { lazy, message, repeated, type Encodable, type Message } from './message.ts'
+import type { PagedList } from './paged-list.ts'
 
 export const ResponseHeader = message({
   clusterId: [1, uint64],

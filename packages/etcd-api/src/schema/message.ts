@@ -1,9 +1,9 @@
 // Protobuf messages, described by a table of their fields. Unknown fields are skipped, as in etcd.
 import { MAX_ETCD_TXN_DEPTH } from '@coppice/protocol'
 import protobuf, { type Reader, type Writer } from 'protobufjs/minimal.js'
-import { invalidArgument } from '../errors.js'
-import { fail, FieldError, LENGTH_DELIMITED, VARINT, type FieldType } from './fields.js'
-import { lengthOf, PagedList, type Part } from './paged-list.js'
+import { invalidArgument } from '../errors.ts'
+import { fail, FieldError, LENGTH_DELIMITED, VARINT, type FieldType } from './fields.ts'
+import { lengthOf, PagedList, type Part } from './paged-list.ts'
 
 /** The deepest nesting of messages. Each level of a nested transaction takes two levels of messages. */
 const MAX_DEPTH = 2 * MAX_ETCD_TXN_DEPTH

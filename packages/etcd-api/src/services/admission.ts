@@ -2,7 +2,7 @@
 // whether the group can be reached. The replica checks the token's scopes again for each operation.
 import { whenAborted } from '@coppice/protocol'
 import { isLoginToken, watchMemory } from '@coppice/runtime/internal/helpers'
-import { certifiedUserOf } from '../credentials.js'
+import { certifiedUserOf } from '../credentials.ts'
 import {
   Code,
   hasCode,
@@ -13,9 +13,9 @@ import {
   permissionDenied,
   toEtcdError,
   type EtcdError,
-} from '../errors.js'
-import { MAX_REQUEST_BYTES } from '../request-budget.js'
-import type { Call, Method } from './method.js'
+} from '../errors.ts'
+import { MAX_REQUEST_BYTES } from '../request-budget.ts'
+import type { Call, Method } from './method.ts'
 
 /** The largest request of a method that a caller without a valid token can reach. */
 const MAX_PUBLIC_REQUEST_BYTES = 4 * 1024

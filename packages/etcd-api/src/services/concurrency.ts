@@ -1,16 +1,16 @@
 // The Lock and Election services.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import { CompareTarget, type KeyValue, type Revision } from '@coppice/vkv/etcd'
-import { Code, EtcdError } from '../errors.js'
-import * as pb from '../schema/cluster.js'
-import { HeaderOnly } from '../schema/kv.js'
-import type { Decoded } from '../schema/message.js'
-import { nextChange } from '../store/change-signal.js'
-import { putsOf } from '../store/key-puts.js'
-import { runStep } from '../store/run-txn.js'
-import type { Store } from '../store/store.js'
-import { method, withHeader, type Method } from './method.js'
-import { candidates, deleteOf, firstInQueue, putOf, revisionIs, runIf, waitForTurn } from './queue.js'
+import { Code, EtcdError } from '../errors.ts'
+import * as pb from '../schema/cluster.ts'
+import { HeaderOnly } from '../schema/kv.ts'
+import type { Decoded } from '../schema/message.ts'
+import { nextChange } from '../store/change-signal.ts'
+import { putsOf } from '../store/key-puts.ts'
+import { runStep } from '../store/run-txn.ts'
+import type { Store } from '../store/store.ts'
+import { method, withHeader, type Method } from './method.ts'
+import { candidates, deleteOf, firstInQueue, putOf, revisionIs, runIf, waitForTurn } from './queue.ts'
 
 type Announce = (kv: KeyValue, revision: Revision) => Promise<void>
 

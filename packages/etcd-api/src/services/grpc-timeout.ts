@@ -1,7 +1,7 @@
 // The deadline of a call, which a caller states in the header `grpc-timeout` over either protocol.
 import { Deadline, MAX_TIMER_MS } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
-import { Code, EtcdError } from '../errors.js'
+import { Code, EtcdError } from '../errors.ts'
 
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 }
 

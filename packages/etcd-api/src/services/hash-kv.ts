@@ -4,11 +4,11 @@ import { crc32 } from 'node:zlib'
 import { monotonicMs, sleep } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, plainRange } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, Revision } from '@coppice/vkv/etcd'
-import { callerOf } from '../credentials.js'
-import { CANCELED, Code, CompactedRevision, EtcdError, permissionDenied } from '../errors.js'
-import { readPages } from '../store/pages.js'
-import { checked, type Store } from '../store/store.js'
-import type { Call } from './method.js'
+import { callerOf } from '../credentials.ts'
+import { CANCELED, Code, CompactedRevision, EtcdError, permissionDenied } from '../errors.ts'
+import { readPages } from '../store/pages.ts'
+import { checked, type Store } from '../store/store.ts'
+import type { Call } from './method.ts'
 
 /**
  * How long to wait for this replica to reach the requested revision, in ms. The revision may have been reported by

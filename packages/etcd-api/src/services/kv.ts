@@ -1,13 +1,13 @@
 // The KV and Watch services.
 import { OP_ETCD_COMPACT, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from '@coppice/vkv/etcd'
 import type { RequestOp, StepResult, TxnRequest, TxnResult } from '@coppice/vkv/etcd'
-import { CompactedRevision } from '../errors.js'
-import * as pb from '../schema/kv.js'
-import { mayBeStale } from '../store/may-be-stale.js'
-import { loneStep, runTxn, type TxnOutcome } from '../store/run-txn.js'
-import { WatchStream } from '../watch/watch-stream.js'
-import { method, withHeader, type Method, type Transaction, type UnaryMethod } from './method.js'
-import { rangeStream } from './range-stream.js'
+import { CompactedRevision } from '../errors.ts'
+import * as pb from '../schema/kv.ts'
+import { mayBeStale } from '../store/may-be-stale.ts'
+import { loneStep, runTxn, type TxnOutcome } from '../store/run-txn.ts'
+import { WatchStream } from '../watch/watch-stream.ts'
+import { method, withHeader, type Method, type Transaction, type UnaryMethod } from './method.ts'
+import { rangeStream } from './range-stream.ts'
 
 export const kvMethods: readonly Method[] = [
   method({

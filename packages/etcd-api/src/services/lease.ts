@@ -4,12 +4,12 @@ import { MAX_ETCD_TTL_S } from '@coppice/protocol'
 import { noteLease, turnToReply } from '@coppice/runtime/internal/helpers'
 import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_LEASES, readLeaseIds, readLeaseInfo, type Revision } from '@coppice/vkv/etcd'
-import { Code, EtcdError } from '../errors.js'
-import * as pb from '../schema/kv.js'
-import { renewLease } from '../store/foreign-leases.js'
-import type { Renewal } from '../store/keep-alives.js'
-import { NotEnabled, type Store } from '../store/store.js'
-import { method, withHeader, type Call, type Method, type Send } from './method.js'
+import { Code, EtcdError } from '../errors.ts'
+import * as pb from '../schema/kv.ts'
+import { renewLease } from '../store/foreign-leases.ts'
+import type { Renewal } from '../store/keep-alives.ts'
+import { NotEnabled, type Store } from '../store/store.ts'
+import { method, withHeader, type Call, type Method, type Send } from './method.ts'
 
 /**
  * The minimum TTL of a lease, because a shorter lease could expire during a failover. etcd has the same minimum with

@@ -3,10 +3,10 @@ import { createHash, randomUUID } from 'node:crypto'
 import { connectAdmin } from '@coppice/clerk'
 import type { Configuration, NodeId } from '@coppice/protocol'
 import { isCertificateToken } from '@coppice/runtime'
-import { Code, EtcdError, noLeader } from '../errors.js'
-import * as pb from '../schema/cluster.js'
-import { Empty, HeaderOnly } from '../schema/kv.js'
-import { method, type Call, type Gateway, type Method } from './method.js'
+import { Code, EtcdError, noLeader } from '../errors.ts'
+import * as pb from '../schema/cluster.ts'
+import { Empty, HeaderOnly } from '../schema/kv.ts'
+import { method, type Call, type Gateway, type Method } from './method.ts'
 
 /**
  * Derives a 64-bit number from a name. etcd identifies clusters and members by such numbers, whereas Coppice uses

@@ -12,12 +12,12 @@ import {
   SortTarget,
 } from '@coppice/vkv/etcd'
 import type { Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
-import { Code, EtcdError, hasCode } from '../errors.js'
-import { nextChange } from '../store/change-signal.js'
-import { putsOf } from '../store/key-puts.js'
-import { completeTxn, firstStepOf, runStep, runTxn } from '../store/run-txn.js'
-import type { Store } from '../store/store.js'
-import { grantLease } from './lease.js'
+import { Code, EtcdError, hasCode } from '../errors.ts'
+import { nextChange } from '../store/change-signal.ts'
+import { putsOf } from '../store/key-puts.ts'
+import { completeTxn, firstStepOf, runStep, runTxn } from '../store/run-txn.ts'
+import type { Store } from '../store/store.ts'
+import { grantLease } from './lease.ts'
 
 /** The TTL, in seconds, of the lease that is created for a candidate whose request specifies no lease. */
 const DEFAULT_TTL_S = 60

@@ -3,9 +3,9 @@
 // connection, because a proxy carries many callers on a connection.
 import { MAX_ETCD_READ_BYTES } from '@coppice/protocol'
 import { mayWrite, type TxnRequest } from '@coppice/vkv/etcd'
-import type { Socket } from '../node-types.js'
-import { mayReturnManyKeys, mayReturnValue, maySort } from '../store/check-txn.js'
-import type { Call } from './method.js'
+import type { Socket } from '../node-types.ts'
+import { mayReturnManyKeys, mayReturnValue, maySort } from '../store/check-txn.ts'
+import type { Call } from './method.ts'
 
 const MiB = 1024 * 1024
 /** A response up to this size needs no space, so clients that do not read never delay it. */

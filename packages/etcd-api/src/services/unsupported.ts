@@ -1,6 +1,6 @@
 // The etcd methods that are not supported because a `coppice` command does the same job. The error for each method
 // tells the user which command to run.
-import { Code, EtcdError } from '../errors.js'
+import { Code, EtcdError } from '../errors.ts'
 
 /**
  * Each row has a gRPC method of the package etcdserverpb, the method's JSON path, and advice on what to use instead.

@@ -2,7 +2,7 @@
 // and ends when the token is revoked.
 import { whenAborted, CompactedError, type Index } from '@coppice/protocol'
 import type { KeyRange } from '@coppice/vkv/etcd'
-import type { Store } from './store.js'
+import type { Store } from './store.ts'
 
 /** Resolves when a key of the range may have changed in entry `from` or later. Rejects when `signal` aborts. */
 export async function nextChange(

@@ -3,8 +3,8 @@
 import { MAX_ETCD_TXN_PARTS, MAX_VALUE_BYTES } from '@coppice/protocol'
 import { comparatorOf, compareKeys, isFiltered, mayWrite, someStep } from '@coppice/vkv/etcd'
 import type { Compare, KeyRange, PutRequest, RangeRequest, RequestOp, TxnRequest } from '@coppice/vkv/etcd'
-import { invalidArgument, keyNotFound, requestTooLarge } from '../errors.js'
-import { asBuffer } from '../schema/fields.js'
+import { invalidArgument, keyNotFound, requestTooLarge } from '../errors.ts'
+import { asBuffer } from '../schema/fields.ts'
 
 /** Throws the error that etcd returns for an invalid transaction. */
 export function checkTxn(txn: TxnRequest): void {

@@ -3,8 +3,8 @@
 import { CompareResult, CompareTarget, holdsFor, MAX_QUERY_KEYS, plainRange } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_PAGE, QUERY_ETCD_TXN, readTxnResult, someStep } from '@coppice/vkv/etcd'
 import type { Compare, KeyRange, RequestOp, Revision, StepResult, TxnRequest } from '@coppice/vkv/etcd'
-import { comparisonsOf } from './check-txn.js'
-import type { Read } from './pages.js'
+import { comparisonsOf } from './check-txn.ts'
+import type { Read } from './pages.ts'
 
 /**
  * Returns a transaction that compares nothing at length, and has the result that `txn` had at `revision`. Returns

@@ -9,11 +9,11 @@ import { askHttp } from '@coppice/runtime'
 import { identityOf } from '@coppice/runtime/internal/helpers'
 import { replyIn } from '@coppice/runtime/internal/routes'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, QUERY_ETCD_LEASE, readLeaseInfo, type EtcdReply } from '@coppice/vkv/etcd'
-import { callerOf } from '../credentials.js'
-import { timedOut } from '../errors.js'
-import { asBuffer } from '../schema/fields.js'
-import type { Call } from '../services/method.js'
-import type { Store } from './store.js'
+import { callerOf } from '../credentials.ts'
+import { timedOut } from '../errors.ts'
+import { asBuffer } from '../schema/fields.ts'
+import type { Call } from '../services/method.ts'
+import type { Store } from './store.ts'
 
 const ASK_TIMEOUT_MS = 10_000
 

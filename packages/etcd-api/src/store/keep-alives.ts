@@ -4,8 +4,8 @@ import { RenewalBatch, Renewer } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
 import { noteLease, noteWait } from '@coppice/runtime/internal/helpers'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, type Revision } from '@coppice/vkv/etcd'
-import type { Call } from '../services/method.js'
-import type { Store } from './store.js'
+import type { Call } from '../services/method.ts'
+import type { Store } from './store.ts'
 
 /**
  * Each gateway makes its own batches, so they are longer than the primary's batches of native renewals. Three gateways then

@@ -1,9 +1,9 @@
 // Follows one key for the gateway's own use.
 import { CompactedError, EMPTY_BYTES, whenAborted } from '@coppice/protocol'
 import type { KeyValue, Revision } from '@coppice/vkv/etcd'
-import { WatchResponse } from '../schema/kv.js'
-import { decodeResponse } from '../schema/message.js'
-import type { Store } from './store.js'
+import { WatchResponse } from '../schema/kv.ts'
+import { decodeResponse } from '../schema/message.ts'
+import type { Store } from './store.ts'
 
 /**
  * Yields each put of the key from revision `start` on. Ends when the key has been deleted, or when its changes are no

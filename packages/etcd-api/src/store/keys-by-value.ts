@@ -11,8 +11,8 @@ import {
   type KeyValue,
   type RangeRequest,
 } from '@coppice/vkv/etcd'
-import { readPage, readPages, type Read } from './pages.js'
-import { sizeOf, sortPages } from './sort-pages.js'
+import { readPage, readPages, type Read } from './pages.ts'
+import { sizeOf, sortPages } from './sort-pages.ts'
 
 /** The least length of a start, and its growth with each pass. */
 const MIN_START_BYTES = 256

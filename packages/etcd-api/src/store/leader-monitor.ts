@@ -4,8 +4,8 @@ import { connectClerk } from '@coppice/clerk'
 import { whenAborted, CoppiceError } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { clearTimeout, monotonicMs, setTimeout, sleep } from '@coppice/runtime'
-import { noLeader } from '../errors.js'
-import { STATUS_QUERY } from './tokens.js'
+import { noLeader } from '../errors.ts'
+import { STATUS_QUERY } from './tokens.ts'
 
 /** A successful read vouches for the group for this long, in ms. Streams are checked at the same interval. */
 const CONFIRMED_MS = 1_000

@@ -12,10 +12,10 @@ import {
   protobufBytes,
 } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_PAGE, readStepResult, RESULT_RANGE, type KeyValue, type RangeRequest } from '@coppice/vkv/etcd'
-import { KeyValue as KeyValueMessage } from '../schema/kv.js'
-import { PagedList } from '../schema/paged-list.js'
-import { encodeKeyValues, keysIn, protobufOf, readPage, readPages, type Page, type Read } from './pages.js'
-import { readSorted } from './read-sorted.js'
+import { KeyValue as KeyValueMessage } from '../schema/kv.ts'
+import { PagedList } from '../schema/paged-list.ts'
+import { encodeKeyValues, keysIn, protobufOf, readPage, readPages, type Page, type Read } from './pages.ts'
+import { readSorted } from './read-sorted.ts'
 
 /** The number of sorted keys that are encoded in one turn of the event loop. */
 const KEYS_PER_PAGE = 4_096

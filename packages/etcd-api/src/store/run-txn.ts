@@ -12,14 +12,14 @@ import {
 } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, KeyRange, RequestOp, Revision } from '@coppice/vkv/etcd'
 import type { StepResult, TxnRequest, TxnResult } from '@coppice/vkv/etcd'
-import { Code, CompactedRevision, EtcdError, invalidArgument } from '../errors.js'
-import type { Call } from '../services/method.js'
-import { checkTxn, MAX_UNCOUNTED_SCANS, mayCompareInPages, readsPast, scansOf } from './check-txn.js'
-import { compareInPages, countAll } from './compare-in-pages.js'
-import { isKeysByValue } from './keys-by-value.js'
-import { isLostValue } from './pages.js'
-import { readRange, type RangeResult, type ResponseBudget } from './read-range.js'
-import type { Store } from './store.js'
+import { Code, CompactedRevision, EtcdError, invalidArgument } from '../errors.ts'
+import type { Call } from '../services/method.ts'
+import { checkTxn, MAX_UNCOUNTED_SCANS, mayCompareInPages, readsPast, scansOf } from './check-txn.ts'
+import { compareInPages, countAll } from './compare-in-pages.ts'
+import { isKeysByValue } from './keys-by-value.ts'
+import { isLostValue } from './pages.ts'
+import { readRange, type RangeResult, type ResponseBudget } from './read-range.ts'
+import type { Store } from './store.ts'
 
 const MiB = 1024 * 1024
 /** The most keys that the ranges and comparisons of a transaction with many of them may cover together. */

@@ -6,8 +6,8 @@ import type { GroupAccess } from '@coppice/replica/server'
 import { monotonicMs, sleep } from '@coppice/runtime'
 import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import { decodeEtcdReply, EtcdStatus, type Revision } from '@coppice/vkv/etcd'
-import type { LeaderMonitor } from './leader-monitor.js'
-import { type Reader } from './store.js'
+import type { LeaderMonitor } from './leader-monitor.ts'
+import { type Reader } from './store.ts'
 
 /**
  * A read waits this long for the copy to reach what the endpoint has returned, in ms. Forwarding it at once would return

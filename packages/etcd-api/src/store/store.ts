@@ -23,10 +23,10 @@ import {
   permissionDenied,
   timedOut,
   TOO_MANY_LEASES,
-} from '../errors.js'
-import type { LocalReads } from './local-reads.js'
-import { scansValues } from './scans-values.js'
-import { SharedReads } from './shared-reads.js'
+} from '../errors.ts'
+import type { LocalReads } from './local-reads.ts'
+import { scansValues } from './scans-values.ts'
+import { SharedReads } from './shared-reads.ts'
 
 /**
  * The first delay, in ms, before retrying a write that was blocked by the leases of client caches. The delay doubles

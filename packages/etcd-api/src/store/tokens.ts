@@ -3,9 +3,9 @@
 import type { GroupAccess } from '@coppice/replica/server'
 import { monotonicMs, sleep } from '@coppice/runtime'
 import { encodeEtcdRequest, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
-import { callerOf } from '../credentials.js'
-import { invalidToken, SERVER_STOPPED, timedOut } from '../errors.js'
-import { askReplica } from './ask-replica.js'
+import { callerOf } from '../credentials.ts'
+import { invalidToken, SERVER_STOPPED, timedOut } from '../errors.ts'
+import { askReplica } from './ask-replica.ts'
 
 /** A check waits this long for a working group, like any other call. */
 const TIMEOUT_MS = 10_000

@@ -2,11 +2,11 @@
 // events, and a tail. Watchers at the same index share the events, and the whole response if their IDs are equal too.
 import { nextTurn } from '@coppice/runtime'
 import type { EventBatch, Revision } from '@coppice/vkv/etcd'
-import { encodeFrame, PREFIX_BYTES } from '../grpc/frames.js'
-import { WatchResponse, type Header } from '../schema/kv.js'
-import { decodeResponse, type Encodable } from '../schema/message.js'
-import { lengthOf } from '../schema/paged-list.js'
-import type { Call, Write } from '../services/method.js'
+import { encodeFrame, PREFIX_BYTES } from '../grpc/frames.ts'
+import { WatchResponse, type Header } from '../schema/kv.ts'
+import { decodeResponse, type Encodable } from '../schema/message.ts'
+import { lengthOf } from '../schema/paged-list.ts'
+import type { Call, Write } from '../services/method.ts'
 
 type Fields = Encodable<typeof WatchResponse>
 

@@ -13,13 +13,13 @@ import {
   type Revision,
   type Subscription,
 } from '@coppice/vkv/etcd'
-import { Code, NO_WATCH_MEMORY, toEtcdError } from '../errors.js'
-import { FILTER_NO_DELETE, FILTER_NO_PUT, type WatchRequest } from '../schema/kv.js'
-import type { Decoded } from '../schema/message.js'
-import { auditRefusal } from '../services/admission.js'
-import type { Call, Write } from '../services/method.js'
-import type { Status, Store, WatchStart } from '../store/store.js'
-import { Responses } from './responses.js'
+import { Code, NO_WATCH_MEMORY, toEtcdError } from '../errors.ts'
+import { FILTER_NO_DELETE, FILTER_NO_PUT, type WatchRequest } from '../schema/kv.ts'
+import type { Decoded } from '../schema/message.ts'
+import { auditRefusal } from '../services/admission.ts'
+import type { Call, Write } from '../services/method.ts'
+import type { Status, Store, WatchStart } from '../store/store.ts'
+import { Responses } from './responses.ts'
 
 type Request = Decoded<typeof WatchRequest>
 type CreateRequest = NonNullable<Request['createRequest']>

@@ -1,12 +1,12 @@
 // Delivers batches of calls to other groups, and brings their replies back. A courier may crash at any time, and two
 // may run at once, because both groups deduplicate by call number.
 import { CoppiceError, MAX_GROUPS } from '@coppice/protocol'
-import { callerOf, RECEIVE } from '../core/work/received-calls.js'
-import { DELIVER, ACKNOWLEDGMENT, type Acknowledgment, type NextCalls } from '../core/work/sent-calls.js'
-import { failedReply } from '../core/wire.js'
-import type { CallPorts } from './call-ports.js'
-import { submit } from './calls.js'
-import { EffectWorker } from './effects.js'
+import { callerOf, RECEIVE } from '../core/work/received-calls.ts'
+import { DELIVER, ACKNOWLEDGMENT, type Acknowledgment, type NextCalls } from '../core/work/sent-calls.ts'
+import { failedReply } from '../core/wire.ts'
+import type { CallPorts } from './call-ports.ts'
+import { submit } from './calls.ts'
+import { EffectWorker } from './effects.ts'
 
 /** An unreachable group is retried indefinitely. */
 const RETRIES = { tries: Infinity, timeout: Infinity, backoff: 100, maxBackoff: 5_000 }

@@ -1,7 +1,7 @@
 // The fingerprints by which a group tells a repeated call from another call under the same idempotency key.
-import { isObject, isPlain } from '../core/data/data.js'
-import type { CallPorts } from './call-ports.js'
-import { unlessThrown } from './raw-input.js'
+import { isObject, isPlain } from '../core/data/data.ts'
+import type { CallPorts } from './call-ports.ts'
+import { unlessThrown } from './raw-input.ts'
 
 /** A replacer for `JSON.stringify` that keeps what JSON would lose, and ignores the order of fields. */
 function canonical(this: Record<string, unknown>, name: string, value: unknown): unknown {

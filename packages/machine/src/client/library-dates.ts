@@ -1,6 +1,6 @@
 // A date of luxon, dayjs or moment keeps its local time beside its instant. Created in the caller's time zone, it would
 // shift at the first calculation of a command, which runs in UTC.
-import { isObject, isPlain } from '../core/data/data.js'
+import { isObject, isPlain } from '../core/data/data.ts'
 
 export const hasLibraryDate = (value: unknown): boolean => hasInstance(value, isLibraryDate)
 

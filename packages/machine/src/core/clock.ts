@@ -3,9 +3,9 @@
 // clock, and notes each correction in the log record.
 import { INDEXES_OF_A_LIFE, Reader, Writer, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import type { LocalInputs } from '@coppice/replica'
-import { decodeData } from './data/decode.js'
-import { encodeData } from './data/encode.js'
-import type { Root, Stamp } from './root.js'
+import { decodeData } from './data/decode.ts'
+import { encodeData } from './data/encode.ts'
+import type { Root, Stamp } from './root.ts'
 
 /** The part of the state that determines the group's time. */
 export type GroupClock = Pick<Root, 'clock' | 'stamp'>

@@ -1,8 +1,8 @@
 // The context, which is the third argument of a command. It provides time, randomness and ids, and schedules work.
 import type { Duration, Millis } from '@coppice/protocol'
-import type { Data } from './data/data.js'
-import type { Effect, GroupCall } from './root.js'
-import type { Due } from './work/work-index.js'
+import type { Data } from './data/data.ts'
+import type { Effect, GroupCall } from './root.ts'
+import type { Due } from './work/work-index.ts'
 
 /** One of a machine's command names. A value of type `string` is accepted too, and is checked when the command runs. */
 export type CommandName<Name extends string, Names extends string> = string extends Name

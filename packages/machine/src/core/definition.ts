@@ -1,8 +1,8 @@
 // The parts of a machine definition, as its author writes them.
 import { parseStoredDuration, type Duration, type Millis } from '@coppice/protocol'
-import type { Context } from './context.js'
-import { stateError } from './data/data.js'
-import { checkSynchronous } from './run/promises.js'
+import type { Context } from './context.ts'
+import { stateError } from './data/data.ts'
+import { checkSynchronous } from './run/promises.ts'
 
 /** A schema from zod, valibot, arktype or any other library that implements standardschema.dev. */
 export interface InputSchema<Output = unknown, Input = unknown> {

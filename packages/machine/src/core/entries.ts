@@ -1,23 +1,23 @@
 // Runs log entries: calls from clients, calls between groups and their replies, and timers.
 import { assert, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { ChangeSink, LocalInputs, TimerRun } from '@coppice/replica'
-import { correctedShift, decodeStamp, encodeStamp, nextStamp, nowAt, shiftOf } from './clock.js'
-import { hasExpiredKey, SCANNING_TAKE, sweepKeys } from './replay/unindexed-work.js'
-import { copyOf } from './data/copy.js'
-import type { Data } from './data/data.js'
-import { pooled } from './data/pooled.js'
-import { resolveMarks, type MarkedInput } from './run/marked-input.js'
-import { commandInput, withDefaults } from './run/defaults.js'
-import { checkedCommand, namedIn, type AnyCommand } from './definition.js'
-import { hasOtherInput, MAX_KEYS, ONCE, recallReply, rememberReply, type KeyedCall } from './work/idempotency.js'
-import { TAKE } from './work/leases.js'
-import { OUTBOX_COMMANDS } from './work/outbox.js'
-import { KIND_PUBLISHED } from './outcomes.js'
-import type { MachinePorts } from './ports.js'
-import { answersTo, RECEIVE, type IncomingCalls } from './work/received-calls.js'
-import type { RootHolder } from './root-holder.js'
-import type { Effect, SentCall, Timer } from './root.js'
-import { CommandTask, type Invocation } from './run/run-command.js'
+import { correctedShift, decodeStamp, encodeStamp, nextStamp, nowAt, shiftOf } from './clock.ts'
+import { hasExpiredKey, SCANNING_TAKE, sweepKeys } from './replay/unindexed-work.ts'
+import { copyOf } from './data/copy.ts'
+import type { Data } from './data/data.ts'
+import { pooled } from './data/pooled.ts'
+import { resolveMarks, type MarkedInput } from './run/marked-input.ts'
+import { commandInput, withDefaults } from './run/defaults.ts'
+import { checkedCommand, namedIn, type AnyCommand } from './definition.ts'
+import { hasOtherInput, MAX_KEYS, ONCE, recallReply, rememberReply, type KeyedCall } from './work/idempotency.ts'
+import { TAKE } from './work/leases.ts'
+import { OUTBOX_COMMANDS } from './work/outbox.ts'
+import { KIND_PUBLISHED } from './outcomes.ts'
+import type { MachinePorts } from './ports.ts'
+import { answersTo, RECEIVE, type IncomingCalls } from './work/received-calls.ts'
+import type { RootHolder } from './root-holder.ts'
+import type { Effect, SentCall, Timer } from './root.ts'
+import { CommandTask, type Invocation } from './run/run-command.ts'
 import {
   answeredCalls,
   deadCall,
@@ -25,11 +25,11 @@ import {
   OWN_GROUP,
   type Answer,
   type Acknowledgment,
-} from './work/sent-calls.js'
-import type { Supervisor } from './run/supervisor.js'
-import type { Outcome, Position } from './task.js'
-import { retryDelayMs } from './work/timers.js'
-import type { MachineVersions } from './versions.js'
+} from './work/sent-calls.ts'
+import type { Supervisor } from './run/supervisor.ts'
+import type { Outcome, Position } from './task.ts'
+import { retryDelayMs } from './work/timers.ts'
+import type { MachineVersions } from './versions.ts'
 import {
   decodeCall,
   decodeOperation,
@@ -41,7 +41,7 @@ import {
   formOf,
   SKIP,
   type Call,
-} from './wire.js'
+} from './wire.ts'
 
 /** One tick runs timers up to these limits on their number and outcomes. The others remain due. */
 const TIMERS_PER_TICK = 100

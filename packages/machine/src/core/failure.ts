@@ -1,9 +1,9 @@
 // Converts a thrown value into the error that the caller receives. Nothing here throws, whatever was thrown.
 import { MAX_STORED_REPLY_BYTES, Writer, type BytesPort } from '@coppice/protocol'
-import { copyOf } from './data/copy.js'
-import { describe, isObject, putOwn, type Data } from './data/data.js'
-import { Encoder } from './data/encode.js'
-import { legacyMessageOf } from './replay/legacy-messages.js'
+import { copyOf } from './data/copy.ts'
+import { describe, isObject, putOwn, type Data } from './data/data.ts'
+import { Encoder } from './data/encode.ts'
+import { legacyMessageOf } from './replay/legacy-messages.ts'
 
 /** An error as it is sent to the caller. */
 export interface Failure {

@@ -1,7 +1,7 @@
 // The services that a machine needs from its host process.
 import type { BytesPort, DeployedCode, Index, Millis } from '@coppice/protocol'
 import type { Outcomes } from '@coppice/replica'
-import type { LogRules } from './replay/log-rules.js'
+import type { LogRules } from './replay/log-rules.ts'
 
 /** The replacements for the clock and the randomness of the host. */
 export interface Sources {

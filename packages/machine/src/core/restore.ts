@@ -1,8 +1,8 @@
 // A restore or a recovery changes a machine's state, so that the group's ids and calls are not mistaken for those
 // of the group that it continues.
 import type { Restore } from '@coppice/replica'
-import type { Root } from './root.js'
-import { noteOlderRestore } from './work/sent-calls.js'
+import type { Root } from './root.ts'
+import { noteOlderRestore } from './work/sent-calls.ts'
 
 export function noteRestore(root: Root, { index, end, isLossless }: Restore): void {
   // The next primary then chooses a new identity.

@@ -1,17 +1,17 @@
 // The owner of the committed state. Every change passes through it, so that snapshots in progress stay consistent, the
 // index of pending work stays current, and the primary's outcomes are complete.
 import type { BytesPort } from '@coppice/protocol'
-import { OutcomeWriter } from './outcomes.js'
-import { changeOf } from './patch/read.js'
-import { patchOf } from './patch/write.js'
-import type { Root } from './root.js'
-import { StateBuild } from './state/build.js'
-import { Commit, type AliasRule } from './state/commit.js'
-import { applyEdit, backingOf, type Change } from './state/edit.js'
-import { ObjectBuilder } from './state/stored.js'
-import { Transaction } from './state/transaction.js'
-import { StateWalk } from './state/walk.js'
-import { WorkIndex } from './work/work-index.js'
+import { OutcomeWriter } from './outcomes.ts'
+import { changeOf } from './patch/read.ts'
+import { patchOf } from './patch/write.ts'
+import type { Root } from './root.ts'
+import { StateBuild } from './state/build.ts'
+import { Commit, type AliasRule } from './state/commit.ts'
+import { applyEdit, backingOf, type Change } from './state/edit.ts'
+import { ObjectBuilder } from './state/stored.ts'
+import { Transaction } from './state/transaction.ts'
+import { StateWalk } from './state/walk.ts'
+import { WorkIndex } from './work/work-index.ts'
 
 const IMAGE_PIECE_BYTES = 256 * 1024
 const NO_ROOT = new ObjectBuilder(0, true).finish() as Root

@@ -1,6 +1,6 @@
 // The root of a group's replicated state: the application's state, and the data that Coppice keeps with it.
 import type { Index, Millis } from '@coppice/protocol'
-import type { Data } from './data/data.js'
+import type { Data } from './data/data.ts'
 
 /** The names and the order of these properties are part of the snapshot format. */
 export interface Root {

@@ -1,6 +1,6 @@
 // The time and the randomness that user code gets from its context, `Date`, `Math.random` and `crypto.randomUUID`.
 import { SeededRandom } from '@coppice/protocol'
-import type { GuardScope, MachinePorts, Sources } from './ports.js'
+import type { GuardScope, MachinePorts, Sources } from './ports.ts'
 
 /**
  * Returns the random numbers of one run of user code. They come from `seed` only where a second run must draw the same

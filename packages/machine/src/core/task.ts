@@ -1,7 +1,7 @@
 // A task is one run of user code: a command, a query or an upgrade.
 import type { Index, Millis } from '@coppice/protocol'
-import type { GuardScope, Overrun } from './ports.js'
-import type { Commit } from './state/commit.js'
+import type { GuardScope, Overrun } from './ports.ts'
+import type { Commit } from './state/commit.ts'
 
 /** The position of a command in the log. One entry can run several commands, such as timers. */
 export interface Position {

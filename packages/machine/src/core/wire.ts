@@ -1,10 +1,10 @@
 // The binary encoding of a machine's operations, queries and replies.
 import { DecodeError, Reader, Writer, type BytesPort, type Millis } from '@coppice/protocol'
-import { ENVELOPE_DEPTH, type Data } from './data/data.js'
-import { decodeData, decodeName } from './data/decode.js'
-import { encodeData, Encoder } from './data/encode.js'
-import { pooled } from './data/pooled.js'
-import type { Failure } from './failure.js'
+import { ENVELOPE_DEPTH, type Data } from './data/data.ts'
+import { decodeData, decodeName } from './data/decode.ts'
+import { encodeData, Encoder } from './data/encode.ts'
+import { pooled } from './data/pooled.ts'
+import type { Failure } from './failure.ts'
 
 const CALL = 1
 const SET_CLOCK = 2

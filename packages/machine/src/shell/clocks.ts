@@ -3,7 +3,7 @@
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
-import { forbidden, running, sourced, TIME } from './forbidden.js'
+import { forbidden, running, sourced, TIME } from './forbidden.ts'
 
 type Method = (this: unknown, ...args: unknown[]) => unknown
 

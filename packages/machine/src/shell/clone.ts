@@ -1,6 +1,6 @@
 // `structuredClone` for user code. The built-in function cannot read proxies, so views are copied to plain data first.
-import { isObject, isPlain, putOwn } from '../core/data/data.js'
-import { inThisRealm } from '../core/data/realm.js'
+import { isObject, isPlain, putOwn } from '../core/data/data.ts'
+import { inThisRealm } from '../core/data/realm.ts'
 
 const nativeClone = structuredClone
 

@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { titleOf, type AnyDefinition } from '../core/definition.js'
-import type { Identify } from '../core/ports.js'
-import { storedVersions, type StoredCode } from './stored-code.js'
+import { titleOf, type AnyDefinition } from '../core/definition.ts'
+import type { Identify } from '../core/ports.ts'
+import { storedVersions, type StoredCode } from './stored-code.ts'
 
 const DIGEST_CHARS = 12
 

@@ -1,12 +1,11 @@
 // Finds the machine in a user's compiled module.
 import { pathToFileURL } from 'node:url'
-import type { AnyDefinition } from '../core/definition.js'
-import type { AnyMachine } from '../define.js'
+import type { AnyDefinition } from '../core/definition.ts'
+import type { AnyMachine } from '../define.ts'
 
 /**
  * Loads a module into this process, and returns the definitions of the one machine that it exports, oldest first.
  * Node.js caches modules, so a process that needs a fresh instance of a module passes a new number as `instance`.
- * @internal
  */
 export async function definitionsIn(file: string, instance = 0): Promise<readonly AnyDefinition[]> {
   const url = pathToFileURL(file).href + (instance === 0 ? '' : `?${instance}`)
@@ -21,7 +20,7 @@ export async function definitionsIn(file: string, instance = 0): Promise<readonl
   return machines[0]!.versions
 }
 
-/** @internal Like `definitionsIn`, but returns only the newest definition. */
+/** Like `definitionsIn`, but returns only the newest definition. */
 export async function definitionIn(file: string, instance = 0): Promise<AnyDefinition> {
   return (await definitionsIn(file, instance)).at(-1)!
 }

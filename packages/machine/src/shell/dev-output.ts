@@ -1,14 +1,14 @@
 // Passes a machine's output to the terminal of `coppice dev`, through a file of JSON lines that all its servers append to.
 import { appendFileSync } from 'node:fs'
 
-/** @internal One line of the file that COPPICE_DEV_OUTPUT names. */
+/** One line of the file that COPPICE_DEV_OUTPUT names. */
 export interface DevOutput {
   readonly text: string
   /** Several replicas report the same event. Only the first text with this key is shown. */
   readonly key?: string | undefined
 }
 
-/** @internal Does nothing outside `coppice dev`. */
+/** Does nothing outside `coppice dev`. */
 export function showInDev(output: DevOutput): void {
   const file = process.env['COPPICE_DEV_OUTPUT']
   try {

@@ -1,6 +1,6 @@
 // The error for nondeterministic calls, and the record of which user code is running.
 import { recognizeAllCopies } from '@coppice/protocol'
-import type { GuardScope, Sources } from '../core/ports.js'
+import type { GuardScope, Sources } from '../core/ports.ts'
 
 /** A command or a query used something that differs between replicas, such as `setTimeout`. */
 export class ForbiddenError extends Error {

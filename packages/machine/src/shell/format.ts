@@ -1,7 +1,7 @@
 // Formats calls and replies for the transcripts of simulations.
 import { inspect } from 'node:util'
 import { nodeBytes } from '@coppice/runtime'
-import { decodeOperation, decodeQuery, decodeReply, formOf } from '../core/wire.js'
+import { decodeOperation, decodeQuery, decodeReply, formOf } from '../core/wire.ts'
 
 const show = (value: unknown): string =>
   inspect(value, { depth: 4, breakLength: Infinity, maxArrayLength: 10, maxStringLength: 60 })

@@ -1,14 +1,14 @@
 // Keeps user code deterministic. While it runs, the time and random numbers come from the log, timers and the network
 // throw a ForbiddenError, and dates and locales behave the same on every host.
 import { promiseHooks } from 'node:v8'
-import { LEGACY } from '../core/replay/legacy-messages.js'
-import type { Guard, GuardScope } from '../core/ports.js'
-import { uuidOf } from '../core/sources.js'
-import { guardClocks } from './clocks.js'
-import { cloneState } from './clone.js'
-import { forbidden, running, sourced, TIME } from './forbidden.js'
-import { fixedDate, fixedIntl, patchPrototypes } from './locale.js'
-import { enterCallerZone, inTimeZone, leaveCallerZone } from './time-zones.js'
+import { LEGACY } from '../core/replay/legacy-messages.ts'
+import type { Guard, GuardScope } from '../core/ports.ts'
+import { uuidOf } from '../core/sources.ts'
+import { guardClocks } from './clocks.ts'
+import { cloneState } from './clone.ts'
+import { forbidden, running, sourced, TIME } from './forbidden.ts'
+import { fixedDate, fixedIntl, patchPrototypes } from './locale.ts'
+import { enterCallerZone, inTimeZone, leaveCallerZone } from './time-zones.ts'
 
 const RANDOM = 'use context.random() or context.id()'
 const LATER = 'use context.after(), or context.emit() for work outside the machine'
@@ -121,7 +121,6 @@ let guardsCaptured = false
 /**
  * Guards `Math.random`, `Date.now` and `Date.parse` even if a library has saved them in a variable, as lodash does.
  * It affects only modules that are loaded afterwards, so a server calls it before it loads a machine.
- * @internal
  */
 export function guardCapturedFunctions(): void {
   if (guardsCaptured) return

@@ -2,15 +2,15 @@
 import type { BytesPort } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
 import type { MakeMachine } from '@coppice/replica/server'
-import type { AnyDefinition } from '../core/definition.js'
-import { DefinedMachine } from '../core/machine.js'
-import type { Watchdog } from '../core/ports.js'
-import { identifyFiles, identifyFunctions } from './code-identity.js'
-import { secureRandom } from './entropy.js'
-import { guard } from './guard.js'
-import { sendCalls } from './send-calls.js'
-import { retainCode, type StoredCode } from './stored-code.js'
-import { newWatchdog } from './watchdog.js'
+import type { AnyDefinition } from '../core/definition.ts'
+import { DefinedMachine } from '../core/machine.ts'
+import type { Watchdog } from '../core/ports.ts'
+import { identifyFiles, identifyFunctions } from './code-identity.ts'
+import { secureRandom } from './entropy.ts'
+import { guard } from './guard.ts'
+import { sendCalls } from './send-calls.ts'
+import { retainCode, type StoredCode } from './stored-code.ts'
+import { newWatchdog } from './watchdog.ts'
 
 /** Returns a factory of state machines that have these versions, oldest first. */
 export function hostVersions(
@@ -20,7 +20,7 @@ export function hostVersions(
   return hostStored(versions, versions, undefined)
 }
 
-/** @internal Like `hostVersions`, for a server. See `Definitions` for the two lists. */
+/** Like `hostVersions`, for a server. See `Definitions` for the two lists. */
 export function hostStored(
   versions: readonly AnyDefinition[],
   deployed: readonly AnyDefinition[],

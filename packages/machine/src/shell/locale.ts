@@ -1,9 +1,9 @@
 // Fixes the time zone to UTC and the default locale to en-US while user code runs, whatever the host's settings are.
 // The prototype methods are wrapped once per process, because swapping dozens of them for every command would be slow.
 // Outside user code, the wrappers call the original methods. So do those of dates in a caller's zone (time-zones.ts).
-import { stateError } from '../core/data/data.js'
-import { forbidden, running, sourced, TIME } from './forbidden.js'
-import { enterCallerZone } from './time-zones.js'
+import { stateError } from '../core/data/data.ts'
+import { forbidden, running, sourced, TIME } from './forbidden.ts'
+import { enterCallerZone } from './time-zones.ts'
 
 type Method = (this: never, ...args: unknown[]) => unknown
 

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { holdProcess, nodeBytes } from '@coppice/runtime'
-import type { Caller, CallPorts } from '../client/call-ports.js'
-import { localTimeZone } from './time-zones.js'
+import type { Caller, CallPorts } from '../client/call-ports.ts'
+import { localTimeZone } from './time-zones.ts'
 
 const THIS_PROCESS: Caller = { wallMs: Date.now, timeZone: localTimeZone, hold: holdProcess }
 

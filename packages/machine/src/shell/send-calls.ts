@@ -2,11 +2,11 @@
 import { connectClerk, type Clerk } from '@coppice/clerk'
 import type { Leading } from '@coppice/replica/server'
 import { clearTimeout, setTimeout } from '@coppice/runtime'
-import type { CallPorts } from '../client/call-ports.js'
-import { startCourier } from '../client/courier.js'
-import type { EffectWorker } from '../client/effects.js'
-import { OWN_GROUP } from '../core/work/sent-calls.js'
-import { portsOf } from './ports.js'
+import type { CallPorts } from '../client/call-ports.ts'
+import { startCourier } from '../client/courier.ts'
+import type { EffectWorker } from '../client/effects.ts'
+import { OWN_GROUP } from '../core/work/sent-calls.ts'
+import { portsOf } from './ports.ts'
 
 const RETRY_MS = 1_000
 

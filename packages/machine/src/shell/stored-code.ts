@@ -8,7 +8,7 @@ const REPLACEABLE = 'replaceable'
 /** A spare does not know its group's version, so it keeps this many of the releases before the deployed one. */
 const RECENT_RELEASES = 4
 
-/** @internal The code of one group on one server. */
+/** The code of one group on one server. */
 export interface StoredCode {
   readonly directory: string
   readonly name: string
@@ -16,13 +16,13 @@ export interface StoredCode {
   readonly deployed: number
 }
 
-/** @internal Whether the code of a version may change, because no stored state depends on running it. */
+/** Whether the code of a version may change, because no stored state depends on running it. */
 export const isCodeReplaceable = (directory: string): boolean => existsSync(join(directory, REPLACEABLE))
 
-/** @internal See `isCodeReplaceable`. */
+/** See `isCodeReplaceable`. */
 export const markCodeReplaceable = (directory: string): void => writeFileSync(join(directory, REPLACEABLE), '')
 
-/** @internal Returns the stored versions of a machine, oldest first. */
+/** Returns the stored versions of a machine, oldest first. */
 export function storedVersions({ directory, name }: StoredCode): number[] {
   const matches = readdirSync(directory).map((file) => /^(.+)-(\d+)\.mjs$/.exec(file))
   return matches.flatMap((match) => (match?.[1] === name ? [Number(match[2])] : [])).sort((a, b) => a - b)

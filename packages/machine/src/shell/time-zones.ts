@@ -1,5 +1,5 @@
 // A replica that must parse a caller's input does so in the caller's time zone, and thus gets the caller's result.
-import { isZoneName } from '../core/run/marked-input.js'
+import { isZoneName } from '../core/run/marked-input.ts'
 
 /** The name that was looked up last, which takes far longer than comparing the offsets. */
 let known: { readonly offsets: string; readonly name: string } | undefined

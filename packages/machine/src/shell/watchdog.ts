@@ -3,7 +3,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { createContext, runInNewContext, Script } from 'node:vm'
 import { positiveDuration, type Millis } from '@coppice/protocol'
-import type { Budget, Overrun, Watchdog } from '../core/ports.js'
+import type { Budget, Overrun, Watchdog } from '../core/ports.ts'
 
 const MiB = 1024 * 1024
 /** The timeout counts elapsed time, so a task gets this much in addition to its limit, in case the host is busy. */

@@ -1,5 +1,5 @@
 // The errors of working copies. The expected results of a sync are outcomes, not errors.
-import { recognizeAllCopies } from '../errors.js'
+import { recognizeAllCopies } from '../errors.ts'
 
 /** The kind of a CopiesError. */
 export type CopiesErrorCode =
@@ -36,7 +36,7 @@ export function codeOf(error: unknown): string {
   return typeof code === 'string' ? code : ''
 }
 
-/** @internal Throws INVALID_ARGUMENT if `unknown`, which has what is left of a call's options, is not empty. */
+/** Throws INVALID_ARGUMENT if `unknown`, which has what is left of a call's options, is not empty. */
 export function refuseOptions(unknown: object): void {
   const [name] = Object.keys(unknown)
   if (name !== undefined) throw new CopiesError('INVALID_ARGUMENT', `working copies: unknown option "${name}"`)

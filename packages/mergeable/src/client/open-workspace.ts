@@ -1,8 +1,8 @@
 // Builds `openWorkspace` from the storage of a platform.
-import type { StoreSource } from './store/connection.js'
-import { CopiesError } from './copies-error.js'
-import type { CopyPorts, CopyStorage } from './ports.js'
-import { Workspace, type WorkspaceOptions } from './workspace.js'
+import type { StoreSource } from './store/connection.ts'
+import { CopiesError } from './copies-error.ts'
+import type { CopyPorts, CopyStorage } from './ports.ts'
+import { Workspace, type WorkspaceOptions } from './workspace.ts'
 
 /** Options of `openWorkspace`. */
 export interface OpenWorkspaceOptions extends WorkspaceOptions {

@@ -4,9 +4,9 @@
 //   [1 if attached to the next character, else 0 · [writer, …] · [writer's number, offset, length, …]]
 //
 // The first range of ids is the attached character. A position at the start or the end of the text has no ranges.
-import { IdSet } from '../text/id-set.js'
-import type { RunList } from '../text/run-list.js'
-import type { Tombstones } from './tombstones.js'
+import { IdSet } from '../text/id-set.ts'
+import type { RunList } from '../text/run-list.ts'
+import type { Tombstones } from './tombstones.ts'
 
 /** A position names this many of the runs before it, and beyond them runs at doubling distances. */
 const NEAR_RUNS = 8

@@ -1,7 +1,7 @@
 // Compares two versions of a shared text by the ids of their characters.
-import { longestIncreasing } from '../elements/increasing.js'
-import { type Chunk, type Piece, type RunList, runOf, stretchesOf } from '../text/run-list.js'
-import { appendRun, segmentsOf, type TextRun } from '../text/runs.js'
+import { longestIncreasing } from '../elements/increasing.ts'
+import { type Chunk, type Piece, type RunList, runOf, stretchesOf } from '../text/run-list.ts'
+import { appendRun, segmentsOf, type TextRun } from '../text/runs.ts'
 
 /** Replaces the characters `removed`, which begin at index `at` of the earlier version, with `inserted`. */
 export interface RunEdit {

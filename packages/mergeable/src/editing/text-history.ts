@@ -1,11 +1,11 @@
 // Undo and redo of one copy's edits of a shared text. A step is the set of characters that an edit has inserted and the
 // set that it has deleted. Reverting it is a new edit, which deletes the former and restores the latter with their old
 // ids, so it touches nobody else's characters and works whether or not the step has been synced.
-import { IdSet } from '../text/id-set.js'
-import type { RunList } from '../text/run-list.js'
-import { rangesIn } from './positions.js'
-import type { RunEdit } from './run-edits.js'
-import type { Tombstones } from './tombstones.js'
+import { IdSet } from '../text/id-set.ts'
+import type { RunList } from '../text/run-list.ts'
+import { rangesIn } from './positions.ts'
+import type { RunEdit } from './run-edits.ts'
+import type { Tombstones } from './tombstones.ts'
 
 /** The number of steps that can be undone. */
 const MAX_STEPS = 1_000

@@ -1,8 +1,8 @@
 // Remembers the characters that were deleted from a shared text while it was open, and where they were. Undo puts them
 // back there, and positions on them resolve to that place. Tombstones exist only in memory, never in a value.
-import { IdSet } from '../text/id-set.js'
-import type { TextRun } from '../text/runs.js'
-import { lengthOf, type RunEdit } from './run-edits.js'
+import { IdSet } from '../text/id-set.ts'
+import type { TextRun } from '../text/runs.ts'
+import { lengthOf, type RunEdit } from './run-edits.ts'
 
 interface Tombstone {
   /** The number of present characters that precede it. */

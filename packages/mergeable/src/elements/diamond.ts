@@ -1,8 +1,8 @@
 // The merge of a relation (Kaki et al., OOPSLA'19): the elements that all three versions have,
 // and those that either side has added to the ancestor.
 //   A ⋄ B ⋄ C = (A ∩ B ∩ C) ∪ (B − A) ∪ (C − A)
-import type { Element } from './element.js'
-import { compare } from './order.js'
+import type { Element } from './element.ts'
+import { compare } from './order.ts'
 
 /** Merges three sorted arrays of unique elements in one pass. The result is sorted and unique too. */
 export function diamond(

@@ -1,7 +1,7 @@
 // The elements of sets, lists and registers: JSON values, and integers of any size. Equal elements have
 // the same canonical form and the same text.
-import { invalid, within } from '../errors.js'
-import { MESSAGES } from '../messages.js'
+import { invalid, within } from '../errors.ts'
+import { MESSAGES } from '../messages.ts'
 
 /** A JSON value, or a bigint. Integers beyond 2^53 − 1 must be bigints. */
 export type Element =

@@ -1,6 +1,6 @@
 // The total order of elements, which breaks all ties: null < booleans < numbers < strings by their UTF-8
 // bytes < arrays < objects.
-import { type Element, isList, type Json, jsonOf } from './element.js'
+import { type Element, isList, type Json, jsonOf } from './element.ts'
 
 /** Returns a negative number, 0 or a positive number, as `sort` expects. */
 export function compare(a: Element, b: Element): number {

@@ -1,7 +1,7 @@
 // An immutable map with string keys in UTF-8 order. Entries are kept in chunks, and an update copies
 // only the chunks that it touches. Two versions of a map share all other chunks, so comparing them
 // skips the shared ones by identity.
-import { compareTexts } from './order.js'
+import { compareTexts } from './order.ts'
 
 interface Chunk<V> {
   readonly keys: string[]

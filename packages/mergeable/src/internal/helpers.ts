@@ -1,3 +1,3 @@
 // Helpers for the key-value store. This is not a public API.
-export { offsetOfJsonError, readJson } from '../structure/read-json.js'
-export { applyDelta } from '../delta.js'
+export { offsetOfJsonError, readJson } from '../structure/read-json.ts'
+export { applyDelta } from '../delta.ts'

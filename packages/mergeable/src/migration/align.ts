@@ -1,10 +1,10 @@
 // Makes values comparable that were migrated separately. Their list elements can have different ids, and the characters
 // of the shared texts that the migration has written always do.
-import type { MergeType, Stamps } from '../merge-type.js'
-import { type Step, traitsOf } from '../structure/traits.js'
-import type { TextRun } from '../text/runs.js'
-import { renamed, type Renaming } from './element-ids.js'
-import { renamingTo } from './pairing.js'
+import type { MergeType, Stamps } from '../merge-type.ts'
+import { type Step, traitsOf } from '../structure/traits.ts'
+import type { TextRun } from '../text/runs.ts'
+import { renamed, type Renaming } from './element-ids.ts'
+import { renamingTo } from './pairing.ts'
 
 /** Rewrites `value`, which is an edit of `previous` by its content, so that it is one by its ids too. */
 export function asEditOf(type: MergeType, previous: unknown, value: unknown, stamps: Stamps): unknown {

@@ -1,10 +1,10 @@
 // Walks the collections of a value: its maps, its `listOf`s, and its sets and lists of plain elements.
-import { type Element, type Json, jsonOf } from '../elements/element.js'
-import { textOf } from '../elements/order.js'
-import type { Path } from '../errors.js'
-import type { MergeType } from '../merge-type.js'
-import { jsonOfView } from '../structure/reconcile.js'
-import { type Container, isBuiltIn, type Step, traitsOf } from '../structure/traits.js'
+import { type Element, type Json, jsonOf } from '../elements/element.ts'
+import { textOf } from '../elements/order.ts'
+import type { Path } from '../errors.ts'
+import type { MergeType } from '../merge-type.ts'
+import { jsonOfView } from '../structure/reconcile.ts'
+import { type Container, isBuiltIn, type Step, traitsOf } from '../structure/traits.ts'
 
 /** A location in a type: a path in which null stands for every key of a map or every id of a `listOf`. */
 export type Route = readonly (Step | null)[]

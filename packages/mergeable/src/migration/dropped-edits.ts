@@ -1,14 +1,14 @@
 // Finds the unsent edits that a change of type does not carry over: those that the migration function ignores, and that
 // are not in a field which the new type keeps hidden.
-import type { Path } from '../errors.js'
-import type { MergeType } from '../merge-type.js'
-import { convert, unionOf } from '../structure/evolve.js'
-import type { Superseded } from '../structure/reconcile.js'
-import { type Step, traitsOf } from '../structure/traits.js'
-import { contentOf, contentText, withoutMembers } from './collections.js'
-import { type Migration, probe } from './migration.js'
-import { groupedBy } from './pairing.js'
-import type { Edited } from './unstable.js'
+import type { Path } from '../errors.ts'
+import type { MergeType } from '../merge-type.ts'
+import { convert, unionOf } from '../structure/evolve.ts'
+import type { Superseded } from '../structure/reconcile.ts'
+import { type Step, traitsOf } from '../structure/traits.ts'
+import { contentOf, contentText, withoutMembers } from './collections.ts'
+import { type Migration, probe } from './migration.ts'
+import { groupedBy } from './pairing.ts'
+import type { Edited } from './unstable.ts'
 
 /** A child that an edit has added or removed, or a value without children that it has changed. */
 interface Change {

@@ -5,10 +5,10 @@
 //   any other                                          by an edit; a migration from a `listOf` keeps the id
 //
 // A suffix `:2`, `:3` and so on distinguishes elements of one list that would have the same id.
-import type { MergeType } from '../merge-type.js'
-import { type Step, traitsOf } from '../structure/traits.js'
-import { Item, type Items } from '../types/list-items.js'
-import { mapChildren, type Member } from './collections.js'
+import type { MergeType } from '../merge-type.ts'
+import { type Step, traitsOf } from '../structure/traits.ts'
+import { Item, type Items } from '../types/list-items.ts'
+import { mapChildren, type Member } from './collections.ts'
 
 /** The scheme of ids that are made from content. Such an id changes with every edit before the migration. */
 export const BY_CONTENT = 'content'

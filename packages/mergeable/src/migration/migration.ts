@@ -1,8 +1,8 @@
 // Runs the application's migration function on one value. The function is opaque, so the other files of this folder learn
 // what it does by running it on variations of a value, which they call probes.
-import { edit, type MergeType, type Stamps } from '../merge-type.js'
-import type { StoredType } from '../operation.js'
-import { convert } from '../structure/evolve.js'
+import { edit, type MergeType, type Stamps } from '../merge-type.ts'
+import type { StoredType } from '../operation.ts'
+import { convert } from '../structure/evolve.ts'
 
 /**
  * Converts a value to a new type version: the function reads the view `old` and fills in `draft`. `draft` already

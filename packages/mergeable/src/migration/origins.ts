@@ -2,17 +2,17 @@
 //
 // Two kinds of probes find that origin. Doubling a collection shows which lists get their elements from it. Running the
 // function on one member of that collection then shows which element the member becomes.
-import type { Element } from '../elements/element.js'
-import { textOf } from '../elements/order.js'
-import type { Path } from '../errors.js'
-import { type MergeType, storedText } from '../merge-type.js'
-import { traitsOf } from '../structure/traits.js'
-import type { Identified } from '../types/list-items.js'
-import { collectionsOf, mapChildren, type Route, routeTo, stepOf, withoutMembers } from './collections.js'
-import { idOfContent, idOfMember, type Origin, uniqueId } from './element-ids.js'
-import { type Migration, probe, PROVISIONAL_ID, run } from './migration.js'
-import { Described, groupedBy, Pairing } from './pairing.js'
-import { readJson } from '../structure/read-json.js'
+import type { Element } from '../elements/element.ts'
+import { textOf } from '../elements/order.ts'
+import type { Path } from '../errors.ts'
+import { type MergeType, storedText } from '../merge-type.ts'
+import { traitsOf } from '../structure/traits.ts'
+import type { Identified } from '../types/list-items.ts'
+import { collectionsOf, mapChildren, type Route, routeTo, stepOf, withoutMembers } from './collections.ts'
+import { idOfContent, idOfMember, type Origin, uniqueId } from './element-ids.ts'
+import { type Migration, probe, PROVISIONAL_ID, run } from './migration.ts'
+import { Described, groupedBy, Pairing } from './pairing.ts'
+import { readJson } from '../structure/read-json.ts'
 
 /**
  * If the function needs other collections to convert a member, each probe has to include them. This limits the total

@@ -1,12 +1,12 @@
 // Recognises the elements of one list in another list when their ids cannot be compared. That is so if two devices have
 // reached a type by different chains of migrations, or if an element has no origin from which its id could be made.
-import type { Json } from '../elements/element.js'
-import { textOf } from '../elements/order.js'
-import type { MergeType } from '../merge-type.js'
-import { type Step, traitsOf } from '../structure/traits.js'
-import type { Identified } from '../types/list-items.js'
-import { contentOf, withoutMembers } from './collections.js'
-import { BY_CONTENT, BY_EDIT, hashOf, parseId, type Renaming } from './element-ids.js'
+import type { Json } from '../elements/element.ts'
+import { textOf } from '../elements/order.ts'
+import type { MergeType } from '../merge-type.ts'
+import { type Step, traitsOf } from '../structure/traits.ts'
+import type { Identified } from '../types/list-items.ts'
+import { contentOf, withoutMembers } from './collections.ts'
+import { BY_CONTENT, BY_EDIT, hashOf, parseId, type Renaming } from './element-ids.ts'
 
 /** An element of a list, with the descriptions by which it is recognised. */
 export class Described {

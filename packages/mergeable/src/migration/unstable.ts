@@ -3,11 +3,11 @@
 //
 // The keys and ids for which that is possible are called unstable. A change of an unstable child is merged only if nobody
 // else has changed the child. Otherwise the store's child stays, and the change is listed as superseded.
-import type { Path } from '../errors.js'
-import type { MergeType } from '../merge-type.js'
-import { withAllFields } from '../structure/evolve.js'
-import type { Superseded } from '../structure/reconcile.js'
-import { type Step, traitsOf } from '../structure/traits.js'
+import type { Path } from '../errors.ts'
+import type { MergeType } from '../merge-type.ts'
+import { withAllFields } from '../structure/evolve.ts'
+import type { Superseded } from '../structure/reconcile.ts'
+import { type Step, traitsOf } from '../structure/traits.ts'
 import {
   collectionsOf,
   contentOf,
@@ -17,11 +17,11 @@ import {
   membersOf,
   type Route,
   routeTo,
-} from './collections.js'
-import { BY_CONTENT, idOfMember, parseId } from './element-ids.js'
-import { type Migration, probe } from './migration.js'
-import { doubled } from './origins.js'
-import { mayBeAliases } from './pairing.js'
+} from './collections.ts'
+import { BY_CONTENT, idOfMember, parseId } from './element-ids.ts'
+import { type Migration, probe } from './migration.ts'
+import { doubled } from './origins.ts'
+import { mayBeAliases } from './pairing.ts'
 
 /** A base and a value with edits of it. */
 export type Edited = readonly [base: unknown, value: unknown]

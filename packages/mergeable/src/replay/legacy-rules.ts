@@ -14,10 +14,7 @@ export function isLegacy(): boolean {
   return scope.isLegacy
 }
 
-/**
- * Runs `work` synchronously under the merge rules of vkv/4 to vkv/6.
- * @internal
- */
+/** Runs `work` synchronously under the merge rules of vkv/4 to vkv/6. */
 export function withLegacyRules<T>(work: () => T): T {
   const before = scope.isLegacy
   scope.isLegacy = true
@@ -38,7 +35,6 @@ export function hasTextDeltas(): boolean {
 /**
  * Runs `work` synchronously under the rules of vkv/7 to vkv/12, which find the delta between two versions of a `listOf`
  * by comparing their whole texts.
- * @internal
  */
 export function withTextDeltas<T>(work: () => T): T {
   const before = isComparingTexts

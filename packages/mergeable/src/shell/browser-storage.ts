@@ -1,7 +1,7 @@
 // Stores records in IndexedDB. A Web Lock of the page's origin ensures that only one tab at a time has the workspace
 // open.
-import { CopiesError } from '../client/copies-error.js'
-import type { CopyStorage } from '../client/ports.js'
+import { CopiesError } from '../client/copies-error.ts'
+import type { CopyStorage } from '../client/ports.ts'
 
 // The parts of the browser APIs that are used here. This package is compiled without the DOM types.
 interface DbRequest<T> {

@@ -4,9 +4,9 @@ import { readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFileInBatch, syncDirectory } from '@coppice/runtime/internal/files'
 import { lockDataDir } from '@coppice/runtime/lock'
-import { CopiesError } from '../client/copies-error.js'
-import type { CopyStorage } from '../client/ports.js'
-import { hashOf, parseRecords, recordsIn, SaveLog, type Records } from './save-log.js'
+import { CopiesError } from '../client/copies-error.ts'
+import type { CopyStorage } from '../client/ports.ts'
+import { hashOf, parseRecords, recordsIn, SaveLog, type Records } from './save-log.ts'
 
 /**
  * The log's name. Up to 0.10.0, a record of this name held the one write in progress, so those releases refuse a directory

@@ -1,5 +1,5 @@
 // The clocks, timers and random ids of a workspace. Node and browsers have the same APIs for them.
-import type { CopyPorts } from '../client/ports.js'
+import type { CopyPorts } from '../client/ports.ts'
 
 export const platform: Omit<CopyPorts, 'storage'> = {
   wallMs: () => Date.now(),

@@ -1,21 +1,15 @@
 // Texts that are read in parts, so that a store never builds a long value as one string.
-import { type Delta, firstAbove } from '../delta.js'
-import type { MemberIndex } from './member-index.js'
+import { type Delta, firstAbove } from '../delta.ts'
+import type { MemberIndex } from './member-index.ts'
 
-/**
- * The methods of a string that a search needs. Positions must be within the text.
- * @internal
- */
+/** The methods of a string that a search needs. Positions must be within the text. */
 export interface Chars {
   readonly length: number
   charCodeAt(at: number): number
   slice(start: number, end: number): string
 }
 
-/**
- * The text that results from applying a valid delta to `base`.
- * @internal
- */
+/** The text that results from applying a valid delta to `base`. */
 export class DeltaChars implements Chars {
   readonly length: number
   readonly index: MemberIndex | undefined

@@ -1,17 +1,16 @@
 // Schema evolution. Two types are compatible if they differ only in the fields of their records. A
 // value is then stored in their union, and each version of an application sees its own fields of it.
-import { compareTexts } from '../elements/order.js'
-import type { MergeType } from '../merge-type.js'
-import { listOf } from '../types/list-of.js'
-import { map, option } from '../types/maps.js'
-import { recordOf, tuple } from '../types/products.js'
-import { type Container, type Step, traitsOf } from './traits.js'
+import { compareTexts } from '../elements/order.ts'
+import type { MergeType } from '../merge-type.ts'
+import { listOf } from '../types/list-of.ts'
+import { map, option } from '../types/maps.ts'
+import { recordOf, tuple } from '../types/products.ts'
+import { type Container, type Step, traitsOf } from './traits.ts'
 
 /**
  * Returns the type that has the record fields of both types, or undefined if the types are not compatible. The fields
  * of `stored` come first. `shows` selects the fields that the application can read and edit: those of `wanted` only, or
  * those of both types.
- * @internal
  */
 export function unionOf(
   stored: MergeType,
@@ -80,10 +79,7 @@ function canonicalName(type: MergeType): string {
   return name
 }
 
-/**
- * Whether two types differ at most in the order of record fields. Their values then have the same texts.
- * @internal
- */
+/** Whether two types differ at most in the order of record fields. Their values then have the same texts. */
 export function hasSameFields(a: MergeType, b: MergeType): boolean {
   return a.name === b.name || canonicalName(a) === canonicalName(b)
 }
@@ -91,7 +87,6 @@ export function hasSameFields(a: MergeType, b: MergeType): boolean {
 /**
  * Converts a value to another type. The parts that both types have are carried over, and all other
  * parts of the result are empty.
- * @internal
  */
 export function convert(from: MergeType, to: MergeType, value: unknown): unknown {
   if (from.name === to.name) return value

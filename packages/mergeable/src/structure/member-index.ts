@@ -1,7 +1,7 @@
 // A sparse index of the members of the maps and records in a stored text, which lets a search skip most of that text.
 // The index is a cache: searches fill it, and their results do not depend on its content.
-import { type Delta, firstAbove } from '../delta.js'
-import type { Json } from '../elements/element.js'
+import { type Delta, firstAbove } from '../delta.ts'
+import type { Json } from '../elements/element.ts'
 
 /** The minimum distance between two indexed members of one object, in characters. */
 const MARK_SPACING = 2_048
@@ -16,10 +16,7 @@ interface LongText {
   json?: Json
 }
 
-/**
- * The index of one object, or of one LongText.
- * @internal
- */
+/** The index of one object, or of one LongText. */
 export class MemberIndex {
   /** The positions at which the keys of some members begin, ascending. */
   readonly marks: number[] = []

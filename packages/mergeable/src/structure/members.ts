@@ -1,9 +1,9 @@
 // Finds members of maps and records in a stored text. The text is trusted: it has no white space, and its keys are sorted.
-import { firstAbove } from '../delta.js'
-import { compareTexts } from '../elements/order.js'
-import type { Chars } from './chars.js'
-import { LONG_CHARS, MemberIndex } from './member-index.js'
-import { type Container, keyedContainerOf, traitsOf } from './traits.js'
+import { firstAbove } from '../delta.ts'
+import { compareTexts } from '../elements/order.ts'
+import type { Chars } from './chars.ts'
+import { LONG_CHARS, MemberIndex } from './member-index.ts'
+import { type Container, keyedContainerOf, traitsOf } from './traits.ts'
 
 const QUOTE = 0x22
 export const COMMA = 0x2c

@@ -1,20 +1,17 @@
 // The merge that a store performs since state machine version vkv/7. It parses and merges only the members that a patch
 // touches, and splices the result into the stored text.
-import type { Delta } from '../delta.js'
-import { spend } from '../effort.js'
-import type { Json } from '../elements/element.js'
-import type { MergeType } from '../merge-type.js'
-import { MemberIndex } from './member-index.js'
-import { carryTexts, withoutValidTexts } from './parsed-texts.js'
-import { diff, isNested, NO_CHANGE, patched, type PatchLimits } from './patch.js'
-import { promoted } from './reconcile.js'
-import { type IndexedText, patchText, touchedJson } from './stored-text.js'
-import { readJson } from './read-json.js'
+import type { Delta } from '../delta.ts'
+import { spend } from '../effort.ts'
+import type { Json } from '../elements/element.ts'
+import type { MergeType } from '../merge-type.ts'
+import { MemberIndex } from './member-index.ts'
+import { carryTexts, withoutValidTexts } from './parsed-texts.ts'
+import { diff, isNested, NO_CHANGE, patched, type PatchLimits } from './patch.ts'
+import { promoted } from './reconcile.ts'
+import { type IndexedText, patchText, touchedJson } from './stored-text.ts'
+import { readJson } from './read-json.ts'
 
-/**
- * The input of `mergePatch`.
- * @internal
- */
+/** The input of `mergePatch`. */
 export interface PatchMerge {
   readonly type: MergeType
   /** The stored texts of the common ancestor and of the store's value. */
@@ -27,10 +24,7 @@ export interface PatchMerge {
   readonly limits: PatchLimits
 }
 
-/**
- * The result of `mergePatch`.
- * @internal
- */
+/** The result of `mergePatch`. */
 export interface PatchResult {
   /** The delta from the store's text to the text of the merged value. */
   readonly splice: Delta
@@ -49,7 +43,6 @@ export interface PatchResult {
 /**
  * Merges a patch into a stored text. Returns undefined if the patch changes nothing in the ancestor.
  * Throws a MergeError for an invalid patch and for a conflict.
- * @internal
  */
 export function mergePatch({ type, ancestor, current, patch, isFirst, limits }: PatchMerge): PatchResult | undefined {
   const isAlone = ancestor === current

@@ -1,14 +1,14 @@
 // Keeps the long texts of a stored value parsed from one merge to the next, in the value's index. A text here is the
 // stored JSON of a `sharedText` or a `listOf`. A merge then reads and writes only the parts of it that change. Like the
 // rest of the index, this is a cache.
-import type { Delta } from '../delta.js'
-import type { Json } from '../elements/element.js'
-import type { MergeType } from '../merge-type.js'
-import { isLowSurrogate } from '../text/run-list.js'
-import type { Chars } from './chars.js'
-import { MemberIndex } from './member-index.js'
-import { isNested, isRemoval } from './patch.js'
-import { keyedContainerOf, type Step, traitsOf } from './traits.js'
+import type { Delta } from '../delta.ts'
+import type { Json } from '../elements/element.ts'
+import type { MergeType } from '../merge-type.ts'
+import { isLowSurrogate } from '../text/run-list.ts'
+import type { Chars } from './chars.ts'
+import { MemberIndex } from './member-index.ts'
+import { isNested, isRemoval } from './patch.ts'
+import { keyedContainerOf, type Step, traitsOf } from './traits.ts'
 
 /**
  * Adds the long texts of the index `from` to `to`, the index of the next version. `patch` leads to that version, and

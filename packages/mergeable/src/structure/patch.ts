@@ -5,14 +5,14 @@
 //   []                  removes the member
 //   [json]              replaces the value; a scalar needs no brackets
 //   [0, delta]          replaces the value with the result of a delta on its stored text
-import { applyDelta, deltaOf } from '../delta.js'
-import type { Json } from '../elements/element.js'
-import { textOf } from '../elements/order.js'
-import { invalid, within } from '../errors.js'
-import { fieldsOf, type MergeType, storedText } from '../merge-type.js'
-import { checkedKey } from '../types/maps.js'
-import { keyedContainerOf, type Step, traitsOf } from './traits.js'
-import { readJson } from './read-json.js'
+import { applyDelta, deltaOf } from '../delta.ts'
+import type { Json } from '../elements/element.ts'
+import { textOf } from '../elements/order.ts'
+import { invalid, within } from '../errors.ts'
+import { fieldsOf, type MergeType, storedText } from '../merge-type.ts'
+import { checkedKey } from '../types/maps.ts'
+import { keyedContainerOf, type Step, traitsOf } from './traits.ts'
+import { readJson } from './read-json.ts'
 
 /** The text of the patch that changes nothing. */
 export const NO_CHANGE = '{}'
@@ -21,10 +21,7 @@ const MIN_DELTA_CHARS = 100
 /** The search for a delta gives up after this many new characters, because each of them costs time. */
 export const MAX_LITERAL_CHARS = 256 * 1_024
 
-/**
- * Returns the text of the patch that turns `before` into `after`.
- * @internal
- */
+/** Returns the text of the patch that turns `before` into `after`. */
 export function diff(type: MergeType, before: unknown, after: unknown): string {
   if (before === after) return NO_CHANGE
   const container = keyedContainerOf(type)

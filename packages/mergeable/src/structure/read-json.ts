@@ -2,7 +2,7 @@
 //
 // `JSON.parse` cannot promise that: in Node 24, it reads the field name "\n" as "\\" if an earlier text had that name in
 // the same place. A text with an escape sequence in a field name therefore goes to a parser without such state.
-import type { Json } from '../elements/element.js'
+import type { Json } from '../elements/element.ts'
 
 type Container = Parsed[] | { [name: string]: Parsed }
 type Parsed = null | boolean | number | string | Container
@@ -25,7 +25,7 @@ export function readJson(text: string): Json {
   return value
 }
 
-/** @internal Returns the offset at which a text stops being JSON, or undefined if it is JSON. */
+/** Returns the offset at which a text stops being JSON, or undefined if it is JSON. */
 export function offsetOfJsonError(text: string): number | undefined {
   const parser = new Parser(text)
   return parser.parse() === undefined ? parser.offset : undefined

@@ -1,12 +1,12 @@
 // Operations on two or three versions of a value that go beyond its type's merge: listing the edits
 // that a merge has dropped, merging past conflicts, and merging without a known ancestor.
-import { type Element, elementOf, type Json, jsonOf } from '../elements/element.js'
-import { longestIncreasing } from '../elements/increasing.js'
-import { keyOf } from '../elements/order.js'
-import { isOwnMergeError, type MergeError, type Path } from '../errors.js'
-import type { MergeType } from '../merge-type.js'
-import { withAllFields } from './evolve.js'
-import { type ReportLoss, type Step, type SupersededReason, traitsOf } from './traits.js'
+import { type Element, elementOf, type Json, jsonOf } from '../elements/element.ts'
+import { longestIncreasing } from '../elements/increasing.ts'
+import { keyOf } from '../elements/order.ts'
+import { isOwnMergeError, type MergeError, type Path } from '../errors.ts'
+import type { MergeType } from '../merge-type.ts'
+import { withAllFields } from './evolve.ts'
+import { type ReportLoss, type Step, type SupersededReason, traitsOf } from './traits.ts'
 
 /** An edit of this copy that is not in the merged value. */
 export interface Superseded {

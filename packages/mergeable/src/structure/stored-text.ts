@@ -1,21 +1,18 @@
 // Reads and changes parts of a stored value directly in its canonical text, so that a store parses only
 // the members that a patch touches.
-import { applyDelta, type Delta, deltaOf } from '../delta.js'
-import type { Json } from '../elements/element.js'
-import { textOf } from '../elements/order.js'
-import type { MergeType } from '../merge-type.js'
-import type { Chars } from './chars.js'
-import { LONG_CHARS, MemberIndex } from './member-index.js'
-import { COMMA, membersOf, type Range } from './members.js'
-import { withWholeCharacters } from './parsed-texts.js'
-import { isNested, isRemoval, MAX_LITERAL_CHARS } from './patch.js'
-import { keyedContainerOf, traitsOf } from './traits.js'
-import { readJson } from './read-json.js'
+import { applyDelta, type Delta, deltaOf } from '../delta.ts'
+import type { Json } from '../elements/element.ts'
+import { textOf } from '../elements/order.ts'
+import type { MergeType } from '../merge-type.ts'
+import type { Chars } from './chars.ts'
+import { LONG_CHARS, MemberIndex } from './member-index.ts'
+import { COMMA, membersOf, type Range } from './members.ts'
+import { withWholeCharacters } from './parsed-texts.ts'
+import { isNested, isRemoval, MAX_LITERAL_CHARS } from './patch.ts'
+import { keyedContainerOf, traitsOf } from './traits.ts'
+import { readJson } from './read-json.ts'
 
-/**
- * A stored text, with the index of its members if it has one.
- * @internal
- */
+/** A stored text, with the index of its members if it has one. */
 export interface IndexedText extends Chars {
   readonly index?: MemberIndex | undefined
 }

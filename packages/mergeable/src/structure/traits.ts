@@ -1,11 +1,11 @@
 // Capabilities of the built-in types beyond the MergeType interface. The algorithms in this folder use
 // them to visit only the changed parts of a value. A custom type has no traits and is handled as a whole.
-import type { Delta } from '../delta.js'
-import type { Element, Json } from '../elements/element.js'
-import type { Conflict } from '../errors.js'
-import type { MergeType, Stamps } from '../merge-type.js'
-import type { Chars } from './chars.js'
-import type { ChangeSize, PatchLimits } from './patch.js'
+import type { Delta } from '../delta.ts'
+import type { Element, Json } from '../elements/element.ts'
+import type { Conflict } from '../errors.ts'
+import type { MergeType, Stamps } from '../merge-type.ts'
+import type { Chars } from './chars.ts'
+import type { ChangeSize, PatchLimits } from './patch.ts'
 
 /** Addresses a child of a container: a field name, a map key, an element id or a tuple position. */
 export type Step = string | number

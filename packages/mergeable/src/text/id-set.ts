@@ -1,6 +1,6 @@
 // A set of character ids of a shared text, kept as ranges of offsets for each writer.
-import { firstAbove } from '../delta.js'
-import type { TextRun } from './runs.js'
+import { firstAbove } from '../delta.ts'
+import type { TextRun } from './runs.ts'
 
 export class IdSet {
   /** For each writer, the ascending bounds of its ranges: a start, the end of that range, the next start, and so on. */

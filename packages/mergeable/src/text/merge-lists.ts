@@ -1,10 +1,10 @@
 // Merges shared texts in time that follows the changes, by leaving out the chunks that all three versions share. The
 // result and the counted effort are exactly those of `mergeRuns` on the whole texts. They must be, because the chunks
 // that versions share differ between the replicas of a store.
-import { spend, withEffort } from '../effort.js'
-import { IdSet } from './id-set.js'
-import { beginsRun, type Chunk, ChunkWriter, RunList, runOf, runsOf, type Stretch, stretchesOf } from './run-list.js'
-import { appendRun, mergeSegments, STEPS_PER_SEGMENT, type TextRun } from './runs.js'
+import { spend, withEffort } from '../effort.ts'
+import { IdSet } from './id-set.ts'
+import { beginsRun, type Chunk, ChunkWriter, RunList, runOf, runsOf, type Stretch, stretchesOf } from './run-list.ts'
+import { appendRun, mergeSegments, STEPS_PER_SEGMENT, type TextRun } from './runs.ts'
 
 type Runs = readonly TextRun[]
 

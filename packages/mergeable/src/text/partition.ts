@@ -1,7 +1,7 @@
 // Cuts long token sequences into parts that are compared one by one. A cut is made at a token that
 // occurs exactly once in each sequence. node-diff3 compares every occurrence of a token with every
 // other one, which would take too long for a whole text.
-import { longestIncreasing } from '../elements/increasing.js'
+import { longestIncreasing } from '../elements/increasing.ts'
 
 /** Three versions of a text, with each line or word encoded as a number. */
 export type Three = readonly [current: readonly number[], base: readonly number[], incoming: readonly number[]]

@@ -1,7 +1,7 @@
 // Converts between the value of a shared text, which is an array of runs, and the RunList on which all algorithms work.
-import { chunkedArrays } from '../elements/chunked-arrays.js'
-import { RunList, runsOf } from './run-list.js'
-import type { TextRun } from './runs.js'
+import { chunkedArrays } from '../elements/chunked-arrays.ts'
+import { RunList, runsOf } from './run-list.ts'
+import type { TextRun } from './runs.ts'
 
 export const {
   sourceOf: listOfRuns,

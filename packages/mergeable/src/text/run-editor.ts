@@ -1,13 +1,13 @@
 // Edits a shared text: gives new characters their ids, and replaces whole graphemes.
-import type { Delta } from '../delta.js'
-import { invalid } from '../errors.js'
-import type { Editing, Stamps } from '../merge-type.js'
-import { DeltaChars } from '../structure/chars.js'
-import { arrayOfRuns, listOfRuns } from './run-array.js'
-import type { RunList } from './run-list.js'
-import type { TextRun } from './runs.js'
-import { snapped, type Splice, splicesBetween, widened } from './splices.js'
-import { checkedText, type TextDraft } from './text.js'
+import type { Delta } from '../delta.ts'
+import { invalid } from '../errors.ts'
+import type { Editing, Stamps } from '../merge-type.ts'
+import { DeltaChars } from '../structure/chars.ts'
+import { arrayOfRuns, listOfRuns } from './run-array.ts'
+import type { RunList } from './run-list.ts'
+import type { TextRun } from './runs.ts'
+import { snapped, type Splice, splicesBetween, widened } from './splices.ts'
+import { checkedText, type TextDraft } from './text.ts'
 
 type Runs = readonly TextRun[]
 

@@ -1,7 +1,7 @@
 // The runs of a shared text in memory: an immutable list of short chunks. A change copies only the chunks that it
 // touches, so two versions of a text share all other chunks, and comparing them skips those by identity.
-import type { Chars } from '../structure/chars.js'
-import { appendRun, type TextRun } from './runs.js'
+import type { Chars } from '../structure/chars.ts'
+import { appendRun, type TextRun } from './runs.ts'
 
 /** A chunk with more pieces or characters than this is cut into chunks of half the size. */
 const MAX_CHUNK_PIECES = 64

@@ -1,11 +1,11 @@
 // The three-way merge of a shared text. A character survives unless a side has deleted it. Everything
 // that one side has inserted at one position stays together, so concurrent insertions never interleave.
-import { firstAbove } from '../delta.js'
-import { spend } from '../effort.js'
-import { isWellFormed } from '../elements/element.js'
-import { longestIncreasing } from '../elements/increasing.js'
-import { compareTexts } from '../elements/order.js'
-import { invalid } from '../errors.js'
+import { firstAbove } from '../delta.ts'
+import { spend } from '../effort.ts'
+import { isWellFormed } from '../elements/element.ts'
+import { longestIncreasing } from '../elements/increasing.ts'
+import { compareTexts } from '../elements/order.ts'
+import { invalid } from '../errors.ts'
 
 /**
  * A run: consecutive characters from one writer. Each character is identified by the writer and by its offset among

@@ -1,20 +1,20 @@
 // A text for collaborative editing. As in a sequence CRDT, every character has a unique id, so a
 // merge knows exactly what each side inserted and deleted. Unlike a CRDT it needs no tombstones,
 // because a three-way merge has the common ancestor.
-import type { Json } from '../elements/element.js'
-import { invalid, isOwnMergeError, within } from '../errors.js'
-import { arrayOf, mergeType, type MergeType } from '../merge-type.js'
-import { MAX_LITERAL_CHARS, type PatchLimits } from '../structure/patch.js'
-import type { Chunked } from '../structure/traits.js'
-import { hasUniqueIds, mergeLists } from './merge-lists.js'
-import { arrayOfRuns, deferredList, listOfRuns } from './run-array.js'
-import { RunEditor } from './run-editor.js'
-import { type RunList, runsOf, storedCharsOf, stretchesOf } from './run-list.js'
-import { appendRun, intersectRuns, mergeRuns, subtractRuns, type TextRun } from './runs.js'
-import { insertionsBetween } from './splices.js'
-import { StoredRuns } from './stored-runs.js'
-import { checkedText, type TextDraft } from './text.js'
-import { readJson } from '../structure/read-json.js'
+import type { Json } from '../elements/element.ts'
+import { invalid, isOwnMergeError, within } from '../errors.ts'
+import { arrayOf, mergeType, type MergeType } from '../merge-type.ts'
+import { MAX_LITERAL_CHARS, type PatchLimits } from '../structure/patch.ts'
+import type { Chunked } from '../structure/traits.ts'
+import { hasUniqueIds, mergeLists } from './merge-lists.ts'
+import { arrayOfRuns, deferredList, listOfRuns } from './run-array.ts'
+import { RunEditor } from './run-editor.ts'
+import { type RunList, runsOf, storedCharsOf, stretchesOf } from './run-list.ts'
+import { appendRun, intersectRuns, mergeRuns, subtractRuns, type TextRun } from './runs.ts'
+import { insertionsBetween } from './splices.ts'
+import { StoredRuns } from './stored-runs.ts'
+import { checkedText, type TextDraft } from './text.ts'
+import { readJson } from '../structure/read-json.ts'
 
 type Runs = readonly TextRun[]
 

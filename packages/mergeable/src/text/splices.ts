@@ -1,11 +1,11 @@
 // Turns edits of a string into splices that begin and end at grapheme boundaries. This runs only where
 // an edit is made, never in a merge, so it can use the platform's Unicode tables.
 import { diffIndices } from 'node-diff3'
-import { matchLength } from '../delta.js'
-import { isWellFormed } from '../elements/element.js'
-import type { Chars } from '../structure/chars.js'
-import { FEW_STEPS, MAX_CUT_DEPTH, partition, stepsOf, type Three, tokenCodes } from './partition.js'
-import { words } from './tokens.js'
+import { matchLength } from '../delta.ts'
+import { isWellFormed } from '../elements/element.ts'
+import type { Chars } from '../structure/chars.ts'
+import { FEW_STEPS, MAX_CUT_DEPTH, partition, stepsOf, type Three, tokenCodes } from './partition.ts'
+import { words } from './tokens.ts'
 
 /** Replaces the characters in [from, to) with `text`. */
 export interface Splice {

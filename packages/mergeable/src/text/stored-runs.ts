@@ -10,11 +10,11 @@ import {
   MIN_MATCH,
   type Search,
   searchIn,
-} from '../delta.js'
-import type { Json } from '../elements/element.js'
-import type { Chars } from '../structure/chars.js'
-import { beginsRun, type Chunk, ChunkWriter, type Piece, pieceOf, RunList, runsOf } from './run-list.js'
-import type { TextRun } from './runs.js'
+} from '../delta.ts'
+import type { Json } from '../elements/element.ts'
+import type { Chars } from '../structure/chars.ts'
+import { beginsRun, type Chunk, ChunkWriter, type Piece, pieceOf, RunList, runsOf } from './run-list.ts'
+import type { TextRun } from './runs.ts'
 
 /** A search compares every SAMPLE_STEP-th character before it reads a piece. This divides MIN_MATCH. */
 const SAMPLE_STEP = 8

@@ -1,13 +1,13 @@
 // A string that merges three ways: by lines, and by words where both sides have changed the same
 // lines. Different changes to the same words are a conflict, and no conflict markers are ever written.
 import { diff3Merge } from 'node-diff3'
-import { spend } from '../effort.js'
-import { isWellFormed } from '../elements/element.js'
-import { type Conflict, invalid, MergeError } from '../errors.js'
-import { mergeType, type MergeType } from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
-import { FEW_STEPS, MAX_CUT_DEPTH, partition, stepsOf, type Three, tokenCodes } from './partition.js'
-import { lines, type Split, words } from './tokens.js'
+import { spend } from '../effort.ts'
+import { isWellFormed } from '../elements/element.ts'
+import { type Conflict, invalid, MergeError } from '../errors.ts'
+import { mergeType, type MergeType } from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
+import { FEW_STEPS, MAX_CUT_DEPTH, partition, stepsOf, type Three, tokenCodes } from './partition.ts'
+import { lines, type Split, words } from './tokens.ts'
 
 /** Edits a text. Positions and lengths count UTF-16 code units, as the methods of a string do. */
 export interface TextDraft {

@@ -1,6 +1,6 @@
 // Splits a text into lines or words. All replicas must split alike, so characters are classified by
 // fixed ranges: `\p{L}` and Intl.Segmenter depend on the platform's version of Unicode.
-import { isLegacy } from '../replay/legacy-rules.js'
+import { isLegacy } from '../replay/legacy-rules.ts'
 
 /** Returns tokens whose concatenation is the text. */
 export type Split = (text: string) => readonly string[]

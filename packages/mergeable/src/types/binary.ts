@@ -1,10 +1,10 @@
 // Binary trees as values, and their relations: the members, and the pairs of ancestor and descendant.
-import { type Element, elementFrom, jsonOf, type Json } from '../elements/element.js'
-import { compare, keyOf } from '../elements/order.js'
-import { spend } from '../effort.js'
-import { invalid, MergeError } from '../errors.js'
-import { fieldsOf } from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
+import { type Element, elementFrom, jsonOf, type Json } from '../elements/element.ts'
+import { compare, keyOf } from '../elements/order.ts'
+import { spend } from '../effort.ts'
+import { invalid, MergeError } from '../errors.ts'
+import { fieldsOf } from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
 
 /** A binary tree. The empty tree is null. */
 export type Binary = null | { readonly l: Binary; readonly x: Element; readonly r: Binary }

@@ -1,8 +1,8 @@
 // Counters. A merge adds up the changes of both sides.
-import { invalid, MergeError } from '../errors.js'
-import { isLegacy } from '../replay/legacy-rules.js'
-import { fieldsOf, mergeType, type MergeType } from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
+import { invalid, MergeError } from '../errors.ts'
+import { isLegacy } from '../replay/legacy-rules.ts'
+import { fieldsOf, mergeType, type MergeType } from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
 
 /** Edits a counter. */
 export interface CounterDraft {

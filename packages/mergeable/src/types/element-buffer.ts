@@ -1,6 +1,6 @@
 // A copy-on-write array for the elements of a value that is being edited. The array is copied once per
 // edit rather than once per change, and an array that the application has seen never changes.
-import type { Element } from '../elements/element.js'
+import type { Element } from '../elements/element.ts'
 
 export class ElementBuffer {
   #elements: readonly Element[]

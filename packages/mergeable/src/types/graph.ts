@@ -1,12 +1,12 @@
 // A directed graph. Vertices and edges merge as sets, and an edge is dropped if one of its vertices is deleted.
-import { diamond } from '../elements/diamond.js'
-import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
-import { compare, keyOf, sortedUnique } from '../elements/order.js'
-import { invalid, within } from '../errors.js'
-import { fieldsOf, arrayOf, mergeType, type MergeType } from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
-import { difference, intersection, RelationEditor, type Relation, sameElements } from './relation.js'
-import { pairOf } from './sets.js'
+import { diamond } from '../elements/diamond.ts'
+import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.ts'
+import { compare, keyOf, sortedUnique } from '../elements/order.ts'
+import { invalid, within } from '../errors.ts'
+import { fieldsOf, arrayOf, mergeType, type MergeType } from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
+import { difference, intersection, RelationEditor, type Relation, sameElements } from './relation.ts'
+import { pairOf } from './sets.ts'
 
 /** Vertices and edges, each sorted. */
 export interface GraphValue {

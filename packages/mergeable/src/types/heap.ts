@@ -1,12 +1,12 @@
 // A mergeable min-heap. The pairs of ancestor and descendant merge as a set, and the merged heap preserves every
 // resulting pair.
-import { diamond } from '../elements/diamond.js'
-import { type Element, elementOf } from '../elements/element.js'
-import { compare, keyOf, sortedUnique } from '../elements/order.js'
-import { invalid } from '../errors.js'
-import { mergeType, type MergeType } from '../merge-type.js'
-import { type Binary, checkBuild, inOrder, pairsOf, sameTree, treeFromJson, treeToJson } from './binary.js'
-import type { PriorityDraft } from './sets.js'
+import { diamond } from '../elements/diamond.ts'
+import { type Element, elementOf } from '../elements/element.ts'
+import { compare, keyOf, sortedUnique } from '../elements/order.ts'
+import { invalid } from '../errors.ts'
+import { mergeType, type MergeType } from '../merge-type.ts'
+import { type Binary, checkBuild, inOrder, pairsOf, sameTree, treeFromJson, treeToJson } from './binary.ts'
+import type { PriorityDraft } from './sets.ts'
 
 /** A min-heap. Prefer `pq` unless the shape of the heap matters. */
 export function heap(): MergeType<Binary, readonly Element[], PriorityDraft> {

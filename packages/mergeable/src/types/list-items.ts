@@ -1,7 +1,7 @@
 // The elements of a `listOf` in memory: an immutable list of short chunks. A change copies only the chunks that it
 // touches, so two versions of a list share all other chunks, and comparing them skips those by identity.
-import { chunkedArrays } from '../elements/chunked-arrays.js'
-import { type MergeType, storedText } from '../merge-type.js'
+import { chunkedArrays } from '../elements/chunked-arrays.ts'
+import { type MergeType, storedText } from '../merge-type.ts'
 
 /** An element with the id that it keeps when it moves. */
 export interface Identified<V> {

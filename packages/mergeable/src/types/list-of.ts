@@ -1,12 +1,12 @@
 // A list of mergeable values. Each element has an id; the ids merge as a list, and the values with
 // the same id merge by their type.
-import { invalid, within } from '../errors.js'
-import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps } from '../merge-type.js'
-import { isLegacy } from '../replay/legacy-rules.js'
-import { type Chunked, type Container, isBuiltIn, traitsOf } from '../structure/traits.js'
-import { arrayOfItems, type Identified, Item, type ItemList, type Items, listOfItems } from './list-items.js'
-import { mergeSequences, positionsOf } from './sequence.js'
-import { chunkedItems, isReusable, measureItems, textOfItems } from './stored-items.js'
+import { invalid, within } from '../errors.ts'
+import { arrayOf, type Editing, fieldsOf, mergeType, type MergeType, type Stamps } from '../merge-type.ts'
+import { isLegacy } from '../replay/legacy-rules.ts'
+import { type Chunked, type Container, isBuiltIn, traitsOf } from '../structure/traits.ts'
+import { arrayOfItems, type Identified, Item, type ItemList, type Items, listOfItems } from './list-items.ts'
+import { mergeSequences, positionsOf } from './sequence.ts'
+import { chunkedItems, isReusable, measureItems, textOfItems } from './stored-items.ts'
 
 /** Edits a list of mergeable values. */
 export interface ListOfDraft<Draft> {

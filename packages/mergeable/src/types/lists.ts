@@ -1,11 +1,11 @@
 // Lists, queues and stacks of unique elements. They have the same merge and different drafts.
-import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
-import { isSame } from '../elements/order.js'
-import { invalid, within } from '../errors.js'
-import { arrayOf, mergeType, type MergeType } from '../merge-type.js'
-import { ElementBuffer } from './element-buffer.js'
-import { difference, intersection, sameElements } from './relation.js'
-import { mergeSequences, positionsOf } from './sequence.js'
+import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.ts'
+import { isSame } from '../elements/order.ts'
+import { invalid, within } from '../errors.ts'
+import { arrayOf, mergeType, type MergeType } from '../merge-type.ts'
+import { ElementBuffer } from './element-buffer.ts'
+import { difference, intersection, sameElements } from './relation.ts'
+import { mergeSequences, positionsOf } from './sequence.ts'
 
 type Sequence = readonly Element[]
 

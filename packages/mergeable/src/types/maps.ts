@@ -1,12 +1,12 @@
 // Maps and options. The set of keys merges as a set, so a deletion wins over a concurrent change, and
 // the values under one key merge by their type.
-import { isWellFormed } from '../elements/element.js'
-import { SortedMap } from '../elements/sorted-map.js'
-import { invalid, within } from '../errors.js'
-import { isLegacy } from '../replay/legacy-rules.js'
-import { type Editing, fieldsOf, mergeType, type MergeType, objectOf, type Stamps, storedText } from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
-import type { Container } from '../structure/traits.js'
+import { isWellFormed } from '../elements/element.ts'
+import { SortedMap } from '../elements/sorted-map.ts'
+import { invalid, within } from '../errors.ts'
+import { isLegacy } from '../replay/legacy-rules.ts'
+import { type Editing, fieldsOf, mergeType, type MergeType, objectOf, type Stamps, storedText } from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
+import type { Container } from '../structure/traits.ts'
 
 /** Edits a map. */
 export interface MapDraft<Draft> {

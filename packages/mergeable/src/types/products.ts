@@ -1,6 +1,6 @@
 // Records and tuples. Each part merges independently of the others.
-import { compareTexts } from '../elements/order.js'
-import { invalid, within } from '../errors.js'
+import { compareTexts } from '../elements/order.ts'
+import { invalid, within } from '../errors.ts'
 import {
   arrayOf,
   type DraftOf,
@@ -10,9 +10,9 @@ import {
   objectOf,
   storedText,
   type ViewOf,
-} from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
-import type { Container, Step } from '../structure/traits.js'
+} from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
+import type { Container, Step } from '../structure/traits.ts'
 
 /** The parts of a record or tuple, in the order in which its type lists them. */
 export type Parts = readonly unknown[]

@@ -1,12 +1,12 @@
 // Registers, which hold one value that each write replaces as a whole.
-import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
-import { compare, isSame, sortedUnique } from '../elements/order.js'
-import { invalid } from '../errors.js'
-import { isLegacy } from '../replay/legacy-rules.js'
-import { fieldsOf, mergeType, type MergeType, writeToken } from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
-import { type Relation, relationType } from './relation.js'
-import { pairOf } from './sets.js'
+import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.ts'
+import { compare, isSame, sortedUnique } from '../elements/order.ts'
+import { invalid } from '../errors.ts'
+import { isLegacy } from '../replay/legacy-rules.ts'
+import { fieldsOf, mergeType, type MergeType, writeToken } from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
+import { type Relation, relationType } from './relation.ts'
+import { pairOf } from './sets.ts'
 
 /** Replaces the value of a register. */
 export interface RegisterDraft {

@@ -1,11 +1,11 @@
 // Types whose whole state is one relation: a sorted array of elements that merges as a set.
-import { diamond } from '../elements/diamond.js'
-import { type Element, elementFrom, jsonOf } from '../elements/element.js'
-import { compare, isSame, keyOf, sortedUnique } from '../elements/order.js'
-import { within } from '../errors.js'
-import { arrayOf, mergeType, type MergeType, type Stamps } from '../merge-type.js'
-import type { Traits } from '../structure/traits.js'
-import { ElementBuffer } from './element-buffer.js'
+import { diamond } from '../elements/diamond.ts'
+import { type Element, elementFrom, jsonOf } from '../elements/element.ts'
+import { compare, isSame, keyOf, sortedUnique } from '../elements/order.ts'
+import { within } from '../errors.ts'
+import { arrayOf, mergeType, type MergeType, type Stamps } from '../merge-type.ts'
+import type { Traits } from '../structure/traits.ts'
+import { ElementBuffer } from './element-buffer.ts'
 
 /** A sorted array without duplicates. */
 export type Relation = readonly Element[]

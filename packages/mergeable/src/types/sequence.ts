@@ -1,13 +1,13 @@
 // Merges two orders of unique elements. The members merge as a set, and so do the pairs "x before y". The result is
 // built by repeatedly taking the smallest element that has no remaining predecessor. If the merged pairs form a cycle,
 // some pairs must be dropped, but never a pair on which both sides agree.
-import { spend } from '../effort.js'
-import type { Element } from '../elements/element.js'
-import { longestIncreasing } from '../elements/increasing.js'
-import { compare, keyOf } from '../elements/order.js'
-import { MergeError } from '../errors.js'
-import { isLegacy } from '../replay/legacy-rules.js'
-import { MESSAGES } from '../messages.js'
+import { spend } from '../effort.ts'
+import type { Element } from '../elements/element.ts'
+import { longestIncreasing } from '../elements/increasing.ts'
+import { compare, keyOf } from '../elements/order.ts'
+import { MergeError } from '../errors.ts'
+import { isLegacy } from '../replay/legacy-rules.ts'
+import { MESSAGES } from '../messages.ts'
 
 type Sequence = readonly Element[]
 type Positions = ReadonlyMap<unknown, number>

@@ -1,11 +1,11 @@
 // Sets, flags, priority queues and logs. Each is one relation; they differ in their elements, views and
 // drafts.
-import { type Element, isList, elementOf } from '../elements/element.js'
-import { isSame, sortedUnique } from '../elements/order.js'
-import { invalid } from '../errors.js'
-import { type MergeType, writeToken } from '../merge-type.js'
-import { MESSAGES } from '../messages.js'
-import { difference, intersection, type Relation, relationType } from './relation.js'
+import { type Element, isList, elementOf } from '../elements/element.ts'
+import { isSame, sortedUnique } from '../elements/order.ts'
+import { invalid } from '../errors.ts'
+import { type MergeType, writeToken } from '../merge-type.ts'
+import { MESSAGES } from '../messages.ts'
+import { difference, intersection, type Relation, relationType } from './relation.ts'
 
 /** Edits a set. */
 export interface SetDraft {

@@ -1,14 +1,14 @@
 // Finds and applies deltas on the stored JSON of a `listOf` without building that JSON. Both read only the elements that
 // a change touches.
-import { type Delta, deltaOf, firstAbove, isDeltaOf, matchLength, MIN_MATCH } from '../delta.js'
-import type { Json } from '../elements/element.js'
-import { isOwnMergeError } from '../errors.js'
-import type { MergeType } from '../merge-type.js'
-import { hasTextDeltas } from '../replay/legacy-rules.js'
-import type { Chars } from '../structure/chars.js'
-import { type ChangeSize, MAX_LITERAL_CHARS, type PatchLimits } from '../structure/patch.js'
-import { readJson } from '../structure/read-json.js'
-import type { Chunked } from '../structure/traits.js'
+import { type Delta, deltaOf, firstAbove, isDeltaOf, matchLength, MIN_MATCH } from '../delta.ts'
+import type { Json } from '../elements/element.ts'
+import { isOwnMergeError } from '../errors.ts'
+import type { MergeType } from '../merge-type.ts'
+import { hasTextDeltas } from '../replay/legacy-rules.ts'
+import type { Chars } from '../structure/chars.ts'
+import { type ChangeSize, MAX_LITERAL_CHARS, type PatchLimits } from '../structure/patch.ts'
+import { readJson } from '../structure/read-json.ts'
+import type { Chunked } from '../structure/traits.ts'
 import {
   arrayOfItems,
   Chunk,
@@ -18,7 +18,7 @@ import {
   type Items,
   listOfItems,
   ListWriter,
-} from './list-items.js'
+} from './list-items.ts'
 
 /** The approximate length of the JSON of one part of a delta, without its literal text. */
 const PART_CHARS = 16

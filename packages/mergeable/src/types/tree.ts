@@ -1,11 +1,11 @@
 // A binary tree whose shape the application chooses. The pairs of ancestor and descendant merge as a set. The merged
 // tree preserves every resulting pair, including whether the descendant is to the left or to the right.
-import { diamond } from '../elements/diamond.js'
-import { type Element, elementOf } from '../elements/element.js'
-import { compare, keyOf, sortedUnique } from '../elements/order.js'
-import { invalid, MergeError } from '../errors.js'
-import { mergeType, type MergeType } from '../merge-type.js'
-import { type Above, type Binary, checkBuild, inOrder, pairsOf, sameTree, treeFromJson, treeToJson } from './binary.js'
+import { diamond } from '../elements/diamond.ts'
+import { type Element, elementOf } from '../elements/element.ts'
+import { compare, keyOf, sortedUnique } from '../elements/order.ts'
+import { invalid, MergeError } from '../errors.ts'
+import { mergeType, type MergeType } from '../merge-type.ts'
+import { type Above, type Binary, checkBuild, inOrder, pairsOf, sameTree, treeFromJson, treeToJson } from './binary.ts'
 
 /** Edits a tree. */
 export interface TreeDraft {

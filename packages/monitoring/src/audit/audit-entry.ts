@@ -4,7 +4,6 @@ import type { Actor } from '@coppice/protocol/internal/routes'
 import type { CallerCredentials } from '@coppice/runtime/server'
 import { identityOf } from '@coppice/runtime/internal/helpers'
 
-/** @internal */
 export function actorOf(who: Pick<CallerCredentials, 'peer' | 'token'>, address: string): Actor {
   const { hash, ...identity } = identityOf(who)
   return hash === undefined ? { ...identity, address } : { ...identity, fingerprint: tokenFingerprint(hash), address }

@@ -6,7 +6,7 @@ import type { AuditAction } from '@coppice/protocol/internal/helpers'
 import type { AuditEntry } from '@coppice/protocol/internal/routes'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
-import { keyOfActor } from './audit-entry.js'
+import { keyOfActor } from './audit-entry.ts'
 
 /** A file is rotated at this size, and one older file is kept. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024
@@ -24,7 +24,6 @@ const FILES = { actions: 'audit.log', refusals: 'audit-denied.log' } as const
 
 export type NewAuditEntry = Omit<AuditEntry, 'time' | 'server' | 'suppressed'> & { readonly action: AuditAction }
 
-/** @internal */
 export class AuditLog {
   readonly #server: string
   readonly #dataDir: string | undefined

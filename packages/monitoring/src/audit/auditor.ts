@@ -2,9 +2,9 @@
 import { auditDetailsOf, listedScopesOf, parseUsersRequest, type Message } from '@coppice/protocol'
 import type { Actor } from '@coppice/protocol/internal/routes'
 import { IN_PROCESS, type ClientObserver, type ObservedClient } from '@coppice/runtime/server'
-import { actorOf } from './audit-entry.js'
-import type { NewAuditEntry } from './audit-log.js'
-import type { ClientRegistry } from './client-registry.js'
+import { actorOf } from './audit-entry.ts'
+import type { NewAuditEntry } from './audit-log.ts'
+import type { ClientRegistry } from './client-registry.ts'
 
 /**
  * The maximum number of unanswered admin requests that are tracked for one connection. A real operator never has this

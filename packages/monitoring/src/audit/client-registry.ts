@@ -7,7 +7,7 @@ import { setNewest } from '@coppice/protocol'
 import type { KnownClient, ReplyOf } from '@coppice/protocol/internal/routes'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import { replaceFile } from '@coppice/runtime/internal/files'
-import { keyOfActor } from './audit-entry.js'
+import { keyOfActor } from './audit-entry.ts'
 
 const FILE = 'token-uses.json'
 /** Token uses are saved at most this often, and at shutdown. */

@@ -1,10 +1,10 @@
 // The problems that the dashboard shows: the findings of `coppice doctor`, made from the servers' summaries. Pure.
 import type { ConfigState, GroupName, Liveness, NodeId, StartedBy } from '@coppice/protocol'
 import type { ReportedEvent, Summary } from '@coppice/protocol/internal/routes'
-import { describeFinding, listOf } from '../diagnosis/finding.js'
-import { findingsOf, isProblem } from '../diagnosis/index.js'
-import type { InspectedServer } from '../diagnosis/view/inspection.js'
-import type { Place } from './known-server.js'
+import { describeFinding, listOf } from '../diagnosis/finding.ts'
+import { findingsOf, isProblem } from '../diagnosis/index.ts'
+import type { InspectedServer } from '../diagnosis/view/inspection.ts'
+import type { Place } from './known-server.ts'
 
 /** The results of the polls. */
 export interface Polled {

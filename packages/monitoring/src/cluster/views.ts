@@ -2,8 +2,8 @@
 import type { GroupName } from '@coppice/protocol'
 import { setNewest } from '@coppice/protocol'
 import type { ObservedServer } from '@coppice/runtime/server'
-import { ClusterView } from './cluster-view.js'
-import type { Memory } from './summary.js'
+import { ClusterView } from './cluster-view.ts'
+import type { Memory } from './summary.ts'
 
 /** The maximum number of cached views. A bound is needed because callers can request any group name. */
 const MAX_ENTRIES = 16

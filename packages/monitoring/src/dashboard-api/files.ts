@@ -2,7 +2,7 @@
 // other pages may not embed it in a frame.
 import type { Asset } from '@coppice/dashboard'
 import { sendText, type Call, type ObservedServer, type Handler } from '@coppice/runtime/server'
-import { configurationOf } from '../ask-itself.js'
+import { configurationOf } from '../ask-itself.ts'
 
 /** Any file at /page/NAME. */
 export const fileRoute: Handler<'/page/*'> = async (call) => {

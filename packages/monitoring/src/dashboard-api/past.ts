@@ -2,7 +2,7 @@
 // time range.
 import { askRoute } from '@coppice/runtime/internal/routes'
 import { sendJson, type ObservedServer, type Handler } from '@coppice/runtime/server'
-import type { Views } from '../cluster/views.js'
+import type { Views } from '../cluster/views.ts'
 
 const TIMEOUT_MS = 3_000
 

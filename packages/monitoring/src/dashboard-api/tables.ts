@@ -2,10 +2,10 @@
 import type { RoutePath } from '@coppice/protocol/internal/routes'
 import { askHttp, NO_ROUTE, randomId, readBody, type HttpAnswer } from '@coppice/runtime'
 import { HttpError, sendText, type Call, type ObservedServer } from '@coppice/runtime/server'
-import type { IncomingMessage } from '../http/node-types.js'
-import type { Views } from '../cluster/views.js'
-import { askingFor } from '../http/callers.js'
-import { askAnyMember, type Member } from './forward.js'
+import type { IncomingMessage } from '../http/node-types.ts'
+import type { Views } from '../cluster/views.ts'
+import { askingFor } from '../http/callers.ts'
+import { askAnyMember, type Member } from './forward.ts'
 
 const PING_TIMEOUT_MS = 3_000
 /** Holds the largest value that the key browser edits, in hexadecimal. */
@@ -76,7 +76,7 @@ async function membersFor(
   }))
 }
 
-/** @internal Returns the JSON body of a request for a change. */
+/** Returns the JSON body of a request for a change. */
 export async function readPageRequest(request: IncomingMessage): Promise<Record<string, unknown>> {
   const body = await readBody(request, MAX_REQUEST_BYTES)
   if (body === undefined) throw new HttpError(413, 'the value is too large for the dashboard; use "coppice kv put"')

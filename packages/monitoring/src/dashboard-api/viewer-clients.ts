@@ -9,7 +9,7 @@ import { isServer } from '@coppice/runtime/internal/helpers'
 const IDLE_MS = 5 * 60_000
 const MAX_CLIENTS = 256
 
-/** @internal One client for each token that is in use. */
+/** One client for each token that is in use. */
 export class ViewerClients<Client extends { close(): Promise<void> }> {
   readonly #open = new Map<string, { readonly client: Client; readonly timer: Timer }>()
 

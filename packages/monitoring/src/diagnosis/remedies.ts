@@ -1,8 +1,8 @@
 // Builds the advice that accompanies findings. A command is suggested only if it can succeed in the cluster's current
 // state. Each command includes the options that select the inspected cluster and group.
 import { DEFAULT_GROUP, isName, type GroupName, type NodeId, type StartedBy } from '@coppice/protocol'
-import type { Finding } from './finding.js'
-import type { ServerSummary } from './view/server-summary.js'
+import type { Finding } from './finding.ts'
+import type { ServerSummary } from './view/server-summary.ts'
 
 /** The context that every finding needs to build its advice. */
 export interface Context {

@@ -1,11 +1,11 @@
 // Keeps the most recent events of a server for `/events` and the dashboard.
 import { randomId, wallMs } from '@coppice/runtime'
 import { plainFields, type LogFields, type Logger } from '@coppice/runtime/server'
-import type { LoggedEvent } from './event-messages.js'
+import type { LoggedEvent } from './event-messages.ts'
 
 const NEWEST = 1_000
 
-/** @internal An event, with its sequence number and time. */
+/** An event, with its sequence number and time. */
 export interface HappenedEvent extends LoggedEvent {
   /** The sequence number within this process, starting at 1. */
   readonly number: number

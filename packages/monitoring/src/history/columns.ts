@@ -1,7 +1,7 @@
 // The columns that are sampled from a replica every second; the dashboard refers to them by name. Counters are
 // cumulative for the process, and the dashboard computes their increase.
 import { DURATION_BOUNDS_MS, type CountedDurations, type ReplicaStats } from '@coppice/protocol'
-import type { Thinning } from './history.js'
+import type { Thinning } from './history.ts'
 
 interface Column {
   readonly name: string

@@ -1,7 +1,7 @@
 // Estimates when a log entry was committed, from the samples of the commit index. The store keeps no such times.
 import type { Index, Millis } from '@coppice/protocol'
 import type { EntryAge } from '@coppice/protocol/internal/helpers'
-import { COLUMNS } from './columns.js'
+import { COLUMNS } from './columns.ts'
 
 type Row = readonly number[]
 

@@ -3,9 +3,9 @@ import type { Index, ReplicaStats } from '@coppice/protocol'
 import type { EntryAge } from '@coppice/protocol/internal/helpers'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { ObservedServer } from '@coppice/runtime/server'
-import { COLUMNS, rowOf } from './columns.js'
-import { entryAge } from './entry-age.js'
-import { History } from './history.js'
+import { COLUMNS, rowOf } from './columns.ts'
+import { entryAge } from './entry-age.ts'
+import { History } from './history.ts'
 
 const EVERY_MS = 1_000
 

@@ -12,8 +12,8 @@ import {
   showsServerCertificate,
 } from '@coppice/runtime/internal/helpers'
 import type { Asker, CallerCredentials, ObservedServer, HttpRefusal } from '@coppice/runtime/server'
-import { itself } from '../ask-itself.js'
-import type { IncomingMessage } from './node-types.js'
+import { itself } from '../ask-itself.ts'
+import type { IncomingMessage } from './node-types.ts'
 
 /**
  * The HTTP header in which a server passes on a caller's token when it forwards that caller's request. The forwarded
@@ -48,7 +48,7 @@ export function passwordIn({ headers }: IncomingMessage): { name: string; passwo
   return name === '' || secret === '' || isToken || FOR in headers ? undefined : { name, password: secret }
 }
 
-/** @internal The caller's host and port. */
+/** The caller's host and port. */
 export function addressOf({ headers, socket }: IncomingMessage): string {
   const passed = headers[FROM]
   if (typeof passed === 'string' && showsServerCertificate({ peer: proofOf(socket)?.name })) return passed
@@ -60,7 +60,7 @@ export function lacksCertificate(request: IncomingMessage, { token }: CallerCred
   return (isLoginToken(token) || passwordIn(request) !== undefined) && !admitsPassword(request.socket)
 }
 
-/** @internal The headers with which a server forwards a caller's request to another server. */
+/** The headers with which a server forwards a caller's request to another server. */
 export function askingFor(who: CallerCredentials): Record<string, string> {
   return isServer(who) ? {} : { [FOR]: who.token }
 }

@@ -4,8 +4,8 @@ import { loginReply } from '@coppice/protocol/internal/routes'
 import { askHttp, NO_ROUTE, type HttpAnswer } from '@coppice/runtime'
 import { replyIn } from '@coppice/runtime/internal/routes'
 import { HttpError, type CallerCredentials, type ObservedServer } from '@coppice/runtime/server'
-import { configurationOf } from '../ask-itself.js'
-import { askingFor, FROM } from './callers.js'
+import { configurationOf } from '../ask-itself.ts'
+import { askingFor, FROM } from './callers.ts'
 
 const LOGIN_PATH = '/v3/auth/authenticate'
 /** After a restart, a login may wait for those of a whole fleet. */

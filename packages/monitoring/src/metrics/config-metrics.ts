@@ -1,8 +1,8 @@
 // The metrics of config servers: the health of all groups and servers, and the cost of epoch changes.
 import { failureTolerance, type Labels, type Metric } from '@coppice/protocol/internal/helpers'
 import type { ConfigStats, EpochStats, GroupStats, Liveness, ServerLiveness } from '@coppice/protocol'
-import { each, FSYNC_HELP, gauge, histogram } from './metric.js'
-import { standbyGroups } from './standby-groups.js'
+import { each, FSYNC_HELP, gauge, histogram } from './metric.ts'
+import { standbyGroups } from './standby-groups.ts'
 
 type Values = readonly (readonly [Labels, number])[]
 

@@ -2,7 +2,7 @@
 import { DURATION_BOUNDS_MS, type CountedDurations } from '@coppice/protocol'
 import type { Labels, Metric } from '@coppice/protocol/internal/helpers'
 import { Registry, type Metric as RegistryMetric } from 'prom-client'
-import type { LabelledMetrics } from './metric.js'
+import type { LabelledMetrics } from './metric.ts'
 
 export const CONTENT_TYPE: string = Registry.PROMETHEUS_CONTENT_TYPE
 

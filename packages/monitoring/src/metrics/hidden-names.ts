@@ -3,7 +3,7 @@
 import type { LimitUse, QueueStats } from '@coppice/protocol'
 import { isServer } from '@coppice/runtime/internal/helpers'
 import type { CallerCredentials, ObservedServer } from '@coppice/runtime/server'
-import { HIDDEN } from '../diagnosis/resources/limits.js'
+import { HIDDEN } from '../diagnosis/resources/limits.ts'
 
 interface Named {
   readonly limits?: readonly LimitUse[] | undefined

@@ -14,12 +14,10 @@ export interface LabelledMetrics {
  */
 export const FSYNC_HELP = 'Latency of durable disk writes.'
 
-/** @internal */
 export function gauge(name: string, help: string, value: number | undefined, labels: Labels = {}): Metric {
   return { type: 'gauge', name, help, values: value === undefined ? [] : [[labels, value]] }
 }
 
-/** @internal */
 export function counter(name: string, help: string, value: number | undefined): Metric {
   return { type: 'counter', name, help, values: value === undefined ? [] : [[{}, value]] }
 }
@@ -35,7 +33,6 @@ export function each(
   return { type, name, help, values: Object.entries(numbers).map(([word, value]) => [{ [label]: word }, value]) }
 }
 
-/** @internal */
 export function histogram(name: string, help: string, durations: CountedDurations): Metric {
   return { type: 'histogram', name, help, durations }
 }

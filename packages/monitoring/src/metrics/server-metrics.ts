@@ -1,10 +1,10 @@
 // The metrics of one server process, and the labels that they carry.
 import { clusterNameOf, type BackupStatus } from '@coppice/protocol'
 import type { Certificate, Labels, Metric } from '@coppice/protocol/internal/helpers'
-import type { ServerStats } from './stats.js'
-import { configMetrics, epochMetrics } from './config-metrics.js'
-import { counter, gauge, histogram, type LabelledMetrics } from './metric.js'
-import { replicaMetrics } from './replica-metrics.js'
+import type { ServerStats } from './stats.ts'
+import { configMetrics, epochMetrics } from './config-metrics.ts'
+import { counter, gauge, histogram, type LabelledMetrics } from './metric.ts'
+import { replicaMetrics } from './replica-metrics.ts'
 
 /**
  * Returns the metrics of a process. The first element covers the process itself and its first group, and one element

@@ -1,7 +1,7 @@
 // /audit and /tokens: the audit log, and a group's tokens with their usage.
 import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
 import { sendText, type ObservedServer, type Handler } from '@coppice/runtime/server'
-import type { AuditLog } from '../audit/audit-log.js'
+import type { AuditLog } from '../audit/audit-log.ts'
 
 const DEFAULT_LIMIT = 1_000
 

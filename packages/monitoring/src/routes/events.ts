@@ -2,8 +2,8 @@
 // the process with id RUN. `&wait` waits up to 30 seconds for a new event.
 import { clearTimeout, setTimeout, wallMs } from '@coppice/runtime'
 import { sendJson, type ObservedServer, type Handler } from '@coppice/runtime/server'
-import type { EventRing } from '../events/event-ring.js'
-import { describeEvent } from '../events/event-messages.js'
+import type { EventRing } from '../events/event-ring.ts'
+import { describeEvent } from '../events/event-messages.ts'
 
 const WAIT_MS = 30_000
 

@@ -2,9 +2,9 @@
 // makes a server unready but does not fail /livez, because a restart would not help.
 import { historyHolders, type GroupLiveness } from '@coppice/protocol'
 import { sendText, routesOf, type Route, type ObservedServer, type Call } from '@coppice/runtime/server'
-import { configurationOf, itself } from '../ask-itself.js'
-import { whyNoReads } from './forwarded-reads.js'
-import { livenessOf } from './liveness.js'
+import { configurationOf, itself } from '../ask-itself.ts'
+import { whyNoReads } from './forwarded-reads.ts'
+import { livenessOf } from './liveness.ts'
 
 const LOADING = 'the server is loading its state'
 

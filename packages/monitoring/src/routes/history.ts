@@ -1,7 +1,7 @@
 // /history: this server's samples as rows of numbers. `?span=MS` sets the time range.
 import { sendJson, type Handler } from '@coppice/runtime/server'
-import { COLUMNS } from '../history/columns.js'
-import type { Sampler } from '../history/sampler.js'
+import { COLUMNS } from '../history/columns.ts'
+import type { Sampler } from '../history/sampler.ts'
 
 const DAY_MS = 24 * 3_600_000
 

@@ -5,7 +5,7 @@ import type { Liveness } from '@coppice/protocol'
 import type { Connect } from '@coppice/runtime'
 import { askRoute } from '@coppice/runtime/internal/routes'
 import { sendText, type ObservedServer, type Handler } from '@coppice/runtime/server'
-import { configurationOf } from '../ask-itself.js'
+import { configurationOf } from '../ask-itself.ts'
 
 const TIMEOUT_MS = 1_000
 

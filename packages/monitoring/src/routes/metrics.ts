@@ -1,8 +1,8 @@
 // /metrics: the statistics of all groups of this process in Prometheus format. `?group=NAME` selects one group.
 import type { Metric } from '@coppice/protocol/internal/helpers'
 import type { CallerCredentials, Handler } from '@coppice/runtime/server'
-import type { ServerStats } from '../metrics/stats.js'
-import { labelledMetricsOf } from '../metrics/server-metrics.js'
+import type { ServerStats } from '../metrics/stats.ts'
+import { labelledMetricsOf } from '../metrics/server-metrics.ts'
 
 const MEMORY = 'process_resident_memory_bytes'
 
@@ -13,7 +13,7 @@ export function metricsRoute(
 ): Handler<'/metrics'> {
   return async ({ request, response, url, who }) => {
     // Import the metrics library on demand, so that a server that is never scraped does not load it.
-    const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.js')
+    const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.ts')
     const others = url.searchParams.has('group') ? [] : additionalGroups(who)
     // The alerts of other systems aggregate over servers, which a label with the server's name would prevent.
     const unlabelled = { metrics: (await foreign?.()) ?? [], labels: {} }

@@ -1,6 +1,6 @@
 // The replies in which the config leader reports on the whole cluster.
 import * as z from 'zod/mini'
-import { figure, label, object, text, texts, type Fitting } from './reply-schema.js'
+import { figure, label, object, text, texts, type Fitting } from './reply-schema.ts'
 
 const groupStats = object(() => ({
   epoch: figure,
@@ -16,14 +16,13 @@ const groupStats = object(() => ({
   /** Set if the group rejects the writes that need space. */
   isFull: z.optional(z.literal(true)),
 }))
-/** @internal The config service's stats about one group. */
+/** The config service's stats about one group. */
 export type GroupStats = Fitting<typeof groupStats>
 
 const serverLiveness = { up: texts, down: texts }
 /**
  * The servers that the config leader considers up, and those that it considers down. A new leader may not have
  * classified a server yet, in which case the server is in neither list.
- * @internal
  */
 export type ServerLiveness = Pick<GroupLiveness, 'up' | 'down'>
 
@@ -34,7 +33,7 @@ const slowServer = object(() => ({
   /** The measurement, as the rest of a sentence that begins with the server's id. */
   why: text,
 }))
-/** @internal A server that is clearly slower than the other members of its group. */
+/** A server that is clearly slower than the other members of its group. */
 export type SlowServer = Fitting<typeof slowServer>
 
 const groupLiveness = object(() => ({
@@ -68,7 +67,7 @@ const groupLiveness = object(() => ({
   /** For each running member that lacks a part of the key history, the bytes that it has yet to copy or verify. */
   missingHistory: z.optional(z.array(z.object({ id: text, bytes: figure }))),
 }))
-/** @internal The config leader's view of one group's servers. */
+/** The config leader's view of one group's servers. */
 export type GroupLiveness = Fitting<typeof groupLiveness>
 
 export const liveness = object(() => ({
@@ -85,7 +84,7 @@ export const liveness = object(() => ({
   failedDials: z.optional(z.record(text, texts)),
   groups: z.record(text, groupLiveness),
 }))
-/** @internal The config leader's view of the whole cluster. */
+/** The config leader's view of the whole cluster. */
 export type Liveness = Fitting<typeof liveness>
 
 export const clusterOverview = object(() => ({
@@ -99,5 +98,5 @@ export const clusterOverview = object(() => ({
   /** The config leader's view of which servers are up. Absent on other config servers. */
   liveness: z.optional(liveness),
 }))
-/** @internal What a config server knows about the groups and servers of its cluster. */
+/** What a config server knows about the groups and servers of its cluster. */
 export type ClusterOverview = Fitting<typeof clusterOverview>

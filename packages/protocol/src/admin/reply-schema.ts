@@ -1,8 +1,8 @@
 // The building blocks of the schemas of HTTP replies, and the check of a reply. The peer may run another release, so a
 // reply may have unknown fields, and a field that a release adds must be optional.
 import * as z from 'zod/mini'
-import type { ConfigState, Configuration } from '../cluster/config-state.js'
-import type { ProcessStatus } from '../messages/with-clients.js'
+import type { ConfigState, Configuration } from '../cluster/config-state.ts'
+import type { ProcessStatus } from '../messages/with-clients.ts'
 
 export type ReplySchema = z.ZodMiniType
 

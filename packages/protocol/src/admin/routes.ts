@@ -1,13 +1,13 @@
 // The table of the administrative HTTP routes on a server's port. Servers dispatch from it, and callers check replies
 // against it. The etcd API has its own paths and its own authentication, and is not listed here.
-import { machineCodeSchema } from '../formats/backup.js'
-import { successionMessageSchema } from '../identity/succession.js'
-import { processStatusSchema } from '../messages/with-clients.js'
-import type { AuditAction } from '../monitoring/audit-actions.js'
-import { liveness } from './cluster-replies.js'
-import type { Fitting, ReplySchema } from './reply-schema.js'
-import * as security from './security-replies.js'
-import * as server from './server-replies.js'
+import { machineCodeSchema } from '../formats/backup.ts'
+import { successionMessageSchema } from '../identity/succession.ts'
+import { processStatusSchema } from '../messages/with-clients.ts'
+import type { AuditAction } from '../monitoring/audit-actions.ts'
+import { liveness } from './cluster-replies.ts'
+import type { Fitting, ReplySchema } from './reply-schema.ts'
+import * as security from './security-replies.ts'
+import * as server from './server-replies.ts'
 
 /**
  * The callers that may use a route (PROTOCOL 10).
@@ -18,11 +18,10 @@ import * as server from './server-replies.js'
  * - `operators`: in a secured cluster, a server's certificate, which an operator on its host also has.
  * - `servers`: a server's certificate, in every authentication mode.
  * - `configServers`: a config server's certificate, in every authentication mode.
- * @internal
  */
 export type RouteAccess = 'anybody' | 'readers' | 'admins' | 'operators' | 'servers' | 'configServers'
 
-/** @internal What holds for the requests to one path. */
+/** What holds for the requests to one path. */
 export interface RouteRule {
   readonly for: RouteAccess
   /** Whether an admin of `main` may use the route of every group. It gains nothing, because it can let a host join. */
@@ -56,7 +55,7 @@ const GROUP_CHANGE = { for: 'admins', method: 'POST' } as const
 const TLS = { method: 'POST', hasJsonErrors: true } as const
 const CA = { ...TLS, isOnlyToConfigServers: true } as const
 
-/** @internal The routes by their paths. A path that ends in `*` stands for all others with that beginning. */
+/** The routes by their paths. A path that ends in `*` stands for all others with that beginning. */
 export const ROUTES = {
   // Probes.
   '/livez': PUBLIC,
@@ -151,9 +150,8 @@ export const ROUTES = {
   '/authority': { ...CA, for: 'configServers', auditRefusals: 'ca.replicate', reply: security.authority },
 } as const satisfies Record<string, RouteRule>
 
-/** @internal */
 export type RoutePath = keyof typeof ROUTES
-/** @internal The paths whose replies have a schema. */
+/** The paths whose replies have a schema. */
 export type JsonPath = { [P in RoutePath]: (typeof ROUTES)[P] extends { reply: unknown } ? P : never }[RoutePath]
-/** @internal The reply of a path. */
+/** The reply of a path. */
 export type ReplyOf<P extends JsonPath> = Fitting<(typeof ROUTES)[P]['reply']>

@@ -1,7 +1,7 @@
 // The replies about callers, tokens and certificates.
 import * as z from 'zod/mini'
-import { configServerSchema, nodeIdSchema } from '../cluster/config-state.js'
-import { figure, label, object, text, texts, type Fitting } from './reply-schema.js'
+import { configServerSchema, nodeIdSchema } from '../cluster/config-state.ts'
+import { figure, label, object, text, texts, type Fitting } from './reply-schema.ts'
 
 const actor = object(() => ({
   /** `server` means a server's certificate, which an operator on that server's host also uses. */
@@ -13,7 +13,7 @@ const actor = object(() => ({
   /** The caller's network address. */
   address: text,
 }))
-/** @internal The identity of a caller, and its address. */
+/** The identity of a caller, and its address. */
 export type Actor = Fitting<typeof actor>
 
 const auditEntry = object(() => ({
@@ -30,7 +30,7 @@ const auditEntry = object(() => ({
   /** The number of refusals that the rate limit dropped since the previous entry. */
   suppressed: z.optional(figure),
 }))
-/** @internal One line of the audit log. */
+/** One line of the audit log. */
 export type AuditEntry = Fitting<typeof auditEntry>
 export const auditEntries = z.array(auditEntry)
 
@@ -42,7 +42,7 @@ const knownClient = object(() => ({
   isConnected: z.boolean(),
   lastSeenMs: figure,
 }))
-/** @internal A client that is connected, or was served since the process started. */
+/** A client that is connected, or was served since the process started. */
 export type KnownClient = Fitting<typeof knownClient>
 
 export const knownClients = object(() => ({
@@ -60,17 +60,17 @@ const tokenUsage = object(() => ({
   sessions: figure,
   idempotencyKeys: figure,
 }))
-/** @internal What one token uses at a replica. */
+/** What one token uses at a replica. */
 export type TokenUsage = Fitting<typeof tokenUsage>
 
 const token = object(() => ({ id: text, fingerprints: texts, usage: z.optional(tokenUsage) }))
-/** @internal A token, with the fingerprints of its current and former secrets. */
+/** A token, with the fingerprints of its current and former secrets. */
 export type TokenFingerprints = Fitting<typeof token>
 export const tokens = z.array(token)
 
 /** The reply of `/keys?query=rights`. */
 export const rights = object(() => ({ scopes: texts, prefixes: texts }))
-/** @internal The rights of a viewer. Without prefixes, they cover all keys. A user may have `view`: `read` without locks. */
+/** The rights of a viewer. Without prefixes, they cover all keys. A user may have `view`: `read` without locks. */
 export type Rights = Fitting<typeof rights>
 
 /** The reply of the etcd API to a login. */
@@ -85,7 +85,7 @@ export const securityState = object(() => ({
   /** The additional names in the cluster's certificates, if there are any. */
   names: z.optional(texts),
 }))
-/** @internal A server's authentication mode and trusted CAs. */
+/** A server's authentication mode and trusted CAs. */
 export type SecurityAnswer = Fitting<typeof securityState>
 
 const trustSource = object(() => ({
@@ -96,7 +96,7 @@ const trustSource = object(() => ({
   /** The replicas, present or former, whose settings name it. */
   replicas: texts,
 }))
-/** @internal Why a cluster trusts a CA of users. If neither a command nor a replica names it, it is from a backup. */
+/** Why a cluster trusts a CA of users. If neither a command nor a replica names it, it is from a backup. */
 export type TrustSource = Fitting<typeof trustSource>
 
 export const clientTrust = object(() => ({
@@ -132,7 +132,7 @@ export const joined = object(() => ({
 
 /** `stranger`: something accepted the connection, but did not send the proof. */
 const dialOutcome = z.lazy(() => z.enum(['reached', 'unresolved', 'refused', 'silent', 'stranger']))
-/** @internal What a config server found at the address of a host that wants to join. */
+/** What a config server found at the address of a host that wants to join. */
 export type DialOutcome = Fitting<typeof dialOutcome>
 /** One outcome for each address. Null if the secret admits no host, for which `/join` gives the reason. */
 export const dialedBack = object(() => ({ outcomes: z.nullable(z.array(dialOutcome)) }))

@@ -1,12 +1,12 @@
 // The replies in which a server reports on itself.
 import * as z from 'zod/mini'
-import { configStateSchema, configurationSchema } from '../cluster/config-state.js'
-import { processStatusSchema } from '../messages/with-clients.js'
-import type { EventName } from '../monitoring/events.js'
-import type { Release } from '../versions/releases.js'
-import { clusterOverview, liveness } from './cluster-replies.js'
-import { figure, label, object, text, texts, type Fitting } from './reply-schema.js'
-import type { StartedBy } from '../monitoring/supervisor.js'
+import { configStateSchema, configurationSchema } from '../cluster/config-state.ts'
+import { processStatusSchema } from '../messages/with-clients.ts'
+import type { EventName } from '../monitoring/events.ts'
+import type { Release } from '../versions/releases.ts'
+import { clusterOverview, liveness } from './cluster-replies.ts'
+import { figure, label, object, text, texts, type Fitting } from './reply-schema.ts'
+import type { StartedBy } from '../monitoring/supervisor.ts'
 
 const largestHolder = object(() => ({
   /** The serial number of the token or user, or 0 for the callers without one. */
@@ -15,7 +15,7 @@ const largestHolder = object(() => ({
   name: z.optional(text),
   used: figure,
 }))
-/** @internal The token or user that holds the most of something. */
+/** The token or user that holds the most of something. */
 export type LargestHolder = Fitting<typeof largestHolder>
 
 const limitUse = object(() => ({
@@ -35,7 +35,7 @@ const limitUse = object(() => ({
   /** The prefix of a quota. */
   prefix: z.optional(text),
 }))
-/** @internal How much a group has of something that has a limit. */
+/** How much a group has of something that has a limit. */
 export type LimitUse = Fitting<typeof limitUse>
 
 const replicaVitals = object(() => ({
@@ -56,7 +56,7 @@ const replicaVitals = object(() => ({
   /** Writes by the zone of their client, since this replica became the primary. */
   writes: z.array(z.object({ zone: text, operations: figure })),
 }))
-/** @internal The part of `/process` that only replicas report. */
+/** The part of `/process` that only replicas report. */
 export type ReplicaVitals = Fitting<typeof replicaVitals>
 
 /** A `BackupStatus`, with the current time by the server's clock for comparison with its other times. */
@@ -110,7 +110,7 @@ export const vitals = object(() => ({
   /** The state of scheduled backups; absent if none are scheduled. */
   backups: z.optional(backups),
 }))
-/** @internal The resources of a process, and its links to other servers. */
+/** The resources of a process, and its links to other servers. */
 export type Vitals = Fitting<typeof vitals>
 
 /** The part of `/process` that every release sends. */
@@ -130,7 +130,7 @@ const event = object(() => ({
   fields: z.record(text, z.unknown()),
   words: text,
 }))
-/** @internal An event with its description, so that an older client can show an event that it does not know. */
+/** An event with its description, so that an older client can show an event that it does not know. */
 export type ReportedEvent = Fitting<typeof event>
 
 export const events = object(() => ({
@@ -172,7 +172,7 @@ export const summary = object(() => ({
   /** Upgrade from 0.10.0: its servers do not send this. */
   checkup: z.optional(checkup),
 }))
-/** @internal Everything that the dashboard needs from one server. */
+/** Everything that the dashboard needs from one server. */
 export type Summary = Fitting<typeof summary>
 
 export const history = object(() => ({ columns: texts, rows: z.array(z.array(figure)) }))
@@ -185,7 +185,7 @@ export const formats = object(() => ({
   /** A group that is still loading is left out. */
   groups: z.array(z.object({ group: text, format: text })),
 }))
-/** @internal The data formats of the groups that a replica hosts. */
+/** The data formats of the groups that a replica hosts. */
 export type Formats = Fitting<typeof formats>
 
 export const backupSource = object(() => ({

@@ -1,7 +1,7 @@
 // Shared listeners for AbortSignals. A service often passes one shutdown signal to everything that it starts, and Node
 // warns of a leak at the eleventh listener. This module therefore adds only one listener to each signal, however many
 // calls share the signal, and removes the listener when the last of those calls ends.
-import type { AbortSignalLike } from '../contracts/ports.js'
+import type { AbortSignalLike } from '../contracts/ports.ts'
 
 interface Shared {
   /** The listeners, in the order of registration. */
@@ -16,7 +16,6 @@ const nothing = (): void => undefined
 /**
  * Calls `listener` when the signal is aborted, and returns a function that unregisters the listener. The listener is
  * never called if there is no signal or if the signal has already been aborted.
- * @internal
  */
 export function whenAborted(signal: AbortSignalLike | undefined, listener: () => void): () => void {
   if (signal === undefined || signal.aborted) return nothing

@@ -1,15 +1,14 @@
 // The deadline of a call, and the wait for a promise under a time limit.
-import type { Millis } from '../cluster/ids.js'
-import type { AbortSignalLike, Clock } from '../contracts/ports.js'
-import { whenAborted } from './abort.js'
+import type { Millis } from '../cluster/ids.ts'
+import type { AbortSignalLike, Clock } from '../contracts/ports.ts'
+import { whenAborted } from './abort.ts'
 
-/** @internal The longest delay of a timer. Node and browsers fire a timer with a longer delay at once. */
+/** The longest delay of a timer. Node and browsers fire a timer with a longer delay at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1
 
 /**
  * Settles as `work` does. If `ms` pass or the signal is aborted first, it settles with what `onLate` returns or throws.
  * The work continues, and its result is dropped. No timer and no listener is left behind. `ms` may be Infinity.
- * @internal
  */
 export function within<T, Late = undefined>(
   timers: Pick<Clock, 'after'>,
@@ -39,7 +38,7 @@ export function within<T, Late = undefined>(
   })
 }
 
-/** @internal The time at which a call ends, however many requests and pauses it takes. */
+/** The time at which a call ends, however many requests and pauses it takes. */
 export class Deadline {
   readonly at: Millis
   readonly #clock: Pick<Clock, 'now' | 'after'>

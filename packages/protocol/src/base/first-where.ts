@@ -1,6 +1,6 @@
 // Binary search.
 
-/** @internal Returns the number of the first item for which `isReached` holds. It must hold for all later ones. */
+/** Returns the number of the first item for which `isReached` holds. It must hold for all later ones. */
 export function firstWhere<T>(items: readonly T[], isReached: (item: T) => boolean): number {
   let low = 0
   let high = items.length

@@ -1,15 +1,14 @@
 // Tracks which numbers of a growing sequence have arrived (PROTOCOL 5 R1, 6). All numbers below a low-water mark have
 // arrived. A number that arrives in order advances the mark. Numbers that arrive early are kept as ranges above the
 // mark, within a window. The design follows Ignite's partition counters.
-import { assert } from './assert.js'
+import { assert } from './assert.ts'
 
-/** @internal [from, to): exclusive end. */
+/** [from, to): exclusive end. */
 export type Range = readonly [from: number, to: number]
 
 /**
  * Tracks which numbers of a growing sequence have arrived. The counter stores a low-water mark, below which all numbers
  * have arrived, and the ranges that have arrived above the mark. An in-order addition costs two comparisons.
- * @internal
  */
 export class RangeCounter {
   /** The low-water mark: all numbers below it have arrived. */

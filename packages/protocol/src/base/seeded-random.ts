@@ -1,7 +1,7 @@
 // A seeded random number generator (sfc32), for the jitter of cores and for the simulator. It is not cryptographically
 // secure.
 
-/** @internal A stream of random numbers that is the same for the same seed. */
+/** A stream of random numbers that is the same for the same seed. */
 export class SeededRandom {
   #a: number
   #b: number

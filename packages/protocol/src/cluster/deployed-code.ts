@@ -11,10 +11,7 @@ export interface DeployedCode {
   readonly storedSteps?: string | undefined
 }
 
-/**
- * Returns what is known to differ between replicas, if anything. Digests of different kinds cannot be compared.
- * @internal
- */
+/** Returns what is known to differ between replicas, if anything. Digests of different kinds cannot be compared. */
 export function codeDifference(reported: readonly (DeployedCode | undefined)[]): 'module' | 'storedSteps' | undefined {
   const all = reported.filter((code) => code !== undefined)
   const anyPair = (differs: (a: DeployedCode, b: DeployedCode) => boolean): boolean =>

@@ -1,9 +1,9 @@
 // The specification of an additional group that a server hosts, as exchanged over HTTP and stored in the data
 // directory.
 import * as z from 'zod/mini'
-import { nodeIdSchema } from './config-state.js'
-import type { GroupName } from './ids.js'
-import { MAX_MEMBERS } from './limits.js'
+import { nodeIdSchema } from './config-state.ts'
+import type { GroupName } from './ids.ts'
+import { MAX_MEMBERS } from './limits.ts'
 
 const MAX_PATH_LENGTH = 4_000
 
@@ -26,34 +26,34 @@ const hostSchema = z.strictObject({
 })
 const dropSchema = z.strictObject({ group: nodeIdSchema })
 
-/** @internal The specification of a hosted group. */
+/** The specification of a hosted group. */
 export type GroupSpec = Omit<z.infer<typeof specSchema>, 'format'>
-/** @internal A request to host a group. */
+/** A request to host a group. */
 export type GroupToHost = z.infer<typeof hostSchema>
-/** @internal A group that a server hosts. */
+/** A group that a server hosts. */
 export interface GroupHere extends GroupSpec {
   readonly group: GroupName
   /** The reason why the group is not running; absent if it is. */
   readonly problem?: string | undefined
 }
 
-/** @internal Serializes a specification for the data directory. */
+/** Serializes a specification for the data directory. */
 export function textOfGroupSpec(spec: GroupSpec): string {
   return `${JSON.stringify({ format: 1, ...spec }, undefined, 2)}\n`
 }
 
-/** @internal Parses a stored specification. Throws an Error that describes invalid input. */
+/** Parses a stored specification. Throws an Error that describes invalid input. */
 export function groupSpecIn(text: string): GroupSpec {
   const { format: _, ...spec } = parsed(specSchema, text)
   return spec
 }
 
-/** @internal Parses a request to host a group. Throws an Error that describes invalid input. */
+/** Parses a request to host a group. Throws an Error that describes invalid input. */
 export function groupToHostIn(text: string): GroupToHost {
   return parsed(hostSchema, text)
 }
 
-/** @internal Parses a request to drop a group. Throws an Error that describes invalid input. */
+/** Parses a request to drop a group. Throws an Error that describes invalid input. */
 export function groupToDropIn(text: string): GroupName {
   return parsed(dropSchema, text).group
 }

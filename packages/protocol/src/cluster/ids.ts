@@ -10,7 +10,6 @@ export type NodeId = string
 /**
  * The random id that a server's data directory gets when the directory is formatted. A server that restarts with the
  * same server id but another storeId has lost its data, and counts as a different server.
- * @internal
  */
 export type StoreId = string
 /** The number of a configuration. Epoch 0 is never active; the first active epoch is 1. */
@@ -27,7 +26,7 @@ export type RequestId = number
 /** A time in ms on one process's monotonic clock. Values from two processes are never compared. */
 export type Millis = number
 
-/** @internal The group that is used when none is named. */
+/** The group that is used when none is named. */
 export const DEFAULT_GROUP: GroupName = 'main'
 
 const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
@@ -41,7 +40,6 @@ const WITHIN = '.'
 /**
  * Builds the store id for an additional group on a server. `first` is the store id of the server's first group, and
  * `own` is a random suffix.
- * @internal
  */
 export function storeIdWithin(first: StoreId, own: string): StoreId {
   return `${first}${WITHIN}${own}`
@@ -50,28 +48,23 @@ export function storeIdWithin(first: StoreId, own: string): StoreId {
 /**
  * A server has one store id for each group that it hosts. Given any of these ids, returns the store id of the server's
  * first group. Two store ids with the same result belong to the same server.
- * @internal
  */
 export function firstStoreOf(storeId: StoreId): StoreId {
   const end = storeId.indexOf(WITHIN)
   return end < 0 ? storeId : storeId.slice(0, end)
 }
 
-/** @internal Whether `name` may be a NodeId or GroupName. */
+/** Whether `name` may be a NodeId or GroupName. */
 export function isName(name: string): boolean {
   return NAME.test(name)
 }
 
-/**
- * Passed to `Dialer.dial` instead of a server's id, to accept any server of the dialer's role.
- * @internal
- */
+/** Passed to `Dialer.dial` instead of a server's id, to accept any server of the dialer's role. */
 export const ANY_SERVER = '*'
 
 /**
  * Returns the `--group` option, with a leading space, for a command that is shown to the user. Returns '' for the
  * default group.
- * @internal
  */
 export function groupOptionOf(group: GroupName = DEFAULT_GROUP): string {
   return group === DEFAULT_GROUP ? '' : ` --group ${group}`

@@ -14,7 +14,7 @@ export const affinitySchema = z.strictObject({
   operatorMs: z.number().check(z.positive()),
 })
 export type Affinity = z.infer<typeof affinitySchema>
-/** @internal The default affinity settings. Affinity is off until an operator turns it on. */
+/** The default affinity settings. Affinity is off until an operator turns it on. */
 export const DEFAULT_AFFINITY: Affinity = { mode: 'off', windowMs: 30_000, pauseMs: 60_000, operatorMs: 600_000 }
 
 export const paramsSchema = z.strictObject({
@@ -48,7 +48,7 @@ export const paramsSchema = z.strictObject({
 /** The timing parameters of a group, the same at all its servers. `paramsProblem` validates them. */
 export type Params = z.infer<typeof paramsSchema>
 
-/** @internal The default timing. New groups get shorter leases; see `paramsOfNewGroup`. */
+/** The default timing. New groups get shorter leases; see `paramsOfNewGroup`. */
 export const DEFAULT_PARAMS: Params = {
   drift: 0.05,
   leaseMs: 800,
@@ -64,29 +64,27 @@ export const DEFAULT_PARAMS: Params = {
 /**
  * The default timing of a new group. Its leases are short, because a failover waits for a dead member's lease to
  * expire.
- * @internal
  */
 export const NEW_GROUP_PARAMS: Params = { ...DEFAULT_PARAMS, leaseMs: 450, renewMs: 150 }
 
 /**
  * Returns the timing of a new group with these overrides. If the overrides are incompatible with the short leases of
  * NEW_GROUP_PARAMS, the longer defaults are used instead.
- * @internal
  */
 export function paramsOfNewGroup(given: Partial<Params> = {}): Params {
   const params = { ...NEW_GROUP_PARAMS, ...given }
   return paramsProblem(params) === undefined ? params : { ...DEFAULT_PARAMS, ...given }
 }
 
-/** @internal A quiescent replica of a process's first group sends at least this many reports per failure timeout. */
+/** A quiescent replica of a process's first group sends at least this many reports per failure timeout. */
 export const IDLE_REPORTS_PER_FAIL_MS = 3
 
-/** @internal D_r: the duration of a lease by the holder's clock (L4), which is D (1−ρ)/(1+ρ). */
+/** D_r: the duration of a lease by the holder's clock (L4), which is D (1−ρ)/(1+ρ). */
 export function holderLeaseMs(params: Params): number {
   return (params.leaseMs * (1 - params.drift)) / (1 + params.drift)
 }
 
-/** @internal Returns the reason why these parameters are inconsistent, or undefined if they are valid. */
+/** Returns the reason why these parameters are inconsistent, or undefined if they are valid. */
 export function paramsProblem(p: Params): string | undefined {
   if (p.failMs < p.leaseMs) return `failMs (${p.failMs}) must be at least leaseMs (${p.leaseMs})`
   if (p.renewMs * 1.2 * 2 > holderLeaseMs(p))
@@ -106,5 +104,5 @@ export const electionSchema = /* @__PURE__ */ (() =>
   }))()
 /** Timing of the config service's own election (P5); the same on every config server. */
 export type ElectionParams = z.infer<typeof electionSchema>
-/** @internal The default timing of the config service's leader election. */
+/** The default timing of the config service's leader election. */
 export const DEFAULT_ELECTION: ElectionParams = { heartbeatMs: 100, stepDownMs: 700, timeoutMs: 700 }

@@ -1,25 +1,19 @@
 // The bounds within which a group's failure timeout follows the measured behaviour of its servers (PROTOCOL 2.8). They
 // affect only when members are replaced, never what is safe.
 import * as z from 'zod/mini'
-import type { Params } from './params.js'
+import type { Params } from './params.ts'
 
 /** The longest timeout that an operator may set, in ms. */
 const LONGEST_MS = 600_000
 const ms = z.number().check(z.gte(0))
 
-/**
- * The zod schema of the bounds that an operator has set.
- * @internal
- */
+/** The zod schema of the bounds that an operator has set. */
 export const timeoutBoundsSchema = z.strictObject({
   minFailMs: z.optional(ms),
   maxFailMs: z.optional(ms),
   slowMs: z.optional(ms),
 })
-/**
- * The zod schema of a change of timeouts.
- * @internal
- */
+/** The zod schema of a change of timeouts. */
 export const timeoutsChangeSchema = z.strictObject({
   ...timeoutBoundsSchema.shape,
   failMs: z.optional(ms),
@@ -43,13 +37,13 @@ export type TimeoutsChange = { readonly [Name in keyof Timeouts]?: number | unde
   readonly reset?: boolean | undefined
 }
 
-/** @internal The part of a group's register that determines its timeouts. */
+/** The part of a group's register that determines its timeouts. */
 export interface StoredTimeouts {
   readonly params: Params
   readonly timeouts?: Omit<TimeoutsChange, 'failMs' | 'reset'> | undefined
 }
 
-/** @internal Returns a group's timeouts: those that an operator has set, and the defaults of the others. */
+/** Returns a group's timeouts: those that an operator has set, and the defaults of the others. */
 export function timeoutsOf({ params: { failMs, renewMs }, timeouts }: StoredTimeouts): Timeouts {
   return {
     failMs,
@@ -59,10 +53,7 @@ export function timeoutsOf({ params: { failMs, renewMs }, timeouts }: StoredTime
   }
 }
 
-/**
- * Applies a change. A register without bounds has no `timeouts` field.
- * @internal
- */
+/** Applies a change. A register without bounds has no `timeouts` field. */
 export function withTimeouts<S extends StoredTimeouts>(state: S, { failMs, reset, ...given }: TimeoutsChange): S {
   const { timeouts: before, ...rest } = state
   const set = Object.entries(given).filter(([, value]) => value !== undefined)
@@ -71,10 +62,7 @@ export function withTimeouts<S extends StoredTimeouts>(state: S, { failMs, reset
   return { ...rest, params, ...(Object.keys(timeouts).length === 0 ? {} : { timeouts }) } as unknown as S
 }
 
-/**
- * Returns the reason why a group cannot have these timeouts, or undefined if it can.
- * @internal
- */
+/** Returns the reason why a group cannot have these timeouts, or undefined if it can. */
 export function timeoutsProblem(state: StoredTimeouts): string | undefined {
   const { failMs, minFailMs, maxFailMs } = timeoutsOf(state)
   const { leaseMs, renewMs, sealWaitMs } = state.params

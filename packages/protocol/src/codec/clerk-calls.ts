@@ -1,10 +1,10 @@
 // Encoders and decoders of the request and read messages between clerks and replicas (PROTOCOL 4, 6). Decoded
 // operations and replies are ranges of the frame, not copies.
-import { copyRange, DecodeError, type Reader, Writer, writeU32, writeU53 } from '../encoding/bytes.js'
-import { MAX_OPERATION_BYTES, MAX_RUN_REQUESTS } from '../cluster/limits.js'
-import type { RefusalReason } from '../messages/data.js'
-import type { Message } from '../messages/index.js'
-import type { TextPort } from '../contracts/ports.js'
+import { copyRange, DecodeError, type Reader, Writer, writeU32, writeU53 } from '../encoding/bytes.ts'
+import { MAX_OPERATION_BYTES, MAX_RUN_REQUESTS } from '../cluster/limits.ts'
+import type { RefusalReason } from '../messages/data.ts'
+import type { Message } from '../messages/index.ts'
+import type { TextPort } from '../contracts/ports.ts'
 import {
   checkOps,
   NONCE_BYTES,
@@ -14,7 +14,7 @@ import {
   readRequests,
   REQUESTS_HEAD_BYTES,
   writeRequestsHead,
-} from '../formats/record.js'
+} from '../formats/record.ts'
 import {
   KIND_ORDERED_REQUESTS,
   KIND_READS,
@@ -22,7 +22,7 @@ import {
   KIND_REFUSED,
   KIND_REGISTERED,
   KIND_REPLIES,
-} from './kinds.js'
+} from './kinds.ts'
 
 const REASONS: readonly RefusalReason[] = [
   'moved',

@@ -1,10 +1,10 @@
 // Encodes messages. The first byte is the kind. Control messages follow as JSON, data messages in fixed layouts.
-import type { AppendMessage, ChangesMessage } from '../messages/data.js'
-import type { Message } from '../messages/index.js'
-import type { LogChunkMessage, SnapshotChunkMessage } from '../messages/transfer.js'
-import type { TextPort } from '../contracts/ports.js'
-import { EMPTY_BYTES } from '../encoding/bytes.js'
-import { RUN_REQUESTS } from '../formats/record.js'
+import type { AppendMessage, ChangesMessage } from '../messages/data.ts'
+import type { Message } from '../messages/index.ts'
+import type { LogChunkMessage, SnapshotChunkMessage } from '../messages/transfer.ts'
+import type { TextPort } from '../contracts/ports.ts'
+import { EMPTY_BYTES } from '../encoding/bytes.ts'
+import { RUN_REQUESTS } from '../formats/record.ts'
 import {
   encodeReadReplies,
   encodeReads,
@@ -14,12 +14,12 @@ import {
   encodeReplies,
   encodeRequests,
   encodeSkip,
-} from './clerk-calls.js'
-import { encodeAppend, encodeAppendAck, encodeCommit, encodePing } from './replication.js'
-import { encodeEnvelope } from './forwarding.js'
-import { encodeLogChunk, encodeSnapshotChunk } from './transfers.js'
-import { encodeChanges, encodeCredit, encodeUnwatch, encodeWatch, encodeWatchEnd } from './watches.js'
-import { encodeControl } from './control.js'
+} from './clerk-calls.ts'
+import { encodeAppend, encodeAppendAck, encodeCommit, encodePing } from './replication.ts'
+import { encodeEnvelope } from './forwarding.ts'
+import { encodeLogChunk, encodeSnapshotChunk } from './transfers.ts'
+import { encodeChanges, encodeCredit, encodeUnwatch, encodeWatch, encodeWatchEnd } from './watches.ts'
+import { encodeControl } from './control.ts'
 import {
   KIND_APPEND,
   KIND_APPEND_ACK,
@@ -27,14 +27,13 @@ import {
   KIND_COMMIT_AT,
   KIND_ORDERED_REQUESTS,
   KIND_READS,
-} from './kinds.js'
-import { HAS_SERVER_HALF, wrongDirection } from './directions.js'
+} from './kinds.ts'
+import { HAS_SERVER_HALF, wrongDirection } from './directions.ts'
 
 /**
  * Whether the receiver keeps no reference to the bytes of this message. That is the case if the receiver processes the
  * bytes synchronously, or copies them (only for a message of up to FRAGMENT_BYTES). For all other messages, the decoded
  * message and the values that an application keeps may refer to the received bytes indefinitely.
- * @internal
  */
 export function isUsedAtOnce(bytes: Uint8Array): boolean {
   switch (bytes[0]) {
@@ -51,10 +50,10 @@ export function isUsedAtOnce(bytes: Uint8Array): boolean {
   }
 }
 
-/** @internal Messages that end in a large, already encoded payload: log records, snapshot chunks or changes. */
+/** Messages that end in a large, already encoded payload: log records, snapshot chunks or changes. */
 export type BulkMessage = AppendMessage | LogChunkMessage | SnapshotChunkMessage | ChangesMessage
 
-/** @internal The trailing payload of a bulk message, or undefined for any other message. */
+/** The trailing payload of a bulk message, or undefined for any other message. */
 export function tailOf(message: Message): Uint8Array | undefined {
   switch (message.kind) {
     case 'append':
@@ -73,7 +72,6 @@ export function tailOf(message: Message): Uint8Array | undefined {
 /**
  * Encodes the head of a bulk message, which is everything except the trailing payload (the tail). A large tail is sent
  * separately after the head, because copying both into one buffer would block the event loop.
- * @internal
  */
 export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
   switch (message.kind) {
@@ -88,7 +86,7 @@ export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
   }
 }
 
-/** @internal Encodes any message. The caller owns the returned bytes. */
+/** Encodes any message. The caller owns the returned bytes. */
 export function encodeMessage(message: Message, text: TextPort): Uint8Array {
   switch (message.kind) {
     case 'append':
@@ -112,7 +110,7 @@ export function encodeMessage(message: Message, text: TextPort): Uint8Array {
   }
 }
 
-/** @internal Encodes a message of a client's link. A bundle that uses only this omits the messages between servers. */
+/** Encodes a message of a client's link. A bundle that uses only this omits the messages between servers. */
 export function encodeClientMessage(message: Message, text: TextPort): Uint8Array {
   switch (message.kind) {
     case 'requests':

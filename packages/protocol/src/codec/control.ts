@@ -1,11 +1,11 @@
 // Control messages are JSON after the first byte. The receiver validates them with zod.
 import * as z from 'zod/mini'
-import { DecodeError } from '../encoding/bytes.js'
-import type { Message } from '../messages/index.js'
-import type { TextPort } from '../contracts/ports.js'
-import { KIND_CONTROL } from './kinds.js'
+import { DecodeError } from '../encoding/bytes.ts'
+import type { Message } from '../messages/index.ts'
+import type { TextPort } from '../contracts/ports.ts'
+import { KIND_CONTROL } from './kinds.ts'
 
-/** @internal The roles of a link's two ends, which determine the messages that are valid on it. */
+/** The roles of a link's two ends, which determine the messages that are valid on it. */
 export type LinkKind = 'config-config' | 'replica-config' | 'replica-replica' | 'client-config' | 'client-replica'
 
 export function encodeControl(message: Message, text: TextPort): Uint8Array {

@@ -1,16 +1,16 @@
 // Decodes the messages between clients and servers. A client's bundle needs no other decoder, so this module must not
 // import the messages between servers.
 import * as z from 'zod/mini'
-import type { TextPort } from '../contracts/ports.js'
-import type { Message } from '../messages/index.js'
+import type { TextPort } from '../contracts/ports.ts'
+import type { Message } from '../messages/index.ts'
 import {
   clientToConfigSchema,
   clientToReplicaControlSchema,
   configToClientSchema,
   replicaToClientControlSchema,
-} from '../messages/with-clients.js'
-import { DecodeError, Reader } from '../encoding/bytes.js'
-import { RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../formats/record.js'
+} from '../messages/with-clients.ts'
+import { DecodeError, Reader } from '../encoding/bytes.ts'
+import { RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../formats/record.ts'
 import {
   decodeReadReplies,
   decodeReads,
@@ -20,9 +20,9 @@ import {
   decodeReplies,
   decodeRequests,
   decodeSkip,
-} from './clerk-calls.js'
-import { decodeChanges, decodeCredit, decodeUnwatch, decodeViewWatch, decodeWatch, decodeWatchEnd } from './watches.js'
-import { decodeControl, type LinkKind } from './control.js'
+} from './clerk-calls.ts'
+import { decodeChanges, decodeCredit, decodeUnwatch, decodeViewWatch, decodeWatch, decodeWatchEnd } from './watches.ts'
+import { decodeControl, type LinkKind } from './control.ts'
 import {
   KIND_CHANGES,
   KIND_CONTROL,
@@ -38,8 +38,8 @@ import {
   KIND_VIEW_WATCH,
   KIND_WATCH,
   KIND_WATCH_END,
-} from './kinds.js'
-import { HAS_SERVER_HALF, wrongDirection } from './directions.js'
+} from './kinds.ts'
+import { HAS_SERVER_HALF, wrongDirection } from './directions.ts'
 
 // Each schema accepts the messages of both directions. The receiver's protocol core rejects a message that was sent in
 // the wrong direction.
@@ -50,10 +50,7 @@ const WITH_REPLICA = HAS_SERVER_HALF
   ? z.discriminatedUnion('kind', [clientToReplicaControlSchema, replicaToClientControlSchema])
   : replicaToClientControlSchema
 
-/**
- * Like `decodeMessage`, for the links that have a client at one end.
- * @internal
- */
+/** Like `decodeMessage`, for the links that have a client at one end. */
 export function decodeClientMessage(bytes: Uint8Array, link: LinkKind, text: TextPort): Message {
   const r = new Reader(bytes)
   const kind = r.u8()

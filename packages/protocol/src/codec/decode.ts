@@ -1,19 +1,19 @@
 // Decodes the messages of every kind of link. Decoded data messages are views of the received bytes.
 import * as z from 'zod/mini'
-import type { TextPort } from '../contracts/ports.js'
-import type { Message } from '../messages/index.js'
+import type { TextPort } from '../contracts/ports.ts'
+import type { Message } from '../messages/index.ts'
 import {
   configToConfigSchema,
   configToReplicaSchema,
   replicaToConfigSchema,
   replicaToReplicaControlSchema,
-} from '../messages/control.js'
-import { decodeClientMessage, decodeClientReplica } from './decode-client.js'
-import { DecodeError, Reader } from '../encoding/bytes.js'
-import { decodeAppend, decodeAppendAck, decodeCommit, decodeCommitAt, decodePing, decodePong } from './replication.js'
-import { decodeForward, decodeForwardedReply } from './forwarding.js'
-import { decodeLogChunk, decodeSnapshotChunk } from './transfers.js'
-import { decodeControl, type LinkKind } from './control.js'
+} from '../messages/control.ts'
+import { decodeClientMessage, decodeClientReplica } from './decode-client.ts'
+import { DecodeError, Reader } from '../encoding/bytes.ts'
+import { decodeAppend, decodeAppendAck, decodeCommit, decodeCommitAt, decodePing, decodePong } from './replication.ts'
+import { decodeForward, decodeForwardedReply } from './forwarding.ts'
+import { decodeLogChunk, decodeSnapshotChunk } from './transfers.ts'
+import { decodeControl, type LinkKind } from './control.ts'
 import {
   KIND_APPEND,
   KIND_APPEND_ACK,
@@ -27,7 +27,7 @@ import {
   KIND_PONG,
   KIND_SNAPSHOT_CHUNK,
   KIND_VERSIONED_SNAPSHOT_CHUNK,
-} from './kinds.js'
+} from './kinds.ts'
 
 const CONTROL: Record<Exclude<LinkKind, `client-${string}`>, z.ZodMiniType> = {
   'config-config': configToConfigSchema,
@@ -38,7 +38,6 @@ const CONTROL: Record<Exclude<LinkKind, `client-${string}`>, z.ZodMiniType> = {
 /**
  * Decodes one message that was received on a link of this kind. Throws a DecodeError that describes the problem if the
  * message is malformed.
- * @internal
  */
 export function decodeMessage(bytes: Uint8Array, link: LinkKind, text: TextPort): Message {
   if (link === 'client-replica' || link === 'client-config') return decodeClientMessage(bytes, link, text)

@@ -2,11 +2,11 @@
 //
 //   forward          u53 client · u8 needs a token · u32 n · hash of the token · the clerk's message
 //   forwardedReply   u53 client · the message for the clerk
-import type { TextPort } from '../contracts/ports.js'
-import { DecodeError, type Reader, Writer } from '../encoding/bytes.js'
-import type { ForwardedReplyMessage, ForwardMessage } from '../messages/data.js'
-import type { Message } from '../messages/index.js'
-import { KIND_FORWARD, KIND_FORWARDED_REPLY } from './kinds.js'
+import type { TextPort } from '../contracts/ports.ts'
+import { DecodeError, type Reader, Writer } from '../encoding/bytes.ts'
+import type { ForwardedReplyMessage, ForwardMessage } from '../messages/data.ts'
+import type { Message } from '../messages/index.ts'
+import { KIND_FORWARD, KIND_FORWARDED_REPLY } from './kinds.ts'
 
 type DecodeInner = (kind: number, r: Reader, text: TextPort) => Message
 

@@ -1,8 +1,8 @@
 // Encoders and decoders of the replication messages between the members of an epoch (PROTOCOL 4, 5). The
 // messages that every write causes have fixed offsets, so each is allocated and checked for its length once.
-import { type Reader, readU32, readU53, writeU32, writeU53, Writer } from '../encoding/bytes.js'
-import type { Message } from '../messages/index.js'
-import { KIND_APPEND, KIND_APPEND_ACK, KIND_COMMIT, KIND_COMMIT_AT, KIND_PING, KIND_PONG } from './kinds.js'
+import { type Reader, readU32, readU53, writeU32, writeU53, Writer } from '../encoding/bytes.ts'
+import type { Message } from '../messages/index.ts'
+import { KIND_APPEND, KIND_APPEND_ACK, KIND_COMMIT, KIND_COMMIT_AT, KIND_PING, KIND_PONG } from './kinds.ts'
 
 /** Every one of these messages begins with: u8 kind · u32 epoch · u53 index. */
 const START_BYTES = 1 + 4 + 8

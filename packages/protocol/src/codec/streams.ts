@@ -7,20 +7,16 @@
 //
 // Every other message is correct in any order: reads and control messages carry an id that their
 // answer repeats, and servers tolerate reordering among themselves.
-import { readU53 } from '../encoding/bytes.js'
-import { RUN_REQUESTS, RUN_SKIP } from '../formats/record.js'
-import { KIND_CHANGES, KIND_ORDERED_REQUESTS, KIND_REFUSED, KIND_REPLIES, KIND_WATCH_END } from './kinds.js'
+import { readU53 } from '../encoding/bytes.ts'
+import { RUN_REQUESTS, RUN_SKIP } from '../formats/record.ts'
+import { KIND_CHANGES, KIND_ORDERED_REQUESTS, KIND_REFUSED, KIND_REPLIES, KIND_WATCH_END } from './kinds.ts'
 
-/**
- * The stream id of a message that belongs to no ordered stream.
- * @internal
- */
+/** The stream id of a message that belongs to no ordered stream. */
 export const NO_STREAM = 0
 
 /**
  * Returns the id of the ordered stream to which an encoded message belongs. The id is positive for a client session and
  * negative for a watch, and is unique within one direction of a connection.
- * @internal
  */
 export function streamOf(encoded: Uint8Array): number {
   switch (encoded[0]) {

@@ -1,9 +1,9 @@
 // Encoders and decoders of the log and snapshot chunks of a state transfer (PROTOCOL 5).
-import { type Reader, Writer } from '../encoding/bytes.js'
-import type { LineageEntry } from '../formats/lineage.js'
-import type { Message } from '../messages/index.js'
-import type { TextPort } from '../contracts/ports.js'
-import { KIND_LOG_CHUNK, KIND_SNAPSHOT_CHUNK, KIND_VERSIONED_SNAPSHOT_CHUNK } from './kinds.js'
+import { type Reader, Writer } from '../encoding/bytes.ts'
+import type { LineageEntry } from '../formats/lineage.ts'
+import type { Message } from '../messages/index.ts'
+import type { TextPort } from '../contracts/ports.ts'
+import { KIND_LOG_CHUNK, KIND_SNAPSHOT_CHUNK, KIND_VERSIONED_SNAPSHOT_CHUNK } from './kinds.ts'
 
 export function encodeLogChunk(message: Extract<Message, { kind: 'logChunk' }>): Uint8Array {
   const w = new Writer(32 + message.records.length)

@@ -1,9 +1,9 @@
 // Encoders and decoders of the watch messages between clerks and replicas.
-import { DecodeError, type Reader, Writer } from '../encoding/bytes.js'
-import { checkChanges } from '../formats/changes.js'
-import { MAX_TOPIC_BYTES, MAX_WATCH_WINDOW_BYTES } from '../cluster/limits.js'
-import type { WatchEndReason } from '../messages/data.js'
-import type { Message } from '../messages/index.js'
+import { DecodeError, type Reader, Writer } from '../encoding/bytes.ts'
+import { checkChanges } from '../formats/changes.ts'
+import { MAX_TOPIC_BYTES, MAX_WATCH_WINDOW_BYTES } from '../cluster/limits.ts'
+import type { WatchEndReason } from '../messages/data.ts'
+import type { Message } from '../messages/index.ts'
 import {
   KIND_CHANGES,
   KIND_CREDIT,
@@ -12,7 +12,7 @@ import {
   KIND_VIEW_WATCH,
   KIND_WATCH,
   KIND_WATCH_END,
-} from './kinds.js'
+} from './kinds.ts'
 
 const CHANGES_HEAD_BYTES = 1 + 8 + 4 + 8
 const WATCH_ENDS: readonly WatchEndReason[] = ['compacted', 'moved', 'overloaded', 'denied', 'unsupported']

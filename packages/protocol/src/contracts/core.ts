@@ -1,17 +1,16 @@
 // The contract between a pure core and its driver, which is the same in production and in the simulator. Every input is
 // a value, the time is passed as an argument, and the effects are returned as a list. A core never accesses a clock, a
 // socket or a disk.
-import type { EventName } from '../monitoring/events.js'
-import type { Millis, NodeId, StoreId } from '../cluster/ids.js'
-import type { Caller } from '../messages/access.js'
+import type { EventName } from '../monitoring/events.ts'
+import type { Millis, NodeId, StoreId } from '../cluster/ids.ts'
+import type { Caller } from '../messages/access.ts'
 
-/** @internal Handle of one client connection, unique in its process. Never reused. */
+/** Handle of one client connection, unique in its process. Never reused. */
 export type ConnectionId = number
 
 /**
  * A protocol state machine. `step` consumes one input and returns the effects in the order in which the driver must
  * start them. The core reuses the returned array, so the driver must finish reading it before the next step.
- * @internal
  */
 export interface Core<Input, Effect> {
   step(now: Millis, input: Input): readonly Effect[]
@@ -25,14 +24,13 @@ export interface Core<Input, Effect> {
 /**
  * The ids of a server and of its data directory. If a server id appears with another storeId, the server has lost its
  * data.
- * @internal
  */
 export interface ServerStore {
   readonly id: NodeId
   readonly storeId: StoreId
 }
 
-/** @internal The sender of a message between servers, as established by the link's handshake. */
+/** The sender of a message between servers, as established by the link's handshake. */
 export interface Sender extends ServerStore {
   /**
    * The link's negotiated protocol version. Messages and fields that were added in a later version (see since.ts) are
@@ -46,7 +44,6 @@ export interface Sender extends ServerStore {
 /**
  * The inputs that every protocol core accepts. `M` is the type of messages from servers, and `C` is the type of
  * messages from clients.
- * @internal
  */
 export type CommonInput<M, C> =
   /** The driver reports that `wakeAt` has been reached. */
@@ -71,7 +68,6 @@ export type CommonInput<M, C> =
 /**
  * The effects that every protocol core can return. `M` is the type of messages to servers, `C` the type of messages to
  * clients, and `W` the type of disk writes.
- * @internal
  */
 export type CommonEffect<M, C, W> =
   /**

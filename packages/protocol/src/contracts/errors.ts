@@ -1,6 +1,6 @@
 // The errors of the SDK. Every error has the fields `code`, `outcome`, `retryable`, `attempts`, `epoch`, `requestId`
 // and `cause`.
-import type { ClerkId, Epoch, Index, RequestId } from '../cluster/ids.js'
+import type { ClerkId, Epoch, Index, RequestId } from '../cluster/ids.ts'
 
 /**
  * Whether the operation took effect. `not-applied`: it did not and never will. `applied`: it did. `unknown`: the client
@@ -51,7 +51,6 @@ export interface ErrorDetails {
 /**
  * Makes `instanceof type` accept the errors of every loaded copy of this class. A process may have several: as an ES
  * module and as CommonJS, in a bundle, or from two installed packages. `name` is given, because bundlers rename classes.
- * @internal
  */
 export function recognizeAllCopies(type: abstract new (...args: never[]) => Error, name: string): void {
   const mark = Symbol.for(`@coppice/protocol: ${name}`)
@@ -121,7 +120,6 @@ export function isPermanent(error: unknown): error is CoppiceError {
 /**
  * Whether the next request needs a new connection. After UNAUTHORIZED it does not, because a refusal may concern only a
  * single request.
- * @internal
  */
 export function needsNewConnection(error: unknown): boolean {
   if (!(error instanceof CoppiceError) || error.code === 'UNAUTHORIZED') return false

@@ -1,6 +1,6 @@
 // The I/O dependencies of portable client code (clerk, locks, cache, bank). Production provides real sockets and
 // clocks, and the simulator simulated ones.
-import type { Millis } from '../cluster/ids.js'
+import type { Millis } from '../cluster/ids.ts'
 
 /** Monotonic time and timers. */
 export interface Clock {
@@ -68,7 +68,6 @@ export interface BytesPort {
 /**
  * A client's link to one server, made by `Dialer.dial`. Messages are queued until the link is open, and dropped after
  * the link has closed. The caller sets `onMessage` and `onClose` once, in the event loop turn in which it dials.
- * @internal
  */
 export interface ClientLink<Out, In> {
   send(message: Out): void
@@ -106,7 +105,7 @@ export interface ClientLink<Out, In> {
   /** `isSurplus`: the client closes the link because it needs fewer, and not because the server has failed or left. */
   close(isSurplus?: boolean): void
 }
-/** @internal Makes links to servers. */
+/** Makes links to servers. */
 export interface Dialer<Out, In> {
   /**
    * Starts to connect. A failure is reported through `onClose`, and the caller is responsible for reconnecting (with
@@ -116,7 +115,7 @@ export interface Dialer<Out, In> {
   dial(address: string, id?: string): ClientLink<Out, In>
 }
 
-/** @internal What a server knows about its cluster now. All clients in the server's process share it. */
+/** What a server knows about its cluster now. All clients in the server's process share it. */
 export interface ServerList {
   /** The addresses of the config servers. */
   configServers(): readonly string[]
@@ -147,7 +146,7 @@ export interface CallEvent {
   error?: { readonly name: string; readonly code: string | undefined; readonly outcome: string | undefined }
 }
 
-/** @internal Reports a client's calls and warnings to its process. */
+/** Reports a client's calls and warnings to its process. */
 export interface Diagnostics {
   /** Whether anything subscribes to calls. */
   readonly isTracing: boolean

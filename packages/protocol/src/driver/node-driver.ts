@@ -2,11 +2,11 @@
 // wakes the core when it is due, and stops at the first broken invariant. It asks the core what it needs next once per
 // event loop turn, however many inputs the turn had. The driver knows nothing about the protocol, and reaches the
 // outside only through ports, so that production and the simulator both run it.
-import type { Millis } from '../cluster/ids.js'
-import type { Clock } from '../contracts/ports.js'
-import { latestOf } from '../leases/lease-deadline.js'
-import { Durations } from '../monitoring/durations.js'
-import type { Common, DrivenCore, EventLoop, NodeDriverOptions, OtherEffect } from './ports.js'
+import type { Millis } from '../cluster/ids.ts'
+import type { Clock } from '../contracts/ports.ts'
+import { latestOf } from '../leases/lease-deadline.ts'
+import { Durations } from '../monitoring/durations.ts'
+import type { Common, DrivenCore, EventLoop, NodeDriverOptions, OtherEffect } from './ports.ts'
 
 const HEALTH_EVERY_MS = 100
 /** An idle core is woken after this long without an input, so that a stall of the process is still noticed. */
@@ -35,7 +35,6 @@ class HaltRequest extends Error {}
 /**
  * Drives one core in this process. It passes inputs one at a time, executes effects in order, and stops after a broken
  * invariant.
- * @internal
  */
 export class NodeDriver<I, E> {
   /** The delays of the event loop, sampled every 100 ms. */

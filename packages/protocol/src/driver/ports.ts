@@ -1,10 +1,10 @@
 // The ports from a driver to its core and to its surroundings. Production and the simulator each supply them.
-import type { Millis, NodeId } from '../cluster/ids.js'
-import type { CommonEffect, ConnectionId, Core } from '../contracts/core.js'
-import type { Clock } from '../contracts/ports.js'
-import type { EventName } from '../monitoring/events.js'
+import type { Millis, NodeId } from '../cluster/ids.ts'
+import type { CommonEffect, ConnectionId, Core } from '../contracts/core.ts'
+import type { Clock } from '../contracts/ports.ts'
+import type { EventName } from '../monitoring/events.ts'
 
-/** @internal A core as the driver sees it. The fields that only some cores have are optional. */
+/** A core as the driver sees it. The fields that only some cores have are optional. */
 export interface DrivenCore<I, E> extends Core<I, E> {
   /** True if the core has an unfinished batch, and needs a `flush` input at the end of this event loop turn. */
   readonly wantsFlush?: boolean
@@ -35,26 +35,25 @@ export type Common<E> = CommonEffect<MessageOf<E>, AnswerOf<E>, WriteOf<E>>
 /**
  * The effects in `E` that are specific to one kind of core. The driver passes them to its `other` option instead of
  * executing them.
- * @internal
  */
 export type OtherEffect<E> = Exclude<E, { readonly kind: Common<E>['kind'] }>
 
-/** @internal The part of ServerWire the driver uses. */
+/** The part of ServerWire the driver uses. */
 export interface DriverWire<E> {
   setAddress(id: NodeId, address: string, dial: boolean): void
   send(to: NodeId, message: MessageOf<E>): void
   reply(connection: ConnectionId, message: AnswerOf<E>): void
 }
 
-/** @internal The interval of the timer that the cores of a process's additional groups share. */
+/** The interval of the timer that the cores of a process's additional groups share. */
 export const PULSE_MS = 100
 
-/** @internal A user of the shared timer. */
+/** A user of the shared timer. */
 export interface Pulsed {
   onPulse(): void
 }
 
-/** @internal The parts of a process's event loop that a `Clock` lacks. */
+/** The parts of a process's event loop that a `Clock` lacks. */
 export interface EventLoop {
   /** Calls `run` after the messages of this turn have been sent. */
   afterSending(run: () => void): void
@@ -66,14 +65,14 @@ export interface EventLoop {
   onIdleTurn(): void
 }
 
-/** @internal Sees every step of a core. The simulator's oracle and transcript use it. */
+/** Sees every step of a core. The simulator's oracle and transcript use it. */
 export interface StepObserver<I, E> {
   beforeStep(input: I): void
   beforeEffects(effects: readonly E[]): void
   afterEffects(input: I): void
 }
 
-/** @internal The clock, the network and the callbacks of a driver. */
+/** The clock, the network and the callbacks of a driver. */
 export interface DriverPorts<I, E> {
   readonly clock: Clock
   readonly loop: EventLoop
@@ -96,7 +95,7 @@ export interface DriverPorts<I, E> {
   readonly observer?: StepObserver<I, E>
 }
 
-/** @internal A protocol core, and the ports that execute its effects. */
+/** A protocol core, and the ports that execute its effects. */
 export interface NodeDriverOptions<I, E> extends DriverPorts<I, E> {
   readonly core: DrivenCore<I, E>
   /**

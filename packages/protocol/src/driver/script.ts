@@ -4,25 +4,25 @@
 /** The effects of a script, as methods: the name is the kind of effect, and the return type is that of its result. */
 type Effects<E> = Record<keyof E, (...args: never[]) => unknown>
 
-/** @internal One effect of a script. */
+/** One effect of a script. */
 export type ScriptEffect<E extends Effects<E>> = { [K in keyof E]: { kind: K; args: Parameters<E[K]> } }[keyof E]
 
-/** @internal A script with the effects `E`. */
+/** A script with the effects `E`. */
 export type Script<E extends Effects<E>, Result> = Generator<ScriptEffect<E>, Result, unknown>
 
-/** @internal Executes each kind of effect, at once or asynchronously. */
+/** Executes each kind of effect, at once or asynchronously. */
 export type Executor<E extends Effects<E>> = {
   [K in keyof E]: (...args: Parameters<E[K]>) => ReturnType<E[K]> | Promise<ReturnType<E[K]>>
 }
 
-/** @internal Returns the function with which a script requests an effect: `yield* perform(kind, ...args)`. */
+/** Returns the function with which a script requests an effect: `yield* perform(kind, ...args)`. */
 export function performerOf<E extends Effects<E>>() {
   return function* <K extends keyof E>(kind: K, ...args: Parameters<E[K]>): Script<E, ReturnType<E[K]>> {
     return (yield { kind, args }) as ReturnType<E[K]>
   }
 }
 
-/** @internal Runs a script. Once `isStopped` returns true, no further effect is executed, and the result is undefined. */
+/** Runs a script. Once `isStopped` returns true, no further effect is executed, and the result is undefined. */
 export async function runScript<E extends Effects<E>, Result>(
   script: Script<E, Result>,
   executor: Executor<E>,

@@ -1,15 +1,15 @@
 // The binary encoding. Integers are little-endian, and a 53-bit integer takes two 32-bit words. A byte string is
 // prefixed by its length as a u32. Malformed input throws DecodeError, and the connection on which the input arrived is
 // closed.
-import { MAX_MESSAGE_BYTES } from '../cluster/limits.js'
+import { MAX_MESSAGE_BYTES } from '../cluster/limits.ts'
 
-/** @internal Thrown for malformed bytes. The peer that sent them is disconnected. */
+/** Thrown for malformed bytes. The peer that sent them is disconnected. */
 export class DecodeError extends Error {
   override readonly name = 'DecodeError'
 }
 
 const TWO_32 = 0x1_0000_0000
-/** @internal A shared empty byte array. */
+/** A shared empty byte array. */
 export const EMPTY_BYTES = new Uint8Array(0)
 
 /** Reads an unsigned 32-bit integer at offset `at`. Throws DecodeError if the integer extends beyond the end of `b`. */
@@ -18,7 +18,7 @@ export function readU32(b: Uint8Array, at: number): number {
   return (b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0
 }
 
-/** @internal Writes four bytes at `at`, without a bounds check. */
+/** Writes four bytes at `at`, without a bounds check. */
 export function writeU32(b: Uint8Array, at: number, value: number): void {
   b[at] = value
   b[at + 1] = value >>> 8
@@ -36,7 +36,7 @@ export function readU53(b: Uint8Array, at: number): number {
   return high === 0 ? low : high * TWO_32 + low
 }
 
-/** @internal Writes an integer below 2^53 into eight bytes at `at`, without a bounds check. */
+/** Writes an integer below 2^53 into eight bytes at `at`, without a bounds check. */
 export function writeU53(b: Uint8Array, at: number, value: number): void {
   const high = Math.floor(value / TWO_32)
   for (let i = 0; i < 4; i++) {
@@ -48,7 +48,7 @@ export function writeU53(b: Uint8Array, at: number, value: number): void {
 /** Below this length in bytes, copying in a loop is cheaper than creating a view and making a native call. */
 const SHORT = 48
 
-/** @internal Copies the bytes [start, end) of the array `from` into the array `to`, starting at offset `at`. */
+/** Copies the bytes [start, end) of the array `from` into the array `to`, starting at offset `at`. */
 export function copyRange(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
   if (end - start < SHORT) for (let i = start; i < end; i++) to[at++] = from[i]!
   else to.set(start === 0 && end === from.length ? from : from.subarray(start, end), at)

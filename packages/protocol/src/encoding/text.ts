@@ -1,15 +1,12 @@
 // Encodes strings so that different strings give different bytes. UTF-8 cannot encode an unpaired surrogate: an encoder
 // writes U+FFFD instead, which would make two names collide.
-import { CoppiceError } from '../contracts/errors.js'
-import type { BytesPort } from '../contracts/ports.js'
+import { CoppiceError } from '../contracts/errors.ts'
+import type { BytesPort } from '../contracts/ports.ts'
 
 const SURROGATE = /\p{Surrogate}/u
 const SHOWN_CHARS = 64
 
-/**
- * The reason why a string cannot be encoded losslessly, or undefined if it can.
- * @internal
- */
+/** The reason why a string cannot be encoded losslessly, or undefined if it can. */
 export function problemOfText(text: string): string | undefined {
   if (text.isWellFormed()) return undefined
   const at = text.search(SURROGATE)
@@ -19,7 +16,6 @@ export function problemOfText(text: string): string | undefined {
 /**
  * Returns the UTF-8 bytes of a name, a key or a prefix. Throws INVALID_ARGUMENT if the string is not well-formed
  * Unicode. `what` describes the string in the error message.
- * @internal
  */
 export function utf8Of(text: string, what: string, port: { encode(text: string): Uint8Array }): Uint8Array {
   const problem = problemOfText(text)
@@ -28,7 +24,7 @@ export function utf8Of(text: string, what: string, port: { encode(text: string):
   throw new CoppiceError(`${what} ${shown}: ${problem}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
 }
 
-/** @internal Returns the UTF-8 bytes of a text in a core, which has no `TextEncoder`. */
+/** Returns the UTF-8 bytes of a text in a core, which has no `TextEncoder`. */
 export function encodeUtf8(port: BytesPort, text: string): Uint8Array {
   const bytes = new Uint8Array(port.utf8Length(text))
   port.writeUtf8(bytes, text, 0)

@@ -1,7 +1,7 @@
 // Limits the operations in flight to as many as complete within a target latency (PROTOCOL 5 R9). A fixed number cannot
 // do that, because the cost of an operation varies a thousandfold. Like TCP, the window times one operation per round
 // trip.
-import type { Millis } from '../cluster/ids.js'
+import type { Millis } from '../cluster/ids.ts'
 
 /** An operation may have to wait for up to two earlier batches, even if there is no overload. */
 const BASE_FACTOR = 2.5
@@ -11,14 +11,14 @@ const BASE_STEP_MS = 20
 /** A window that has been mostly empty for this long returns to its initial size, because the workload may change. */
 const UNUSED_MS = 1_000
 
-/** @internal The sizes of a window, in operations. */
+/** The sizes of a window, in operations. */
 export interface WindowBounds {
   readonly min: number
   readonly initial: number
   readonly max: number
 }
 
-/** @internal Operations have ascending positions, such as log indexes or request ids. */
+/** Operations have ascending positions, such as log indexes or request ids. */
 export class AdaptiveWindow {
   /** Invariant: min <= size <= max. */
   size: number

@@ -1,19 +1,19 @@
 // Decides whether a server has enough free space for writes, both on its disk and in its memory. Memory matters because
 // the whole state is kept there.
-import type { Millis } from '../cluster/ids.js'
-import { FREE_DISK_WATERMARK_BYTES, FREE_MEMORY_PART, FREE_MEMORY_WATERMARK_BYTES } from '../cluster/resource-limits.js'
-import type { MemoryRoom } from '../messages/control.js'
+import type { Millis } from '../cluster/ids.ts'
+import { FREE_DISK_WATERMARK_BYTES, FREE_MEMORY_PART, FREE_MEMORY_WATERMARK_BYTES } from '../cluster/resource-limits.ts'
+import type { MemoryRoom } from '../messages/control.ts'
 
 const MiB = 1024 * 1024
 
-/** @internal The free disk space and memory of a server. */
+/** The free disk space and memory of a server. */
 export interface Room {
   readonly freeDiskBytes: number
   /** Undefined if the free memory is not known. */
   readonly memory?: MemoryRoom | undefined
 }
 
-/** @internal Free bytes below which the memory of a server counts as nearly full. */
+/** Free bytes below which the memory of a server counts as nearly full. */
 export function memoryWatermark({ limitBytes }: MemoryRoom): number {
   return Math.min(FREE_MEMORY_WATERMARK_BYTES, limitBytes * FREE_MEMORY_PART)
 }
@@ -21,7 +21,6 @@ export function memoryWatermark({ limitBytes }: MemoryRoom): number {
 /**
  * The free disk space or the free memory, whichever is scarcer, divided by its watermark (the minimum that must stay
  * free). If the result is below 1, the server rejects writes that need space.
- * @internal
  */
 export function roomOf({ freeDiskBytes, memory }: Room): number {
   const disk = freeDiskBytes / FREE_DISK_WATERMARK_BYTES
@@ -31,7 +30,6 @@ export function roomOf({ freeDiskBytes, memory }: Room): number {
 /**
  * The bytes of disk space or memory, whichever are fewer, that a server can use until it rejects writes. Undefined if
  * neither is measured.
- * @internal
  */
 export function usableBytesOf({ freeDiskBytes, memory }: Room): number | undefined {
   const ofMemory = memory === undefined ? Infinity : memory.freeBytes - memoryWatermark(memory)
@@ -43,7 +41,6 @@ export function usableBytesOf({ freeDiskBytes, memory }: Room): number | undefin
 /**
  * Describes a server's shortage of disk space or memory, as a phrase that follows the server's name. Returns undefined
  * if there is no shortage.
- * @internal
  */
 export function shortageOf(remaining: Room): string | undefined {
   const { freeDiskBytes, memory } = remaining
@@ -52,7 +49,7 @@ export function shortageOf(remaining: Room): string | undefined {
   return `has only ${Math.floor(memory.freeBytes / MiB)} MiB of memory left`
 }
 
-/** @internal A sample of free space. */
+/** A sample of free space. */
 export interface RoomSample {
   readonly at: Millis
   readonly freeBytes: number
@@ -64,7 +61,6 @@ const MIN_SAMPLES = 6
 /**
  * Estimates by linear regression when the free space will reach zero, in ms after the newest sample. Returns undefined
  * if free space is not shrinking or there are too few samples.
- * @internal
  */
 export function fullIn(samples: readonly RoomSample[]): Millis | undefined {
   const newest = samples.at(-1)
@@ -82,10 +78,7 @@ export function fullIn(samples: readonly RoomSample[]): Millis | undefined {
 /** The inodes that must stay free for the next log segments and journal files. */
 const MIN_FREE_INODES = 64
 
-/**
- * Like `shortageOf`, for the inodes that `statfs` reports. A file system without a limit reports a total of 0.
- * @internal
- */
+/** Like `shortageOf`, for the inodes that `statfs` reports. A file system without a limit reports a total of 0. */
 export function inodeShortageOf({
   files,
   ffree,

@@ -1,9 +1,8 @@
 // Counts how much each token or user holds of something that has a limit (PROTOCOL 10). Each may hold up to the limit,
 // and all together twice as much, so one of them at its limit stops no other. Callers without a token count as token 0.
-import type { Index } from '../cluster/ids.js'
-import type { LimitUse } from '../admin/server-replies.js'
+import type { Index } from '../cluster/ids.ts'
+import type { LimitUse } from '../admin/server-replies.ts'
 
-/** @internal */
 export class TokenCounts {
   total = 0
   /** Invariant: every count is above 0, and their sum is `total`. */

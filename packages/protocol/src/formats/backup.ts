@@ -1,15 +1,15 @@
 // The JSON parts of a backup file. The byte layout is in replica/src/shell/backup: blocks.ts for one group, and
 // backup-file.ts for a cluster.
 import * as z from 'zod/mini'
-import { nodeIdSchema } from '../cluster/config-state.js'
-import { MAX_MEMBERS } from '../cluster/limits.js'
-import { paramsSchema } from '../cluster/params.js'
-import { timelineSchema } from './timeline.js'
+import { nodeIdSchema } from '../cluster/config-state.ts'
+import { MAX_MEMBERS } from '../cluster/limits.ts'
+import { paramsSchema } from '../cluster/params.ts'
+import { timelineSchema } from './timeline.ts'
 
 const index = z.int().check(z.gte(0))
 const lineage = z.array(z.tuple([index, index]))
 
-/** @internal The zod schema of a `BackupHead`. */
+/** The zod schema of a `BackupHead`. */
 export const backupHeadSchema = z.object({
   /** The id of the cluster. */
   cluster: z.string(),
@@ -53,19 +53,17 @@ export const backupHeadSchema = z.object({
   /** The CAs of users as PEM, and whether a password needs a certificate too. */
   clientTrust: z.optional(z.object({ cas: z.string(), requiresCertificate: z.boolean() })),
 })
-/** @internal The header of one group's backup. */
+/** The header of one group's backup. */
 export type BackupHead = z.infer<typeof backupHeadSchema>
 
-/** @internal The zod schema of a `BackupEnd`. */
+/** The zod schema of a `BackupEnd`. */
 export const backupEndSchema = z.object({ blocks: index, bytes: index })
 /**
  * The end marker of one group's backup. The marker holds the number of preceding blocks and the total size of their
  * content in bytes.
- * @internal
  */
 export type BackupEnd = z.infer<typeof backupEndSchema>
 
-/** @internal */
 export const backupManifestSchema = z.object({
   /** The groups in the file, in order. If the file contains `main`, that group comes first. */
   groups: z.array(nodeIdSchema).check(z.minLength(1)),
@@ -88,21 +86,13 @@ export const backupManifestSchema = z.object({
   /** The CA with its private key, as PEM. */
   authority: z.optional(z.object({ key: z.string(), certificates: z.string(), leftOut: z.array(nodeIdSchema) })),
 })
-/**
- * The description of the cluster at the start of a backup file of format 2.
- * @internal
- */
+/** The description of the cluster at the start of a backup file of format 2. */
 export type BackupManifest = z.infer<typeof backupManifestSchema>
 
-/** @internal */
 export const machineCodeSchema = z.record(z.string().check(z.regex(/^[^/\\]+-\d+\.(mjs|json)$/)), z.string())
-/**
- * The stored bundles of a user's state machine and their manifests, by file name.
- * @internal
- */
+/** The stored bundles of a user's state machine and their manifests, by file name. */
 export type MachineCode = z.infer<typeof machineCodeSchema>
 
-/** @internal */
 export const groupSettingsSchema = z.object({
   wanted: z.optional(z.int().check(z.gte(1), z.lte(MAX_MEMBERS))),
   /** Present if the group had named standbys, so that `wanted` does not count all of its copies. */
@@ -115,6 +105,5 @@ export const groupSettingsSchema = z.object({
 /**
  * A group's settings in a backup file: everything that the file stores about the group except its state. A field is
  * absent if no server could supply its value.
- * @internal
  */
 export type GroupSettings = z.infer<typeof groupSettingsSchema>

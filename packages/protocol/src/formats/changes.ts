@@ -1,11 +1,11 @@
 // The encoding of changes, in a replica's journal and in messages to watchers. Changes are concatenated, each as
 //
 //   u32 length of what follows · u53 index · u8 stream · u8 kind · u32 length of the topic · topic · payload
-import { DecodeError, readU32, readU53, writeU32, writeU53 } from '../encoding/bytes.js'
-import type { Index } from '../cluster/ids.js'
-import { MAX_TOPIC_BYTES } from '../cluster/limits.js'
+import { DecodeError, readU32, readU53, writeU32, writeU53 } from '../encoding/bytes.ts'
+import type { Index } from '../cluster/ids.ts'
+import { MAX_TOPIC_BYTES } from '../cluster/limits.ts'
 
-/** @internal Bytes of a change before its topic. */
+/** Bytes of a change before its topic. */
 export const CHANGE_HEADER_BYTES = 4 + 8 + 1 + 1 + 4
 
 /**
@@ -27,7 +27,7 @@ export interface Change {
   readonly size: number
 }
 
-/** @internal Writes a change's header at `at`; topic and payload follow it. */
+/** Writes a change's header at `at`; topic and payload follow it. */
 export function writeChangeHeader(
   b: Uint8Array,
   at: number,
@@ -44,31 +44,28 @@ export function writeChangeHeader(
   writeU32(b, at + 14, topicBytes)
 }
 
-/** @internal The end offset of the change at `at`. */
+/** The end offset of the change at `at`. */
 export function changeEnd(b: Uint8Array, at: number): number {
   return at + 4 + readU32(b, at)
 }
-/** @internal Index of the entry that made the change at `at`. */
+/** Index of the entry that made the change at `at`. */
 export function changeIndex(b: Uint8Array, at: number): Index {
   return readU53(b, at + 4)
 }
-/** @internal The stream of the change at `at`. */
+/** The stream of the change at `at`. */
 export function changeStream(b: Uint8Array, at: number): number {
   return b[at + 12]!
 }
-/** @internal The kind of the change at `at`. */
+/** The kind of the change at `at`. */
 export function changeKind(b: Uint8Array, at: number): number {
   return b[at + 13]!
 }
-/**
- * The offset at which the topic ends and the payload begins. The topic begins CHANGE_HEADER_BYTES after `at`.
- * @internal
- */
+/** The offset at which the topic ends and the payload begins. The topic begins CHANGE_HEADER_BYTES after `at`. */
 export function changeTopicEnd(b: Uint8Array, at: number): number {
   return at + CHANGE_HEADER_BYTES + readU32(b, at + 14)
 }
 
-/** @internal Checks that [start, end) is a sequence of whole changes in the order of their indexes. */
+/** Checks that [start, end) is a sequence of whole changes in the order of their indexes. */
 export function checkChanges(b: Uint8Array, start: number, end: number): void {
   let last = 0
   for (let at = start; at < end;) {
@@ -87,7 +84,6 @@ export function checkChanges(b: Uint8Array, start: number, end: number): void {
 /**
  * Decodes the changes in [start, end) of `b`, which must have passed `checkChanges`. Topics and payloads are views of
  * `b`.
- * @internal
  */
 export function readChanges(b: Uint8Array, start: number, end: number): Change[] {
   const changes: Change[] = []

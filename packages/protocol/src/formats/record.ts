@@ -25,77 +25,61 @@
 // The first log format has the kinds up to 7. A switch is written once all members support its version
 // (version-switch.ts), and determines what later records may contain: a newer kind belongs to a
 // newer log format (versions.ts), and is written only after the group has switched to that format.
-import { DecodeError, type Reader, readU32, readU53, writeU32, writeU53 } from '../encoding/bytes.js'
-import type { ClerkId, Epoch, Index, Millis, RequestId } from '../cluster/ids.js'
+import { DecodeError, type Reader, readU32, readU53, writeU32, writeU53 } from '../encoding/bytes.ts'
+import type { ClerkId, Epoch, Index, Millis, RequestId } from '../cluster/ids.ts'
 
-/**
- * The kind byte of a run (a section of a log record) that holds consecutive requests of one client session.
- * @internal
- */
+/** The kind byte of a run (a section of a log record) that holds consecutive requests of one client session. */
 export const RUN_REQUESTS = 1
 /**
  * The kind byte of a run (a section of a log record) that registers a client session. The index of the entry becomes
  * the session's clerkId.
- * @internal
  */
 export const RUN_REGISTER = 2
-/**
- * The kind byte of a run (a section of a log record) that lists requests which the client will not send again.
- * @internal
- */
+/** The kind byte of a run (a section of a log record) that lists requests which the client will not send again. */
 export const RUN_SKIP = 3
-/** @internal The kind byte of a run (a section of a log record) that keeps the listed client sessions from expiring. */
+/** The kind byte of a run (a section of a log record) that keeps the listed client sessions from expiring. */
 export const RUN_TOUCH = 4
-/**
- * The kind byte of a run (a section of a log record) that holds a barrier, which is an entry that changes nothing.
- * @internal
- */
+/** The kind byte of a run (a section of a log record) that holds a barrier, which is an entry that changes nothing. */
 export const RUN_BARRIER = 5
-/** @internal The kind byte of a run (a section of a log record) that removes idle client sessions. */
+/** The kind byte of a run (a section of a log record) that removes idle client sessions. */
 export const RUN_EXPIRE = 6
-/** @internal The kind byte of a run (a section of a log record) that passes the log's time to the state machine. */
+/** The kind byte of a run (a section of a log record) that passes the log's time to the state machine. */
 export const RUN_TICK = 7
 
-/**
- * The kind byte of a run (a section of a log record) that switches the group to another state machine version.
- * @internal
- */
+/** The kind byte of a run (a section of a log record) that switches the group to another state machine version. */
 export const RUN_SWITCH = 8
 
 /**
  * The kind byte of a run (a section of a log record) that changes the access tokens. This run is always the first in
  * its record, so that a receiver finds the change without parsing the other runs.
- * @internal
  */
 export const RUN_TOKENS = 9
-/** @internal The kind byte of a run (a section of a log record) that binds a client session to an access token. */
+/** The kind byte of a run (a section of a log record) that binds a client session to an access token. */
 export const RUN_BIND = 10
 /**
  * The kind byte of a run (a section of a log record) that marks a command in the same record as aborted by the primary.
  * This run occupies no log index.
- * @internal
  */
 export const RUN_ABORT = 11
 /**
  * The kind byte of a run (a section of a log record) that holds the outcomes of the record's entries, and occupies no
  * log index. A record that begins with this run continues the outcomes of the previous record.
- * @internal
  */
 export const RUN_OUTCOMES = 12
-/** @internal The kind byte of a tick that also records the cluster's own trouble (PROTOCOL 6, rule G1). */
+/** The kind byte of a tick that also records the cluster's own trouble (PROTOCOL 6, rule G1). */
 export const RUN_TROUBLE = 13
-/** @internal The kind byte of a tick that records short trouble. */
+/** The kind byte of a tick that records short trouble. */
 export const RUN_SHORT_TROUBLE = 14
 /** Trouble of the cluster that does not restart the TTL of every holder: the failure of a primary, or any other delay. */
 export type ShortTrouble = 'failover' | 'delay'
 
-/** @internal The size of a log record's header, in bytes. */
+/** The size of a log record's header, in bytes. */
 export const RECORD_HEADER_BYTES = 4 + 4 + 4 + 8 + 4 + 8
 const CRC_FROM = 8
-/** @internal Bytes of a registration's nonce. */
+/** Bytes of a registration's nonce. */
 export const NONCE_BYTES = 16
 
-/** @internal The header of a log record, which is a batch of consecutive entries. */
+/** The header of a log record, which is a batch of consecutive entries. */
 export interface RecordHeader {
   readonly epoch: Epoch
   readonly firstIndex: Index
@@ -108,13 +92,12 @@ export interface RecordHeader {
   readonly elapsedMs: Millis
 }
 
-/** @internal The CRC-32 of a range of bytes, as zlib computes it. */
+/** The CRC-32 of a range of bytes, as zlib computes it. */
 export type Crc32 = (bytes: Uint8Array, start: number, end: number) => number
 
 /**
  * Fills in the header of a log record. The record's body must already be in place, starting at offset
  * RECORD_HEADER_BYTES.
- * @internal
  */
 export function sealRecord(record: Uint8Array, header: RecordHeader, crc32: Crc32): void {
   writeU32(record, 0, record.length - 4)
@@ -125,10 +108,7 @@ export function sealRecord(record: Uint8Array, header: RecordHeader, crc32: Crc3
   writeU32(record, 4, crc32(record, CRC_FROM, record.length))
 }
 
-/**
- * Reads and checks a record's header. Throws DecodeError if the record is truncated or its checksum is wrong.
- * @internal
- */
+/** Reads and checks a record's header. Throws DecodeError if the record is truncated or its checksum is wrong. */
 export function openRecord(record: Uint8Array, crc32: Crc32): RecordHeader {
   if (record.length < RECORD_HEADER_BYTES) throw new DecodeError('the log record is shorter than its header')
   if (readU32(record, 0) !== record.length - 4)
@@ -138,7 +118,7 @@ export function openRecord(record: Uint8Array, crc32: Crc32): RecordHeader {
   return readRecordHeader(record)
 }
 
-/** @internal Reads a header that was checked before. */
+/** Reads a header that was checked before. */
 export function readRecordHeader(record: Uint8Array): RecordHeader {
   return {
     epoch: readU32(record, 8),
@@ -151,7 +131,6 @@ export function readRecordHeader(record: Uint8Array): RecordHeader {
 /**
  * A run: one section of a log record, holding either consecutive requests of one client or one control entry. For
  * requests, the operations are at [opsStart, opsEnd) of the record's bytes, as count × (u32 length · operation).
- * @internal
  */
 export type Run =
   | {
@@ -184,10 +163,10 @@ export type Run =
 
 type RequestsRun = Extract<Run, { kind: 'requests' }>
 
-/** @internal The size of a run of requests without its operations. A client's message has the same layout. */
+/** The size of a run of requests without its operations. A client's message has the same layout. */
 export const REQUESTS_HEAD_BYTES = 1 + 8 + 8 + 8 + 4 + 4
 
-/** @internal Writes the head of a run of requests at `at`. `opsBytes` is the size of the operations that follow. */
+/** Writes the head of a run of requests at `at`. `opsBytes` is the size of the operations that follow. */
 export function writeRequestsHead(
   b: Uint8Array,
   at: number,
@@ -203,7 +182,7 @@ export function writeRequestsHead(
   writeU32(b, at + 29, opsBytes)
 }
 
-/** @internal Reads a run of requests, whose kind byte has been read. */
+/** Reads a run of requests, whose kind byte has been read. */
 export function readRequests(r: Reader): RequestsRun {
   const b = r.buffer
   const at = r.skip(REQUESTS_HEAD_BYTES - 1) - 1
@@ -219,7 +198,7 @@ export function readRequests(r: Reader): RequestsRun {
   }
 }
 
-/** @internal Reads the run (one section of a log record) at the reader's current position. */
+/** Reads the run (one section of a log record) at the reader's current position. */
 export function readRun(r: Reader): Run {
   const kind = r.u8()
   switch (kind) {
@@ -269,12 +248,12 @@ export function readRun(r: Reader): Run {
   }
 }
 
-/** @internal The number of log entries, and thus of indexes, that a run (one section of a log record) occupies. */
+/** The number of log entries, and thus of indexes, that a run (one section of a log record) occupies. */
 export function entriesOf(run: Run): number {
   return run.kind === 'requests' ? run.count : run.kind === 'abort' || run.kind === 'outcomes' ? 0 : 1
 }
 
-/** @internal Checks that [start, end) is exactly `count` × (u32 length · operation), each at most `maxBytes`. */
+/** Checks that [start, end) is exactly `count` × (u32 length · operation), each at most `maxBytes`. */
 export function checkOps(buffer: Uint8Array, start: number, end: number, count: number, maxBytes: number): void {
   let at = start
   for (let i = 0; i < count; i++) {

@@ -2,12 +2,12 @@
 // log, and put it into backups.
 import * as z from 'zod/mini'
 
-/** @internal A timeline keeps at most this many spans. */
+/** A timeline keeps at most this many spans. */
 export const MAX_TIMELINE_SPANS = 256
 
 const index = z.int().check(z.gte(0))
 
-/** @internal The spans, oldest first. */
+/** The spans, oldest first. */
 export const timelineSchema = z
   .array(
     z.object({
@@ -22,5 +22,5 @@ export const timelineSchema = z
   )
   .check(z.maxLength(MAX_TIMELINE_SPANS))
 
-/** @internal Consecutive entries, between which log time did not pause. */
+/** Consecutive entries, between which log time did not pause. */
 export type TimelineSpan = z.infer<typeof timelineSchema>[number]

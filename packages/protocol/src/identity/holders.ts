@@ -1,8 +1,8 @@
 // For each other server, the one process with which this server exchanges messages (PROTOCOL M1).
-import type { ServerStore } from '../contracts/core.js'
-import type { Millis, NodeId, StoreId } from '../cluster/ids.js'
-import { compareResidences, displaces } from './messages.js'
-import type { Residence, Residences, ServerProcess } from './messages.js'
+import type { ServerStore } from '../contracts/core.ts'
+import type { Millis, NodeId, StoreId } from '../cluster/ids.ts'
+import { compareResidences, displaces } from './messages.ts'
+import type { Residence, Residences, ServerProcess } from './messages.ts'
 
 /** After a linked process is displaced, its store has no link for this long, in ms, so that its read lease ends. */
 const VACANT_MS = 3_000

@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 const text = z.string().check(z.maxLength(255))
 /** `moves` grows whenever the store is admitted at another address. */
 const residence = z.object({ address: text, moves: z.int().check(z.gte(0)) })
-/** @internal The address at which a store was admitted. */
+/** The address at which a store was admitted. */
 export type Residence = z.infer<typeof residence>
 
 const serverProcess = z.extend(residence, {
@@ -13,15 +13,14 @@ const serverProcess = z.extend(residence, {
   incarnation: text,
   uptimeMs: z.number(),
 })
-/** @internal One start of a server, as its handshake describes it. */
+/** One start of a server, as its handshake describes it. */
 export type ServerProcess = z.infer<typeof serverProcess>
 
-/** @internal With `yieldsTo`, the sender stops in favor of the process at that address. */
+/** With `yieldsTo`, the sender stops in favor of the process at that address. */
 export const inquirySchema = z.object({ from: serverProcess, yieldsTo: z.optional(text) })
-/** @internal The question whether another process runs the sender's store. */
+/** The question whether another process runs the sender's store. */
 export type Inquiry = z.infer<typeof inquirySchema>
 
-/** @internal */
 export const testimonySchema = z.object({
   /** Whether the answering process itself waits to be admitted. */
   isWaiting: z.boolean(),
@@ -33,10 +32,9 @@ export const testimonySchema = z.object({
   /** Another process with that store, to which the answering server has a link. */
   linked: z.optional(serverProcess),
 })
-/** @internal A server's answer to an inquiry. */
+/** A server's answer to an inquiry. */
 export type Testimony = z.infer<typeof testimonySchema>
 
-/** @internal */
 export const residencesSchema = z.object({
   own: z.extend(residence, { storeId: text }),
   /** The other servers that have ever moved. */
@@ -44,16 +42,16 @@ export const residencesSchema = z.object({
   /** The given config servers that have agreed with the store (M4). */
   confirmed: z.optional(z.array(z.object({ id: text, address: text }))),
 })
-/** @internal The durable state of a `StoreGuard`. */
+/** The durable state of a `StoreGuard`. */
 export type Residences = z.infer<typeof residencesSchema>
 
-/** @internal Orders the residences of one store. The address separates two copies that were admitted at the same time. */
+/** Orders the residences of one store. The address separates two copies that were admitted at the same time. */
 export function compareResidences(a: Residence, b: Residence): number {
   if (a.address === b.address || (a.moves === 0 && b.moves === 0)) return 0
   return a.moves - b.moves || (a.address < b.address ? 1 : -1)
 }
 
-/** @internal M1: whether `rival` takes the place of `holder`. The later move wins, and otherwise the older process. */
+/** M1: whether `rival` takes the place of `holder`. The later move wins, and otherwise the older process. */
 export function displaces(rival: ServerProcess, holder: ServerProcess): boolean {
   return (compareResidences(rival, holder) || rival.uptimeMs - holder.uptimeMs) > 0
 }

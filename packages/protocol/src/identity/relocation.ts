@@ -1,20 +1,20 @@
 // A cluster is relocated when all its config servers are given new addresses at once (PROTOCOL M4). It may be a clone
 // whose original still runs, so none of the stored addresses may be used or passed on.
-import type { ServerStore } from '../contracts/core.js'
-import type { NodeId } from '../cluster/ids.js'
+import type { ServerStore } from '../contracts/core.ts'
+import type { NodeId } from '../cluster/ids.ts'
 
-/** @internal A server's id and address. */
+/** A server's id and address. */
 export interface ServerAddress {
   readonly id: NodeId
   readonly address: string
 }
 
-/** @internal A host name that never resolves (RFC 6761). */
+/** A host name that never resolves (RFC 6761). */
 export const UNKNOWN_HOST = 'address-unknown.invalid'
-/** @internal The address of a replica that has not reported since its cluster was relocated. */
+/** The address of a replica that has not reported since its cluster was relocated. */
 export const UNKNOWN_ADDRESS = `${UNKNOWN_HOST}:1`
 
-/** @internal What a process knows about the age of the list that it was given. */
+/** What a process knows about the age of the list that it was given. */
 export interface ListHistory {
   /** The result of `confirmedEntries`. */
   readonly confirmed?: readonly ServerAddress[] | undefined
@@ -35,7 +35,6 @@ function haveAllMoved(from: readonly ServerAddress[], to: readonly ServerAddress
 /**
  * The given entries that have agreed with the store at some time since they were first given. An entry that is no longer
  * given is forgotten, so that an address of long ago can be new again.
- * @internal
  */
 export function confirmedEntries(
   before: readonly ServerAddress[],
@@ -47,7 +46,7 @@ export function confirmedEntries(
     .map(({ id, address }) => ({ id, address }))
 }
 
-/** @internal The confirmed entries together with `learned`, which a host has read from its cluster. */
+/** The confirmed entries together with `learned`, which a host has read from its cluster. */
 export function withConfirmed(
   before: readonly ServerAddress[] = [],
   learned: readonly ServerAddress[],
@@ -58,7 +57,6 @@ export function withConfirmed(
 /**
  * Whether `given` has a new address for each of the `stored` config servers. A confirmed entry that differs from the
  * store is outdated, not new. A list that the first group has left entirely is from before a relocation.
- * @internal
  */
 export function isRelocation(
   stored: readonly ServerAddress[],
@@ -71,7 +69,7 @@ export function isRelocation(
   return !isOutdated && (main.length === 0 || haveAllMoved(main, given))
 }
 
-/** @internal The config servers that a replica may contact: the stored ones, followed by the given ones. */
+/** The config servers that a replica may contact: the stored ones, followed by the given ones. */
 export function usableConfigServers(
   stored: readonly ServerAddress[] | undefined,
   given: readonly ServerAddress[],
@@ -80,7 +78,7 @@ export function usableConfigServers(
   return stored === undefined || isRelocation(stored, given, history) ? given : [...stored, ...given]
 }
 
-/** @internal A server's cluster, according to its store and its options. */
+/** A server's cluster, according to its store and its options. */
 export interface ClusterFacts {
   /** The config servers that may be contacted. */
   readonly configServers: readonly ServerAddress[]
@@ -91,7 +89,7 @@ export interface ClusterFacts {
   readonly isRelocated: boolean
 }
 
-/** @internal The facts for the `StoreGuard` of a replica with this durable metadata. */
+/** The facts for the `StoreGuard` of a replica with this durable metadata. */
 export function replicaFactsOf(
   {
     clusterId,

@@ -1,11 +1,11 @@
 // Decides whether this process may take part with its store, which may be a copy (PROTOCOL M1, M2). The guard sits
 // below the cores: a process that is not admitted has no links to other servers. A restart at the same address is
 // admitted at once, and makes inquiries only if a server refuses it.
-import type { Millis } from '../cluster/ids.js'
-import { Holders, isElsewhere, type HoldersHost } from './holders.js'
-import { displaces } from './messages.js'
-import type { Inquiry, Residence, Residences, ServerProcess, Testimony } from './messages.js'
-import { confirmedEntries, type ClusterFacts, type ServerAddress } from './relocation.js'
+import type { Millis } from '../cluster/ids.ts'
+import { Holders, isElsewhere, type HoldersHost } from './holders.ts'
+import { displaces } from './messages.ts'
+import type { Inquiry, Residence, Residences, ServerProcess, Testimony } from './messages.ts'
+import { confirmedEntries, type ClusterFacts, type ServerAddress } from './relocation.ts'
 
 /** The interval between two inquiries at one address, in ms. */
 const INQUIRY_MS = 250
@@ -23,13 +23,13 @@ const LINKED_ANSWERS = 24
 /** The address of a voter that has called without getting a link is remembered for this long, in ms. */
 const CALLER_MS = 5_000
 
-/** @internal The process that answered an inquiry. */
+/** The process that answered an inquiry. */
 export interface InquiryAnswer {
   readonly from: ServerProcess
   readonly testimony: Testimony
 }
 
-/** @internal The ports of a `StoreGuard`. */
+/** The ports of a `StoreGuard`. */
 export interface GuardHost extends HoldersHost {
   facts(): ClusterFacts
   after(ms: Millis, run: () => void): void
@@ -56,7 +56,6 @@ interface Asked {
   opposed: number
 }
 
-/** @internal */
 export class StoreGuard {
   readonly holders: Holders
   readonly #host: GuardHost

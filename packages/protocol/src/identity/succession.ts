@@ -1,9 +1,9 @@
 // The messages between a rebuilt cluster and the cluster that it replaces (PROTOCOL P8). The statements are signed
 // documents, so that a client can carry them, and so that they stay verifiable after a rotation of the CA.
 import * as z from 'zod/mini'
-import { supersedes } from './cluster-id.js'
-import type { ClusterId, Index } from '../cluster/ids.js'
-import { epochAt, GENESIS_NEXT, lastOf, type Lineage } from '../formats/lineage.js'
+import { supersedes } from './cluster-id.ts'
+import type { ClusterId, Index } from '../cluster/ids.ts'
+import { epochAt, GENESIS_NEXT, lastOf, type Lineage } from '../formats/lineage.ts'
 
 const index = z.int().check(z.gte(0))
 const clusterId = z.string().check(z.minLength(1), z.maxLength(64))
@@ -12,14 +12,12 @@ const address = z.string().check(z.minLength(1), z.maxLength(255))
 /**
  * A statement as JSON, with the certificate chain and the signature of the server that made it. A server without a
  * certificate leaves both out.
- * @internal
  */
 export const signedSchema = z.object({
   body: z.string(),
   chain: z.optional(z.string()),
   signature: z.optional(z.string()),
 })
-/** @internal */
 export type Signed = z.infer<typeof signedSchema>
 
 const forkSchema = z.object({
@@ -31,13 +29,9 @@ const forkSchema = z.object({
   /** The end of the copy's log. */
   end: index,
 })
-/**
- * The point in a group's log from which a rebuilt cluster continues.
- * @internal
- */
+/** The point in a group's log from which a rebuilt cluster continues. */
 export type Fork = z.infer<typeof forkSchema>
 
-/** @internal */
 export const noticeSchema = z.object({
   clusterId,
   replaces: clusterId,
@@ -48,13 +42,9 @@ export const noticeSchema = z.object({
   /** By a hash of the group's name, because anybody may read a notice. */
   forks: z.record(z.string(), forkSchema),
 })
-/**
- * The statement that one cluster was rebuilt from another.
- * @internal
- */
+/** The statement that one cluster was rebuilt from another. */
 export type SuccessionNotice = z.infer<typeof noticeSchema>
 
-/** @internal */
 export const strandedReportSchema = z.object({
   /** The replaced cluster, and its replica that holds the writes. */
   clusterId,
@@ -63,7 +53,7 @@ export const strandedReportSchema = z.object({
   writes: index.check(z.gte(1)),
   isForked: z.optional(z.boolean()),
 })
-/** @internal The statement of a fenced replica that it holds writes which the cluster that replaced its own lacks. */
+/** The statement of a fenced replica that it holds writes which the cluster that replaced its own lacks. */
 export interface StrandedReport {
   /** The id of the replaced cluster. */
   readonly clusterId: string
@@ -77,10 +67,7 @@ export interface StrandedReport {
   readonly writes: number
 }
 
-/**
- * Returns the content of a statement, or undefined if it does not have this form. It does not check the signature.
- * @internal
- */
+/** Returns the content of a statement, or undefined if it does not have this form. It does not check the signature. */
 export function bodyOf<T>(schema: z.ZodMiniType<T>, { body }: Signed): T | undefined {
   try {
     return schema.parse(JSON.parse(body))
@@ -89,10 +76,7 @@ export function bodyOf<T>(schema: z.ZodMiniType<T>, { body }: Signed): T | undef
   }
 }
 
-/**
- * The request and the response of `POST /succession`.
- * @internal
- */
+/** The request and the response of `POST /succession`. */
 export const successionMessageSchema = z.object({
   clusterId: z.string().check(z.maxLength(64)),
   notices: z.array(signedSchema).check(z.maxLength(512)),
@@ -103,13 +87,9 @@ export const successionMessageSchema = z.object({
   /** In a request of an operator: stop alerting about the reports so far. */
   dismiss: z.optional(z.literal(true)),
 })
-/** @internal */
 export type SuccessionMessage = z.infer<typeof successionMessageSchema>
 
-/**
- * The content of a server's succession.json.
- * @internal
- */
+/** The content of a server's succession.json. */
 export const successionFileSchema = z.object({
   format: z.literal(1),
   /** The notices of this cluster, its predecessors and, once this server is fenced, its successors. */
@@ -124,31 +104,21 @@ export const successionFileSchema = z.object({
   fork: z.optional(z.object({ group: z.string(), from: z.optional(index), addresses: z.array(address) })),
   reports: z._default(z.array(z.extend(strandedReportSchema, { isDismissed: z.boolean() })), []),
 })
-/** @internal */
 export type SuccessionFile = z.infer<typeof successionFileSchema>
 
-/**
- * Returns the fork of a copy whose log has this lineage and ends at `end`.
- * @internal
- */
+/** Returns the fork of a copy whose log has this lineage and ends at `end`. */
 export function forkOf(lineage: Lineage, end: Index, completeThrough: number): Fork {
   const [epoch, start] = lastOf(lineage.filter(([, first]) => first < end))
   return { completeThrough, epoch: Math.max(epoch, 0), start, end }
 }
 
-/**
- * Returns the notices that lead to the cluster `id`, its own first.
- * @internal
- */
+/** Returns the notices that lead to the cluster `id`, its own first. */
 export function ancestryOf(id: ClusterId, notices: readonly SuccessionNotice[]): SuccessionNotice[] {
   const own = notices.find((each) => each.clusterId === id && supersedes(id, each.replaces))
   return own === undefined ? [] : [own, ...ancestryOf(own.replaces, notices)]
 }
 
-/**
- * The log of one group at a fenced replica.
- * @internal
- */
+/** The log of one group at a fenced replica. */
 export interface FencedLog {
   readonly clusterId: ClusterId
   /** The key of the group in `SuccessionNotice.forks`. */
@@ -161,7 +131,6 @@ export interface FencedLog {
  * Returns the index from which the successor may lack acknowledged entries of this log, or undefined if the notices do
  * not show how the two clusters are related. Indexes keep growing through rebuilds, so the index may lie in the log of a
  * predecessor.
- * @internal
  */
 export function firstStrandedIndex(
   log: FencedLog,

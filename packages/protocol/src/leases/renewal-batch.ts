@@ -1,6 +1,6 @@
 // Decides how long renewals wait for each other, so that they share one log record (PROTOCOL 6, rule K1). The primary
 // batches the renewals of native clients, and each etcd gateway batches its keep-alives.
-import type { Millis } from '../cluster/ids.js'
+import type { Millis } from '../cluster/ids.ts'
 
 /** A batch is due this long after the previous one at the latest, so renewals that are less frequent never wait. */
 const INTERVAL_MS = 100
@@ -18,7 +18,7 @@ interface Renewed {
   readonly ttlMs: Millis
 }
 
-/** @internal The recent renewals of one connection or stream. A key stands for whatever is renewed. */
+/** The recent renewals of one connection or stream. A key stands for whatever is renewed. */
 export class Renewer<Key> {
   /** When this caller's last renewal left a batch, or undefined while one is waiting. */
   releasedAt: Millis | undefined = -Infinity
@@ -49,7 +49,7 @@ export class Renewer<Key> {
   }
 }
 
-/** @internal The renewals that wait for each other. */
+/** The renewals that wait for each other. */
 export class RenewalBatch<Item extends { readonly renewer: Pick<Renewer<unknown>, 'releasedAt'> }> {
   /** When the owner must call `take`; Infinity while the batch is empty. */
   dueAt: Millis = Infinity

@@ -2,9 +2,9 @@
 // changes to them. It also defines the messages by which config servers, which store no tokens, ask the members to
 // check a token.
 import * as z from 'zod/mini'
-import type { GroupName } from '../cluster/ids.js'
-import { MAX_KEY_BYTES, MAX_TOKEN_PREFIXES } from '../cluster/limits.js'
-import { group, index, text } from './fields.js'
+import type { GroupName } from '../cluster/ids.ts'
+import { MAX_KEY_BYTES, MAX_TOKEN_PREFIXES } from '../cluster/limits.ts'
+import { group, index, text } from './fields.ts'
 
 /** The public name of a token. Only the token's owner ever sees its secret. */
 const tokenId = z.string().check(z.regex(/^[a-z0-9][a-z0-9._-]{0,63}$/))
@@ -42,7 +42,7 @@ const tokenSchema = z.strictObject({
 /** A token as it is listed. */
 export type TokenInfo = z.infer<typeof tokenSchema>
 
-/** @internal The zod schema of a `TokenChange`. */
+/** The zod schema of a `TokenChange`. */
 export const tokenChangeSchema = z.discriminatedUnion('kind', [
   /** Idempotent: a retry with the same fields yields the same token. */
   z.strictObject({
@@ -71,7 +71,7 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
    */
   z.strictObject({ kind: z.literal('use'), hash, use: z.string().check(z.minLength(1), z.maxLength(64)) }),
 ])
-/** @internal A change of the tokens of a group. */
+/** A change of the tokens of a group. */
 export type TokenChange = z.infer<typeof tokenChangeSchema>
 
 // ---- client -> primary
@@ -109,11 +109,11 @@ export const tokensAnswer = z.strictObject({
   ),
 })
 
-/** @internal The reasons for which access can be denied. */
+/** The reasons for which access can be denied. */
 export const DENIALS = ['missing', 'unknown', 'expired', 'revoked', 'scope', 'prefix'] as const
-/** @internal The reason for which access was denied. */
+/** The reason for which access was denied. */
 export type Denial = (typeof DENIALS)[number]
-/** @internal The message for a client that presented no token. */
+/** The message for a client that presented no token. */
 export const NO_TOKEN =
   'this cluster is secured and requires a token: create one with "coppice token create", then set COPPICE_TOKEN or pass --token-file'
 /**
@@ -159,14 +159,13 @@ export const access = z.strictObject({
  * uses this certificate.
  * - `token`: `hash` is the SHA-256 of the secret in the handshake, or '' if there was no secret. `group` is the group
  * whose tokens apply, by default `main`.
- * @internal
  */
 export type Caller =
   | { readonly kind: 'anybody'; readonly lacks?: 'tls' | 'token' }
   | { readonly kind: 'server' }
   | { readonly kind: 'token'; readonly hash: string; readonly group?: GroupName }
 
-/** @internal The number of these callers that a secured cluster would reject, or undefined if none is identified. */
+/** The number of these callers that a secured cluster would reject, or undefined if none is identified. */
 export function countLacking(callers: ReadonlyMap<unknown, Caller>): number | undefined {
   if (callers.size === 0) return undefined
   return [...callers.values()].filter((caller) => caller.kind === 'anybody' && caller.lacks !== undefined).length

@@ -1,10 +1,10 @@
 // Messages from config servers to replicas (PROTOCOL 2, 3): leases, and the steps of a reconfiguration.
 import * as z from 'zod/mini'
-import { configurationSchema, nodeIdSchema, serverSchema } from '../cluster/config-state.js'
-import { MAX_PROBED } from '../cluster/limits.js'
-import { askAccess } from './access.js'
-import { group, index, nobodyOrNode, tag, text } from './fields.js'
-import { lineage } from './lineage.js'
+import { configurationSchema, nodeIdSchema, serverSchema } from '../cluster/config-state.ts'
+import { MAX_PROBED } from '../cluster/limits.ts'
+import { askAccess } from './access.ts'
+import { group, index, nobodyOrNode, tag, text } from './fields.ts'
+import { lineage } from './lineage.ts'
 
 /** If present, the group rejects writes that need free space, for this reason. */
 const noSpace = z.optional(text)
@@ -120,7 +120,6 @@ const measure = z.strictObject({
  * (PROTOCOL 2).
  */
 const heartbeat = z.strictObject({ kind: z.literal('heartbeat'), group })
-/** @internal */
 export const configToReplicaSchema = z.discriminatedUnion('kind', [
   grant,
   answer,
@@ -137,5 +136,5 @@ export const configToReplicaSchema = z.discriminatedUnion('kind', [
   heartbeat,
   askAccess,
 ])
-/** @internal A message from a config server to a replica (PROTOCOL 2, 3). */
+/** A message from a config server to a replica (PROTOCOL 2, 3). */
 export type ConfigToReplica = z.infer<typeof configToReplicaSchema>

@@ -1,12 +1,11 @@
 // Data-plane messages, which clients, the primary and backups exchange for operations and reads (PROTOCOL 4–6). The
 // encoders are in codec/. A batch of operations travels as a byte range, and only the code that processes the
 // operations decodes it.
-import type { ClerkId, Epoch, Index, Millis, NodeId, RequestId } from '../cluster/ids.js'
+import type { ClerkId, Epoch, Index, Millis, NodeId, RequestId } from '../cluster/ids.ts'
 
 /**
  * A batch of operations in `buffer` at [start, end), in the layout count × (u32 length · operation). The batch is a
  * view of a received frame, and is valid only during the current `step` call of the protocol core.
- * @internal
  */
 export interface Ops {
   readonly buffer: Uint8Array
@@ -14,15 +13,12 @@ export interface Ops {
   readonly end: number
 }
 
-/**
- * Copies a batch of operations, for a receiver that keeps the batch after the current `step` call has returned.
- * @internal
- */
+/** Copies a batch of operations, for a receiver that keeps the batch after the current `step` call has returned. */
 export function ownOps({ buffer, start, end }: Ops): Ops {
   return { buffer: buffer.slice(start, end), start: 0, end: end - start }
 }
 
-/** @internal Clerk → primary: a batch of consecutive requests of one client session. */
+/** Clerk → primary: a batch of consecutive requests of one client session. */
 export interface RequestsMessage {
   readonly kind: 'requests'
   readonly clerkId: ClerkId
@@ -39,7 +35,6 @@ export interface RequestsMessage {
 }
 /**
  * Clerk → primary: registers a client session and requests its clerkId. A retry with the same nonce gets the same id.
- * @internal
  */
 export interface RegisterMessage {
   readonly kind: 'register'
@@ -48,7 +43,6 @@ export interface RegisterMessage {
 /**
  * Clerk → primary: the clerk will not resend the requests with ids `from` to `to`, inclusive. The primary answers those
  * requests that it has already executed, and turns the others into no-ops.
- * @internal
  */
 export interface SkipMessage {
   readonly kind: 'skip'
@@ -57,7 +51,7 @@ export interface SkipMessage {
   readonly to: RequestId
   readonly firstIncomplete: RequestId
 }
-/** @internal Clerk → any replica: a batch of reads, ids firstReadId, firstReadId + 1, … */
+/** Clerk → any replica: a batch of reads, ids firstReadId, firstReadId + 1, … */
 export interface ReadsMessage {
   readonly kind: 'reads'
   readonly firstReadId: number
@@ -75,7 +69,6 @@ export interface ReadsMessage {
 /**
  * Clerk → any replica of the epoch: subscribes to the committed changes of `stream`, in order. With `exact`, a change's
  * topic must equal `topic`; otherwise `topic` is a prefix. If the watchId is already in use, that watch is restarted.
- * @internal
  */
 export interface WatchMessage {
   readonly kind: 'watch'
@@ -93,7 +86,7 @@ export interface WatchMessage {
   /** Asks the state machine to select and encode the changes. It defines these bytes. */
   readonly view?: Uint8Array | undefined
 }
-/** @internal Clerk → replica: cancels a watch. */
+/** Clerk → replica: cancels a watch. */
 export interface UnwatchMessage {
   readonly kind: 'unwatch'
   readonly watchId: number
@@ -101,29 +94,27 @@ export interface UnwatchMessage {
 /**
  * Clerk → replica: the clerk has consumed `bytes` bytes of the watch's changes, so the replica may send that many more.
  * A credit of 0 bytes asks for a progress notification.
- * @internal
  */
 export interface CreditMessage {
   readonly kind: 'credit'
   readonly watchId: number
   readonly bytes: number
 }
-/** @internal A data-plane message from a clerk to a replica. */
+/** A data-plane message from a clerk to a replica. */
 export type ClerkToReplica =
   RequestsMessage | RegisterMessage | SkipMessage | ReadsMessage | WatchMessage | UnwatchMessage | CreditMessage
 
-/** @internal Status of a request in `replies`: executed. */
+/** Status of a request in `replies`: executed. */
 export const REPLY_OK = 0 // the bytes are the state machine's reply
 /**
  * Status of a request in `replies`: the clerk gave the request up with a Skip message, and the Skip arrived first. The
  * request was not applied and never will be.
- * @internal
  */
 export const REPLY_SKIPPED = 1
-/** @internal Status of a request in `replies`: executed, but its reply was too large to store. */
+/** Status of a request in `replies`: executed, but its reply was too large to store. */
 export const REPLY_FORGOTTEN = 2
 
-/** @internal Replica → clerk: replies of consecutive requests: count × (u8 status · u32 length · bytes). */
+/** Replica → clerk: replies of consecutive requests: count × (u8 status · u32 length · bytes). */
 export interface RepliesMessage {
   readonly kind: 'replies'
   readonly clerkId: ClerkId
@@ -137,7 +128,7 @@ export interface RepliesMessage {
   readonly minIndex: Index
   readonly replies: Ops
 }
-/** @internal Primary → clerk: the clerkId for a nonce. */
+/** Primary → clerk: the clerkId for a nonce. */
 export interface RegisteredMessage {
   readonly kind: 'registered'
   readonly nonce: Uint8Array
@@ -148,7 +139,6 @@ export interface RegisteredMessage {
 /**
  * The reason why a request, a read or a registration was rejected. The rejected frame causes no execution, now or
  * later.
- * @internal
  */
 export type RefusalReason =
   | 'moved' // not the primary of an active epoch; `primary` and `epoch` name it, if known
@@ -165,7 +155,7 @@ export type RefusalReason =
   | 'noSpace' // the group lacks free space; `message` says where
   | 'unsupported' // like `invalid`, but a newer state machine version would accept it
   | 'wait' // resend once all requests below `expected` are answered. Only for ordered requests
-/** @internal Replica → clerk: `count` requests, starting at `firstId`, were refused. */
+/** Replica → clerk: `count` requests, starting at `firstId`, were refused. */
 export interface RefusedMessage {
   readonly kind: 'refused'
   readonly of: 'requests' | 'register' | 'skip' | 'reads'
@@ -194,7 +184,6 @@ export interface RefusedMessage {
 /**
  * Replica → clerk: the answers to some of the reads in one `reads` message. The layout is count × (u32 offset from
  * firstReadId · u32 length · bytes).
- * @internal
  */
 export interface ReadRepliesMessage {
   readonly kind: 'readReplies'
@@ -212,7 +201,6 @@ export interface ReadRepliesMessage {
  * changes of the entries below index `next`. The message may also contain the first changes of entry `next`. A message
  * without changes means that the watch has caught up with the commit index. A `next` of 0 says only
  * that the replica has accepted the watch, and is reading its history from the disk.
- * @internal
  */
 export interface ChangesMessage {
   readonly kind: 'changes'
@@ -221,14 +209,14 @@ export interface ChangesMessage {
   readonly next: Index
   readonly changes: Ops
 }
-/** @internal The reason why a replica has ended a watch. */
+/** The reason why a replica has ended a watch. */
 export type WatchEndReason =
   | 'compacted' // the next change is no longer kept; changes are available from `floor` on
   | 'moved' // this replica has left the group or cannot confirm its membership; resume elsewhere
   | 'overloaded' // too many watches here
   | 'denied' // the token does not, or no longer, allow the watch
   | 'unsupported' // the state machine does not know the watch's view. Only for watches with a view
-/** @internal Replica → clerk: this replica has ended the watch. */
+/** Replica → clerk: this replica has ended the watch. */
 export interface WatchEndMessage {
   readonly kind: 'watchEnd'
   readonly watchId: number
@@ -237,11 +225,11 @@ export interface WatchEndMessage {
   /** The compaction floor if the reason is `compacted`; otherwise 0. */
   readonly floor: Index
 }
-/** @internal A data-plane message from a replica to a clerk. */
+/** A data-plane message from a replica to a clerk. */
 export type ReplicaToClerk =
   RepliesMessage | RegisteredMessage | RefusedMessage | ReadRepliesMessage | ChangesMessage | WatchEndMessage
 
-/** @internal Primary → backup (R1): one record, and the primary's commit index. */
+/** Primary → backup (R1): one record, and the primary's commit index. */
 export interface AppendMessage {
   readonly kind: 'append'
   readonly epoch: Epoch
@@ -253,7 +241,6 @@ export interface AppendMessage {
 /**
  * Backup → primary (R2): all entries below durableIndex are on the backup's disk. `holds` lists the ranges above that
  * index that the backup has received.
- * @internal
  */
 export interface AppendAckMessage {
   readonly kind: 'appendAck'
@@ -262,7 +249,7 @@ export interface AppendAckMessage {
   readonly nextIndex: Index
   readonly holds: readonly (readonly [from: Index, to: Index])[]
 }
-/** @internal Primary → backup (C1): the commit index without a record. This message is also the primary's heartbeat. */
+/** Primary → backup (C1): the commit index without a record. This message is also the primary's heartbeat. */
 export interface CommitMessage {
   readonly kind: 'commit'
   readonly epoch: Epoch
@@ -278,21 +265,20 @@ export interface CommitMessage {
 /**
  * Any member → every member: asks whether the receiver is in this epoch, is unsealed, and knows that the epoch is
  * active. A member without a lease sends pings before it answers a read.
- * @internal
  */
 export interface PingMessage {
   readonly kind: 'ping'
   readonly epoch: Epoch
   readonly round: number
 }
-/** @internal Answer to a ping. */
+/** Answer to a ping. */
 export interface PongMessage {
   readonly kind: 'pong'
   readonly epoch: Epoch
   readonly round: number
   readonly ok: boolean
 }
-/** @internal Member → primary (K3): a message of a clerk that is connected to the member. */
+/** Member → primary (K3): a message of a clerk that is connected to the member. */
 export interface ForwardMessage {
   readonly kind: 'forward'
   /** The member's id for the clerk's connection. */
@@ -301,12 +287,12 @@ export interface ForwardMessage {
   readonly hash: string | null
   readonly message: RequestsMessage | RegisterMessage | SkipMessage
 }
-/** @internal Primary → member: the answer to a forwarded message. */
+/** Primary → member: the answer to a forwarded message. */
 export interface ForwardedReplyMessage {
   readonly kind: 'forwardedReply'
   readonly client: number
   readonly message: RepliesMessage | RegisteredMessage | RefusedMessage
 }
-/** @internal A data-plane message between the primary and a backup (PROTOCOL 4, 5). */
+/** A data-plane message between the primary and a backup (PROTOCOL 4, 5). */
 export type ReplicaToReplicaData =
   AppendMessage | AppendAckMessage | CommitMessage | PingMessage | PongMessage | ForwardMessage | ForwardedReplyMessage

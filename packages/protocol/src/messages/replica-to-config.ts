@@ -1,10 +1,10 @@
 // Messages from replicas to config servers (PROTOCOL 2, 3): reports, and replies to the steps of a reconfiguration.
 import * as z from 'zod/mini'
-import { nodeIdSchema, serverSchema } from '../cluster/config-state.js'
-import { MAX_MEMBERS, MAX_PROBED, MAX_ZONE_CHARS } from '../cluster/limits.js'
-import { access } from './access.js'
-import { group, index, memory, tag, text, versions } from './fields.js'
-import { lineage } from './lineage.js'
+import { nodeIdSchema, serverSchema } from '../cluster/config-state.ts'
+import { MAX_MEMBERS, MAX_PROBED, MAX_ZONE_CHARS } from '../cluster/limits.ts'
+import { access } from './access.ts'
+import { group, index, memory, tag, text, versions } from './fields.ts'
+import { lineage } from './lineage.ts'
 
 /** The reason why a member asks the config service to replace either this member or another member. */
 const trouble = z.strictObject({
@@ -27,7 +27,7 @@ const zoneWrites = z.strictObject({
   zone: z.string().check(z.minLength(1), z.maxLength(MAX_ZONE_CHARS)),
   operations: index,
 })
-/** @internal The number of operations from one zone that the primary has admitted since it became primary. */
+/** The number of operations from one zone that the primary has admitted since it became primary. */
 export type ZoneWrites = z.infer<typeof zoneWrites>
 const ms = z.number().check(z.gte(0))
 /** A replica's measurements, by which the config leader tells a slow server from a slow cluster (PROTOCOL 2.8). */
@@ -69,7 +69,6 @@ const timing = z.strictObject({
 /**
  * A report serves as registration, heartbeat and lease request. A replica sends one every renewMs to the config leader,
  * or to all config servers until it knows the leader.
- * @internal
  */
 export const reportSchema = z.strictObject({
   kind: z.literal('report'),
@@ -150,7 +149,7 @@ export const reportSchema = z.strictObject({
   /** Set once a standby has caught up for the first time, so that it holds a state of the group. */
   isStandby: z.optional(z.literal(true)),
 })
-/** @internal A replica's report, which serves as its registration, heartbeat and lease request. */
+/** A replica's report, which serves as its registration, heartbeat and lease request. */
 export type Report = z.infer<typeof reportSchema>
 /** A member's estimate of the log's time, taken when the member answered the seal request. */
 const logTime = z.strictObject({
@@ -175,7 +174,7 @@ const logTime = z.strictObject({
   /** A lower bound of true time. A client may already have received this bound. */
   earliestMs: index,
 })
-/** @internal A sealed member's report of the log's time. */
+/** A sealed member's report of the log's time. */
 export type MemberTime = z.infer<typeof logTime>
 const sealReply = z.strictObject({
   kind: z.literal('sealReply'),
@@ -247,7 +246,6 @@ const dialFailures = z.strictObject({
   group,
   ids: z.array(nodeIdSchema).check(z.maxLength(256)),
 })
-/** @internal */
 export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   reportSchema,
   sealReply,
@@ -259,5 +257,5 @@ export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   dialFailures,
   access,
 ])
-/** @internal A message from a replica to a config server. */
+/** A message from a replica to a config server. */
 export type ReplicaToConfig = z.infer<typeof replicaToConfigSchema>

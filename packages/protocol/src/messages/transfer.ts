@@ -1,12 +1,11 @@
 // The replies of a state transfer (PROTOCOL 5): log records and snapshot chunks. They have a binary encoding because
 // they carry raw bytes, and they are sent as bulk messages.
-import type { Index } from '../cluster/ids.js'
-import type { Lineage } from '../formats/lineage.js'
+import type { Index } from '../cluster/ids.ts'
+import type { Lineage } from '../formats/lineage.ts'
 
 /**
  * The whole records [from, next), concatenated. If `next` equals `from` and `end` is set, the source has nothing more
  * to send.
- * @internal
  */
 export interface LogChunkMessage {
   readonly kind: 'logChunk'
@@ -17,10 +16,7 @@ export interface LogChunkMessage {
   readonly end: boolean
   readonly records: Uint8Array
 }
-/**
- * One chunk (number `chunk`, out of `chunks`) of a committed snapshot, which covers all entries below `index`.
- * @internal
- */
+/** One chunk (number `chunk`, out of `chunks`) of a committed snapshot, which covers all entries below `index`. */
 export interface SnapshotChunkMessage {
   readonly kind: 'snapshotChunk'
   readonly token: number
@@ -37,5 +33,5 @@ export interface SnapshotChunkMessage {
   readonly crc: number
   readonly bytes: Uint8Array
 }
-/** @internal A message that carries the data of a state transfer. */
+/** A message that carries the data of a state transfer. */
 export type TransferMessage = LogChunkMessage | SnapshotChunkMessage

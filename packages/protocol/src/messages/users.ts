@@ -1,11 +1,11 @@
 // Requests about the users and roles of a group (PROTOCOL 10). They travel as JSON text in the messages `tokens` and
 // `tokensAnswer`. The schema is built on first use, so that the bundles of clients leave it out.
 import * as z from 'zod/mini'
-import { MAX_KEY_BYTES } from '../cluster/limits.js'
+import { MAX_KEY_BYTES } from '../cluster/limits.ts'
 
-/** @internal The role that allows everything, and the user who cannot lose it. */
+/** The role that allows everything, and the user who cannot lose it. */
 export const ROOT = 'root'
-/** @internal The longest name of a user or a role in a request, in UTF-16 code units. */
+/** The longest name of a user or a role in a request, in UTF-16 code units. */
 export const MAX_USER_NAME_CHARS = 256
 
 function buildSchema() {
@@ -52,16 +52,16 @@ function buildSchema() {
 
 let schema: ReturnType<typeof buildSchema> | undefined
 
-/** @internal A change of the users and roles, or a query about them. */
+/** A change of the users and roles, or a query about them. */
 export type UsersRequest = z.infer<ReturnType<typeof buildSchema>>
-/** @internal A change of a user or a role. Its kind is also its action in the audit log. */
+/** A change of a user or a role. Its kind is also its action in the audit log. */
 export type UserChange = Extract<UsersRequest, { kind: 'change' }>['change']
-/** @internal What a role allows for one key or range. */
+/** What a role allows for one key or range. */
 export type Permission = Extract<UserChange, { kind: 'role.grant-permission' }>['permission']
-/** @internal What a group stores in place of a password. */
+/** What a group stores in place of a password. */
 export type PasswordHash = NonNullable<Extract<UserChange, { kind: 'user.passwd' }>['password']>
 
-/** @internal Why a request about users and roles has had no effect. */
+/** Why a request about users and roles has had no effect. */
 export type UsersFailure =
   | 'userExists'
   | 'userNotFound'
@@ -74,7 +74,7 @@ export type UsersFailure =
   | 'secretInUse'
   | 'full'
 
-/** @internal The result of a `UsersRequest`. */
+/** The result of a `UsersRequest`. */
 export interface UsersAnswer {
   readonly failure?: UsersFailure
   /** The index of the newest entry that changed a user or a role, or 0. */
@@ -87,7 +87,7 @@ export interface UsersAnswer {
   readonly password?: PasswordHash | null
 }
 
-/** @internal Returns the request, or the reason why it is malformed. */
+/** Returns the request, or the reason why it is malformed. */
 export function parseUsersRequest(text: string): UsersRequest | string {
   let json: unknown
   try {
@@ -99,7 +99,7 @@ export function parseUsersRequest(text: string): UsersRequest | string {
   return data ?? `${String(error.issues[0]!.path.at(-1) ?? 'request')}: ${error.issues[0]!.message}`
 }
 
-/** @internal Describes a change for the audit log, which holds no keys and no secrets. */
+/** Describes a change for the audit log, which holds no keys and no secrets. */
 export function auditDetailsOf(change: UserChange): Record<string, string> {
   return {
     ...('user' in change && { user: change.user }),

@@ -7,13 +7,13 @@ import {
   configurationSchema,
   nodeIdSchema,
   serverSchema,
-} from '../cluster/config-state.js'
-import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../cluster/limits.js'
-import { affinitySchema } from '../cluster/params.js'
-import { clusterSizeSchema } from '../cluster/size.js'
-import { timeoutsChangeSchema } from '../cluster/timeouts.js'
-import { denied, tokensAnswer, tokensRequest } from './access.js'
-import { deployedCode, fullIn, group, index, memory, nobodyOrNode, tag, text } from './fields.js'
+} from '../cluster/config-state.ts'
+import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../cluster/limits.ts'
+import { affinitySchema } from '../cluster/params.ts'
+import { clusterSizeSchema } from '../cluster/size.ts'
+import { timeoutsChangeSchema } from '../cluster/timeouts.ts'
+import { denied, tokensAnswer, tokensRequest } from './access.ts'
+import { deployedCode, fullIn, group, index, memory, nobodyOrNode, tag, text } from './fields.ts'
 
 const statusRequest = z.strictObject({ kind: z.literal('status'), requestId: index })
 export const processStatusSchema = z.strictObject({
@@ -97,7 +97,7 @@ const scrubReport = z.strictObject({
   /** Describes the damage that remains. */
   problems: z.array(text),
 })
-/** @internal A replica's report on a check of all bytes of its store. */
+/** A replica's report on a check of all bytes of its store. */
 export type ScrubReport = z.infer<typeof scrubReport>
 /**
  * The answer to a hash request. `index` is the index at which the hash is taken. The client polls with this index until
@@ -207,7 +207,6 @@ const adminAnswer = z.strictObject({
   /** null if this server is not the leader. The client should then ask `leader`. */
   result: z.nullable(adminResultSchema),
 })
-/** @internal */
 export const clientToConfigSchema = z.discriminatedUnion('kind', [
   statusRequest,
   getConfig,
@@ -215,9 +214,8 @@ export const clientToConfigSchema = z.discriminatedUnion('kind', [
   admin,
   changeConfigServers,
 ])
-/** @internal A message from a client to a config server. */
+/** A message from a client to a config server. */
 export type ClientToConfig = z.infer<typeof clientToConfigSchema>
-/** @internal */
 export const configToClientSchema = z.discriminatedUnion('kind', [
   statusAnswer,
   config,
@@ -225,7 +223,7 @@ export const configToClientSchema = z.discriminatedUnion('kind', [
   adminAnswer,
   denied,
 ])
-/** @internal A message from a config server to a client. */
+/** A message from a config server to a client. */
 export type ConfigToClient = z.infer<typeof configToClientSchema>
 /** The client's zone. Sent when the connection opens and whenever an epoch starts. There is no reply. */
 const clientZone = z.strictObject({
@@ -234,7 +232,6 @@ const clientZone = z.strictObject({
 })
 /** K2: the receiver is now the home of a clerk that knows `epoch`. */
 const attach = z.strictObject({ kind: z.literal('attach'), epoch: index })
-/** @internal */
 export const clientToReplicaControlSchema = z.discriminatedUnion('kind', [
   statusRequest,
   hashRequest,
@@ -244,7 +241,7 @@ export const clientToReplicaControlSchema = z.discriminatedUnion('kind', [
   timeRequest,
   tokensRequest,
 ])
-/** @internal A control message from a client to a replica. */
+/** A control message from a client to a replica. */
 export type ClientToReplicaControl = z.infer<typeof clientToReplicaControlSchema>
 /**
  * Primary → its clerks: the members of the epoch that is being prepared. The clerks connect to them now, so that the
@@ -255,7 +252,6 @@ const announced = z.strictObject({ kind: z.literal('announced'), epoch: index, m
 const attached = z.strictObject({ kind: z.literal('attached'), delayMs: index })
 /** The sender can no longer be the clerk's home, and names the next one. */
 const moveTo = z.strictObject({ kind: z.literal('moveTo'), member: nobodyOrNode })
-/** @internal */
 export const replicaToClientControlSchema = z.discriminatedUnion('kind', [
   statusAnswer,
   hashAnswer,
@@ -267,5 +263,5 @@ export const replicaToClientControlSchema = z.discriminatedUnion('kind', [
   tokensAnswer,
   denied,
 ])
-/** @internal A control message from a replica to a client. */
+/** A control message from a replica to a client. */
 export type ReplicaToClientControl = z.infer<typeof replicaToClientControlSchema>

@@ -43,5 +43,5 @@ export const AUDIT_ACTIONS = {
   request: 'any other request is refused for lack of authorization',
 } as const
 
-/** @internal Every recorded action has this type, so the table is complete. */
+/** Every recorded action has this type, so the table is complete. */
 export type AuditAction = keyof typeof AUDIT_ACTIONS

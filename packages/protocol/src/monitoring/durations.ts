@@ -1,21 +1,20 @@
 // A histogram of durations, whose size does not depend on the number of samples. Pure.
-import type { Millis } from '../cluster/ids.js'
+import type { Millis } from '../cluster/ids.ts'
 
 /**
  * The upper bounds of the histogram's buckets, in ms. Each bound is twice the previous bound. An extra bucket counts
  * the durations above the last bound.
- * @internal
  */
 export const DURATION_BOUNDS_MS: readonly Millis[] = Array.from({ length: 16 }, (_, i) => 2 ** (i - 2))
 
-/** @internal A snapshot of a histogram: the number of samples, their sum, and the count in each bucket. */
+/** A snapshot of a histogram: the number of samples, their sum, and the count in each bucket. */
 export interface CountedDurations {
   readonly count: number
   readonly sumMs: Millis
   readonly buckets: readonly number[]
 }
 
-/** @internal A histogram of durations. */
+/** A histogram of durations. */
 export class Durations {
   #count = 0
   #sumMs = 0

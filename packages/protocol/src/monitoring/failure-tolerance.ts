@@ -1,20 +1,19 @@
 // Computes how many hosts may fail at once, so that a group afterwards accepts writes again without an operator. The
 // result is a promise, so whatever may not work is not counted.
-import type { GroupName, NodeId } from '../cluster/ids.js'
-import { hostOfAddress } from '../parsing/address.js'
-import { choicesToLeaveOut } from './separated-hosts.js'
-import type { GroupLiveness, Liveness } from '../admin/cluster-replies.js'
+import type { GroupName, NodeId } from '../cluster/ids.ts'
+import { hostOfAddress } from '../parsing/address.ts'
+import { choicesToLeaveOut } from './separated-hosts.ts'
+import type { GroupLiveness, Liveness } from '../admin/cluster-replies.ts'
 
 /**
  * The factor that limits a group's failure tolerance.
  * - `voters`, `members`: the number of config servers, or of members and spares, that are up.
  * - `space`, `reachability`: servers that are up, but are nearly full or cannot be dialed.
  * - `shared-host`: servers that run on the same host.
- * @internal
  */
 export type ToleranceLimit = 'voters' | 'members' | 'space' | 'reachability' | 'shared-host'
 
-/** @internal The failures that a group survives. */
+/** The failures that a group survives. */
 export interface FailureTolerance {
   /** Any this many hosts may fail. It is also 0 if the group accepts no writes now. */
   readonly hosts: number
@@ -35,7 +34,6 @@ type DomainOf = (id: NodeId) => string
 /**
  * Returns undefined for an unknown group, and while a new leader has not yet found out
  * which servers are up.
- * @internal
  */
 export function failureTolerance(liveness: Liveness, name: GroupName): FailureTolerance | undefined {
   const { configServers, places, undialable = [] } = liveness

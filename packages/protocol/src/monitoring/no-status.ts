@@ -1,12 +1,9 @@
 // The status that a server returns when the caller's token cannot be checked (PROTOCOL 10).
-import type { ProcessStatus } from '../messages/control.js'
-import { NEWEST_PROTOCOL } from '../cluster/limits.js'
-import { DEFAULT_GROUP } from '../cluster/ids.js'
+import type { ProcessStatus } from '../messages/control.ts'
+import { NEWEST_PROTOCOL } from '../cluster/limits.ts'
+import { DEFAULT_GROUP } from '../cluster/ids.ts'
 
-/**
- * A status whose fields are all empty. A server that has no log also builds its own status from this object.
- * @internal
- */
+/** A status whose fields are all empty. A server that has no log also builds its own status from this object. */
 export const NO_STATUS: ProcessStatus = {
   id: '',
   group: DEFAULT_GROUP,

@@ -1,20 +1,11 @@
 // Statistics of the last few seconds of a measurement, in constant space.
-import type { Millis } from '../cluster/ids.js'
+import type { Millis } from '../cluster/ids.ts'
 
-/**
- * The longest period that `Recent` covers, in ms.
- * @internal
- */
+/** The longest period that `Recent` covers, in ms. */
 export const RECENT_MS = 10_000
-/**
- * The period of a current measurement, in ms. A delay that is older says little about the next moment.
- * @internal
- */
+/** The period of a current measurement, in ms. A delay that is older says little about the next moment. */
 export const CURRENT_MS = 2_000
-/**
- * The period of a typical measurement, in ms. No single stall that a member survives fills half of it.
- * @internal
- */
+/** The period of a typical measurement, in ms. No single stall that a member survives fills half of it. */
 export const TYPICAL_MS = 6_000
 const BUCKET_MS = 500
 
@@ -26,10 +17,7 @@ interface Bucket {
   max: number
 }
 
-/**
- * The samples of the last RECENT_MS. A sample may count for up to half a second longer than the requested period.
- * @internal
- */
+/** The samples of the last RECENT_MS. A sample may count for up to half a second longer than the requested period. */
 export class Recent {
   /** Oldest first. */
   readonly #buckets: Bucket[] = []

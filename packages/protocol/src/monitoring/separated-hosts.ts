@@ -1,14 +1,13 @@
 // Finds running hosts that do not reach each other, from the failed dials that replicas report (PROTOCOL 2.8, S8).
-import type { NodeId } from '../cluster/ids.js'
-import { hostOfAddress } from '../parsing/address.js'
-import type { Liveness } from '../admin/cluster-replies.js'
+import type { NodeId } from '../cluster/ids.ts'
+import { hostOfAddress } from '../parsing/address.ts'
+import type { Liveness } from '../admin/cluster-replies.ts'
 
 /** The choices grow exponentially with the pairs. Trying only some can understate the tolerance, but not overstate it. */
 const MAX_CHOICES = 64
 
 /**
  * The pairs of hosts of which neither is known to reach the other. One direction is enough, because a link is used in both.
- * @internal
  */
 export function separatedHosts({ failedDials = {}, places = {}, groups }: Liveness): (readonly [string, string])[] {
   const hostOf = (id: NodeId): string => hostOfAddress(places[id]!.address)

@@ -1,12 +1,9 @@
 // The reports of a server to the monitor that is attached to it.
-import type { Millis } from '../cluster/ids.js'
-import type { CountedDurations } from './durations.js'
-import type { ConfigStats, ReplicaStats } from './stats.js'
+import type { Millis } from '../cluster/ids.ts'
+import type { CountedDurations } from './durations.ts'
+import type { ConfigStats, ReplicaStats } from './stats.ts'
 
-/**
- * The statistics that a server's core provides. A config server has `config`, and a replica has `replica`.
- * @internal
- */
+/** The statistics that a server's core provides. A config server has `config`, and a replica has `replica`. */
 export interface OwnStats {
   /** The delays of the event loop. */
   readonly loopDelays: CountedDurations
@@ -16,13 +13,13 @@ export interface OwnStats {
   readonly clientCertificates?: readonly ClientCertificate[]
 }
 
-/** @internal The validity period of a certificate, in ms since 1970. */
+/** The validity period of a certificate, in ms since 1970. */
 export interface Certificate {
   readonly notBeforeMs: Millis
   readonly notAfterMs: Millis
 }
 
-/** @internal The certificate of a client. */
+/** The certificate of a client. */
 export interface ClientCertificate extends Certificate {
   /** `token NAME` or `user NAME`. */
   readonly client: string
@@ -30,7 +27,7 @@ export interface ClientCertificate extends Certificate {
 
 export type Labels = Readonly<Record<string, string>>
 
-/** @internal A metric before it is serialised. */
+/** A metric before it is serialised. */
 export type Metric =
   | {
       readonly type: 'gauge' | 'counter'
@@ -46,7 +43,7 @@ export type Metric =
       readonly labels?: Labels
     }
 
-/** @internal How long ago a log entry was committed. */
+/** How long ago a log entry was committed. */
 export interface EntryAge {
   /** The entry is at least this old, and older by at most the distance between two samples. */
   readonly ms: Millis

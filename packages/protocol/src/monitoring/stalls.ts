@@ -1,13 +1,12 @@
 // The stalls of one server: late timers, waits for a CPU, and slow disk writes (PROTOCOL 2.8, S1).
-import type { Millis } from '../cluster/ids.js'
-import { CURRENT_MS, Recent, TYPICAL_MS } from './recent.js'
+import type { Millis } from '../cluster/ids.ts'
+import { CURRENT_MS, Recent, TYPICAL_MS } from './recent.ts'
 
-/** @internal Two stalls of this many ms within CURRENT_MS make a server overloaded for TYPICAL_MS. */
+/** Two stalls of this many ms within CURRENT_MS make a server overloaded for TYPICAL_MS. */
 export const OVERLOAD_STALL_MS = 80
-/** @internal One durable write of this many ms makes a server overloaded, because others may share its disk. */
+/** One durable write of this many ms makes a server overloaded, because others may share its disk. */
 export const OVERLOAD_WRITE_MS = 320
 
-/** @internal */
 export class Stalls {
   readonly recent = new Recent()
   #longStallAt: Millis = -Infinity

@@ -1,5 +1,5 @@
 // The facts and the actions that a server's supervisor offers to the server's monitor.
-import type { Millis, NodeId } from '../cluster/ids.js'
+import type { Millis, NodeId } from '../cluster/ids.ts'
 
 /** The command that started the servers, and that is needed to start them again. */
 export type StartedBy = 'dev' | 'run' | 'server'

@@ -2,7 +2,7 @@
 
 const FINGERPRINT_CHARS = 16
 
-/** @internal `hash` is the hash of the secret. */
+/** `hash` is the hash of the secret. */
 export function tokenFingerprint(hash: string): string {
   return hash.slice(0, FINGERPRINT_CHARS)
 }

@@ -1,6 +1,6 @@
 // Parses and formats HOST:PORT, and detects addresses that other hosts cannot dial.
 
-/** @internal A host and a port. An IPv6 host has no brackets here. */
+/** A host and a port. An IPv6 host has no brackets here. */
 export interface HostPort {
   readonly host: string
   readonly port: number
@@ -9,7 +9,7 @@ export interface HostPort {
 const HIGHEST_PORT = 65_535
 const HIGHEST_BYTE = 255
 
-/** @internal Parses HOST:PORT, or returns undefined if it is invalid. The brackets of an IPv6 address are optional. */
+/** Parses HOST:PORT, or returns undefined if it is invalid. The brackets of an IPv6 address are optional. */
 export function parseHostPort(text: string): HostPort | undefined {
   const found = /^(?:\[([^[\]]+)\]|([^[\]]+)):(\d{1,5})$/.exec(text)
   if (found === null) return undefined
@@ -20,17 +20,17 @@ export function parseHostPort(text: string): HostPort | undefined {
   return valid && port <= HIGHEST_PORT ? { host, port } : undefined
 }
 
-/** @internal HOST:PORT with the brackets that an IPv6 address needs. */
+/** HOST:PORT with the brackets that an IPv6 address needs. */
 export function textOfHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** @internal The host of HOST:PORT. An address of a transport without TCP counts as a host of its own. */
+/** The host of HOST:PORT. An address of a transport without TCP counts as a host of its own. */
 export function hostOfAddress(address: string): string {
   return parseHostPort(address)?.host.toLowerCase() ?? address
 }
 
-/** @internal Whether `host` is an address or a name that leads only to the machine on which it is used. */
+/** Whether `host` is an address or a name that leads only to the machine on which it is used. */
 export function isLoopback(host: string): boolean {
   return /^((.+\.)?localhost|::1|(::ffff:)?127(\.\d+){1,3})$/i.test(host)
 }
@@ -38,13 +38,12 @@ export function isLoopback(host: string): boolean {
 /**
  * Whether `host` is a wildcard address, such as 0.0.0.0. A server that listens on a wildcard address uses all
  * interfaces. A host that connects to a wildcard address reaches only itself.
- * @internal
  */
 export function isEveryInterface(host: string): boolean {
   return host === '0.0.0.0' || /^[0:]*::[0:]*$/.test(host)
 }
 
-/** @internal The reason why other hosts cannot dial an address, or undefined if it may be reachable. */
+/** The reason why other hosts cannot dial an address, or undefined if it may be reachable. */
 export function dialProblem(address: string): string | undefined {
   const at = parseHostPort(address)
   if (at === undefined) return `${JSON.stringify(address)} is not host:port`
@@ -55,10 +54,7 @@ export function dialProblem(address: string): string | undefined {
   return undefined
 }
 
-/**
- * Validates a server's `advertise` option. Returns a message with the problem and its remedy, or undefined.
- * @internal
- */
+/** Validates a server's `advertise` option. Returns a message with the problem and its remedy, or undefined. */
 export function advertiseProblem(address: string): string | undefined {
   const problem = dialProblem(address)
   return problem === undefined

@@ -1,16 +1,16 @@
 // Parses cluster addresses: `coppice://host:port,host:port[/group][?ca=sha256:…]`, or a list of host:port. Errors name
 // the invalid part and never repeat text that may be a secret.
-import { parseHostPort, textOfHostPort } from './address.js'
-import { CoppiceError } from '../contracts/errors.js'
-import { DEFAULT_GROUP, isName, type GroupName } from '../cluster/ids.js'
-import { withoutSecrets } from './secrets.js'
+import { parseHostPort, textOfHostPort } from './address.ts'
+import { CoppiceError } from '../contracts/errors.ts'
+import { DEFAULT_GROUP, isName, type GroupName } from '../cluster/ids.ts'
+import { withoutSecrets } from './secrets.ts'
 
 const SCHEME = 'coppice://'
 const PROXY_SCHEME = 'coppice+wss://'
 const PROXY_PORT = 443
 const FORM = 'coppice://host:port,host:port/group?ca=sha256:…'
 
-/** @internal The parts of `coppice://host:port,host:port/group?ca=sha256:…#join-…`. */
+/** The parts of `coppice://host:port,host:port/group?ca=sha256:…#join-…`. */
 export interface ClusterAddress {
   readonly configServers: readonly string[]
   readonly group: GroupName
@@ -27,7 +27,7 @@ export interface ClusterAddress {
   readonly join?: string
 }
 
-/** @internal Parses a cluster URL. Throws an INVALID_ARGUMENT error that names the invalid part. */
+/** Parses a cluster URL. Throws an INVALID_ARGUMENT error that names the invalid part. */
 export function parseClusterUrl(url: string): ClusterAddress {
   refuseUser(url)
   const proxy = url.startsWith(PROXY_SCHEME)
@@ -46,7 +46,7 @@ export function parseClusterUrl(url: string): ClusterAddress {
   }
 }
 
-/** @internal Checks a list of host:port and returns it without duplicates. */
+/** Checks a list of host:port and returns it without duplicates. */
 export function parseAddresses(list: readonly string[]): readonly string[] {
   if (!Array.isArray(list) || !list.every((each) => typeof each === 'string'))
     throw wrong("expected a cluster URL ('coppice://host:port,host:port') or a list of host:port")
@@ -55,10 +55,7 @@ export function parseAddresses(list: readonly string[]): readonly string[] {
   return [...new Set(addresses.map(dialable))]
 }
 
-/**
- * Normalizes a fingerprint to `sha256:` and 64 lower-case hex digits. The input may have colons between the digits.
- * @internal
- */
+/** Normalizes a fingerprint to `sha256:` and 64 lower-case hex digits. The input may have colons between the digits. */
 export function parseFingerprint(text: string): string {
   const [, digits = ''] = /^sha256:([\da-f:]*)$/.exec(text.trim().toLowerCase()) ?? []
   const hex = digits.replaceAll(':', '')
@@ -68,10 +65,7 @@ export function parseFingerprint(text: string): string {
   )
 }
 
-/**
- * Validates the pairs of an address map, and normalizes each address to the form in which it is dialed.
- * @internal
- */
+/** Validates the pairs of an address map, and normalizes each address to the form in which it is dialed. */
 export function parseAddressMap(pairs: readonly (readonly string[])[]): Readonly<Record<string, string>> {
   if (pairs.some((pair) => pair.length !== 2))
     throw wrong('map: each entry must be ADVERTISED=REACHABLE, both host:port')

@@ -1,12 +1,11 @@
 // Refuses the options that a call would otherwise ignore. A misspelt `idempotencyKey` would pay twice, and an undefined
 // `ifVersion` would write without its condition.
-import { CoppiceError } from '../contracts/errors.js'
+import { CoppiceError } from '../contracts/errors.ts'
 
 /**
  * Throws INVALID_ARGUMENT, and names the call `what`, unless `options` is undefined or an object whose names are all
  * `known`. `narrowing` has the conditions and bounds, which must not be undefined if they are present, each with the value
  * that the caller may have meant.
- * @internal
  */
 export function checkOptions(
   options: object | undefined,
@@ -24,12 +23,12 @@ export function checkOptions(
   }
 }
 
-/** @internal Returns the options without those that are undefined, for a caller whose own options are all optional. */
+/** Returns the options without those that are undefined, for a caller whose own options are all optional. */
 export function definedOptions<T extends object>(options: T): { [Name in keyof T]?: Exclude<T[Name], undefined> } {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as never
 }
 
-/** @internal Describes the type of a value for an error message. */
+/** Describes the type of a value for an error message. */
 export function kindOf(value: unknown): string {
   return typeof value === 'object' ? Object.prototype.toString.call(value).slice(8, -1) : typeof value
 }

@@ -10,10 +10,7 @@ const LOGIN = /(user\.)[\w-]+\.[\w-]{43}/g
  */
 const USER = /([a-z][a-z0-9+.-]*:\/\/)\S*@/gi
 
-/**
- * The text without tokens, and without users and passwords of URLs.
- * @internal
- */
+/** The text without tokens, and without users and passwords of URLs. */
 export function withoutSecrets(text: string): string {
   return text.replace(USER, '$1…@').replace(TOKEN, '$1…').replace(LOGIN, '$1…')
 }

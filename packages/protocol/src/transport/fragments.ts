@@ -2,8 +2,8 @@
 //
 //   first          u8 0xf3 · u32 message id · u32 total bytes of the message · bytes
 //   middle, last   u8 0xf4 or 0xf5 · u32 message id · bytes
-import { DecodeError, EMPTY_BYTES, readU32, writeU32 } from '../encoding/bytes.js'
-import { BULK_WINDOW_BYTES, FRAGMENT_BYTES, MAX_MESSAGE_BYTES } from '../cluster/limits.js'
+import { DecodeError, EMPTY_BYTES, readU32, writeU32 } from '../encoding/bytes.ts'
+import { BULK_WINDOW_BYTES, FRAGMENT_BYTES, MAX_MESSAGE_BYTES } from '../cluster/limits.ts'
 
 const FRAME_FIRST = 0xf3
 const FRAME_MIDDLE = 0xf4
@@ -20,7 +20,6 @@ const MAX_PARTIAL_MESSAGES = 4
 /**
  * The sizes by which messages are fragmented. The simulator uses small sizes, so that even ordinary messages are
  * fragmented.
- * @internal
  */
 export interface Framing {
   readonly fragmentBytes: number
@@ -30,36 +29,24 @@ export interface Framing {
   readonly allocate: (length: number) => Uint8Array
 }
 
-/**
- * The sizes that are used in production.
- * @internal
- */
+/** The sizes that are used in production. */
 export const DEFAULT_FRAMING: Framing = {
   fragmentBytes: FRAGMENT_BYTES,
   windowBytes: BULK_WINDOW_BYTES,
   allocate: (length) => new Uint8Array(length),
 }
 
-/**
- * Whether a frame with this first byte is a fragment.
- * @internal
- */
+/** Whether a frame with this first byte is a fragment. */
 export function isFragment(kind: number | undefined): boolean {
   return kind !== undefined && kind >= FRAME_FIRST && kind <= FRAME_LAST
 }
 
-/**
- * The size of the message that this frame begins, or 0 if the frame is no first fragment.
- * @internal
- */
+/** The size of the message that this frame begins, or 0 if the frame is no first fragment. */
 export function announcedBytes(frame: Uint8Array): number {
   return frame[0] === FRAME_FIRST && frame.length >= FIRST_HEADER_BYTES ? readU32(frame, NEXT_HEADER_BYTES) : 0
 }
 
-/**
- * Cuts one large message, which is `bytes` followed by `tail`, into fragments, one at a time.
- * @internal
- */
+/** Cuts one large message, which is `bytes` followed by `tail`, into fragments, one at a time. */
 export class Fragmenter {
   /**
    * The message's trailing payload, which many messages may share. If a connection is asked to send the same tail
@@ -107,10 +94,7 @@ interface Assembling {
   length: number
 }
 
-/**
- * Reassembles messages from their fragments, within limits on messages and bytes. Throws DecodeError.
- * @internal
- */
+/** Reassembles messages from their fragments, within limits on messages and bytes. Throws DecodeError. */
 export class Reassembly {
   readonly #byId = new Map<number, Assembling>()
   readonly #allocate: Framing['allocate']

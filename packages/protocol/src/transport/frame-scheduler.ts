@@ -1,14 +1,11 @@
 // Decides in which order the frames of one connection are sent. Large messages are sent in fragments, one message at a
 // time and subject to the socket's backpressure. A small message normally overtakes the waiting large messages (rule
 // R6), but never a large message of its own ordered stream (rule O1).
-import { assert } from '../base/assert.js'
-import { NO_STREAM, streamOf } from '../codec/streams.js'
-import { DEFAULT_FRAMING, Fragmenter, type Framing } from './fragments.js'
+import { assert } from '../base/assert.ts'
+import { NO_STREAM, streamOf } from '../codec/streams.ts'
+import { DEFAULT_FRAMING, Fragmenter, type Framing } from './fragments.ts'
 
-/**
- * The socket to which a scheduler writes.
- * @internal
- */
+/** The socket to which a scheduler writes. */
 export interface FrameSink {
   /** Bytes that were sent and that the kernel has not taken yet. */
   readonly bufferedBytes: number
@@ -26,10 +23,7 @@ interface LargeMessage {
   readonly followers: Uint8Array[]
 }
 
-/**
- * The send order of one connection.
- * @internal
- */
+/** The send order of one connection. */
 export class FrameScheduler {
   /** Bytes that wait here and have not been given to the sink. */
   waitingBytes = 0

@@ -1,22 +1,22 @@
 // The previous release, from which a cluster can be upgraded server by server, and to which it can be downgraded.
 
-/** @internal The version number of this release. */
+/** The version number of this release. */
 export const THIS_RELEASE = '0.11.0'
 
-/** @internal The previous release, with the newest key-value store (vkv/N) and log format (log/N) that it reads. */
+/** The previous release, with the newest key-value store (vkv/N) and log format (log/N) that it reads. */
 export const PREVIOUS = { release: '0.10.0', vkv: 12, log: 8 } as const
 
 /** The version number of this release of Coppice, or of the previous one. */
 export type Release = typeof THIS_RELEASE | typeof PREVIOUS.release
 
-/** @internal Whether the previous release can open a group of the version `name`, such as "vkv/6 log/4". */
+/** Whether the previous release can open a group of the version `name`, such as "vkv/6 log/4". */
 export function previousReads(name: string): boolean {
   const vkv = Number(/^vkv\/(\d+)/.exec(name)?.[1] ?? 0)
   const log = Number(/ log\/(\d+)$/.exec(name)?.[1] ?? 0)
   return vkv <= PREVIOUS.vkv && log <= PREVIOUS.log
 }
 
-/** @internal Returns why the servers cannot be held at this release. A hold at their own release withholds nothing. */
+/** Returns why the servers cannot be held at this release. A hold at their own release withholds nothing. */
 export function holdProblem(release: string): string | undefined {
   if (release === PREVIOUS.release || release === THIS_RELEASE) return undefined
   return (

@@ -10,15 +10,15 @@
 // field is present.
 //
 // Cores can read the peer's version from `Sender.version`, the `version` of a client input, or `ClientLink.version`.
-import { PROTOCOL_VERSION, NEWEST_PROTOCOL } from '../cluster/limits.js'
-import type { Message } from '../messages/index.js'
+import { PROTOCOL_VERSION, NEWEST_PROTOCOL } from '../cluster/limits.ts'
+import type { Message } from '../messages/index.ts'
 
 /**
  * Converts a message to the previous wire version. Returns the same object if the message has no new fields, and
  * undefined if the previous version cannot express the message.
  */
 type Older<M extends Message> = (message: M) => Message | undefined
-/** @internal The additions of one wire version, by kind of message. */
+/** The additions of one wire version, by kind of message. */
 export type News = { readonly [K in Message['kind']]?: Older<Extract<Message, { readonly kind: K }>> }
 
 /** The additions of every wire version to the messages that clients send or receive. */
@@ -40,13 +40,12 @@ const NEWS = /* @__PURE__ */ allNews()
  * Converts a message for a peer of wire `version` by omitting the fields that later versions added. Returns the same
  * object if nothing is omitted. Returns undefined if the peer does not know this kind of message; the message is then
  * not sent.
- * @internal
  */
 export function asKnownBy(message: Message, version: number, news = NEWS): Message | undefined {
   return converted(message, version, news)
 }
 
-/** @internal Like `asKnownBy`, for the links that have a client at one end. */
+/** Like `asKnownBy`, for the links that have a client at one end. */
 export function asKnownOnClientLink(message: Message, version: number): Message | undefined {
   return converted(message, version, CLIENT_NEWS)
 }
@@ -63,13 +62,12 @@ function converted(message: Message, version: number, news: Readonly<Record<numb
 /**
  * Returns the version that a link uses, given the versions in both handshakes. A peer that names no version uses the
  * base version.
- * @internal
  */
 export function commonVersion(own: number, theirs: number | undefined): number {
   return Math.min(own, theirs ?? PROTOCOL_VERSION)
 }
 
-/** @internal For NEWS: marks a kind of message that older peers do not know. */
+/** For NEWS: marks a kind of message that older peers do not know. */
 export function unknown(): undefined {
   return undefined
 }
@@ -77,7 +75,6 @@ export function unknown(): undefined {
 /**
  * For NEWS: omits fields that older peers do not know, each given by its path, such as 'status.protocol'. A path
  * through an array applies to every element.
- * @internal
  */
 export function without<M extends Message>(...fields: readonly string[]): Older<M> {
   const ways = fields.map((field) => field.split('.'))

@@ -9,7 +9,7 @@ const MAX_PAUSE_MS = 30_000
 /** A standby looks for new groups at this interval. */
 const STANDBY_PAUSE_MS = 10_000
 
-/** @internal What the adoption asks its process to do. Each effect may fail. */
+/** What the adoption asks its process to do. Each effect may fail. */
 export interface AdoptionEffects {
   /** Returns the registered replicas of the process's first group. */
   getReplicas(): readonly ServerEntry[]
@@ -26,7 +26,7 @@ export interface AdoptionEffects {
 type Steps<Result> = Script<AdoptionEffects, Result>
 const perform = performerOf<AdoptionEffects>()
 
-/** @internal Decides which groups a replica adopts, and when it looks for them. */
+/** Decides which groups a replica adopts, and when it looks for them. */
 export class Adoption {
   /** The pause before the next look. */
   pauseMs: Millis = FIRST_PAUSE_MS

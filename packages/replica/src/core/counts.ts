@@ -5,10 +5,7 @@ import type { CallKind, CallOutcome, Index, RefusalReason, RefusedMessage, Repli
 
 const KIND_OF = { requests: 'write', skip: 'write', reads: 'read', register: 'register' } as const
 
-/**
- * The numbers of calls and operations, and their latencies, since the process started.
- * @internal
- */
+/** The numbers of calls and operations, and their latencies, since the process started. */
 export class Counts {
   /** Calls by kind and outcome. */
   readonly calls: Record<CallKind, Partial<Record<CallOutcome, number>>> = { write: {}, read: {}, register: {} }

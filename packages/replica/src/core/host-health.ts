@@ -5,7 +5,6 @@ import type { MemoryRoom, Millis } from '@coppice/protocol'
  * The health of the process, sent every 100 ms and immediately after a stall or a clock jump. `doubtMs` is the amount
  * by which the real elapsed time may exceed what the process's clock shows, for example because the host was
  * suspended. `sleptMs` is the delay of the event loop, or 0.
- * @internal
  */
 export interface HostHealth {
   readonly kind: 'health'

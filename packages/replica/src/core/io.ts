@@ -13,15 +13,15 @@ import type {
   TimelineSpan,
   ToReplicaServer,
 } from '@coppice/protocol'
-import type { HostHealth } from './host-health.js'
-import type { Block } from './journal/mark.js'
-import type { JournalDone, JournalEffect } from './journal/requests.js'
-import type { FileDamage } from './journal/scrub-ports.js'
-import type { NamedGap } from './journal/values/ports.js'
-import type { CommitPoint } from './options.js'
-import type { DiskWrite, Rebuilt, SnapshotHeader } from './stored.js'
+import type { HostHealth } from './host-health.ts'
+import type { Block } from './journal/mark.ts'
+import type { JournalDone, JournalEffect } from './journal/requests.ts'
+import type { FileDamage } from './journal/scrub-ports.ts'
+import type { NamedGap } from './journal/values/ports.ts'
+import type { CommitPoint } from './options.ts'
+import type { DiskWrite, Rebuilt, SnapshotHeader } from './stored.ts'
 
-/** @internal An input to a replica's core. */
+/** An input to a replica's core. */
 export type ReplicaInput =
   /** A message from a server or a client, a change of a connection, a timer, or a write that is durable. */
   | CommonInput<ToReplicaServer, ClientToReplica>
@@ -86,7 +86,7 @@ export type ReplicaInput =
   /** A slow message to or from another replica has made progress (R6). */
   | { readonly kind: 'progress'; readonly peer: NodeId }
 
-/** @internal A request from a replica's core to its driver. */
+/** A request from a replica's core to its driver. */
 export type ReplicaEffect =
   /** Send a message, reply to a client, or write to the disk. */
   | CommonEffect<FromReplicaServer, ReplicaToClient, DiskWrite>

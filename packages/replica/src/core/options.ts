@@ -1,11 +1,11 @@
 // The options of a new core: its settings, and the time that the previous core has saved.
 import type { Epoch, Index, ListHistory, Millis, NodeId, Release, TimelineSpan } from '@coppice/protocol'
-import type { Counts } from './counts.js'
-import type { Position } from './journal/record.js'
-import type { ScrubOptions } from './journal/scrub-ports.js'
-import type { ValueOptions } from './journal/values/ports.js'
+import type { Counts } from './counts.ts'
+import type { Position } from './journal/record.ts'
+import type { ScrubOptions } from './journal/scrub-ports.ts'
+import type { ValueOptions } from './journal/values/ports.ts'
 
-/** @internal The settings that the host knows before recovery. */
+/** The settings that the host knows before recovery. */
 export interface ReplicaOptions {
   readonly id: NodeId
   readonly address: string
@@ -86,7 +86,6 @@ export interface ReplicaOptions {
 /**
  * A saved reading of the log's time. The host keeps it outside the store, and passes it to the next core after a
  * restart or reload.
- * @internal
  */
 export interface KeptTime {
   /** The epoch of the primary that the time came from. */
@@ -102,5 +101,5 @@ export interface KeptTime {
   readonly commit?: CommitPoint | undefined
 }
 
-/** @internal A commit index, and the epoch of the entry before it. */
+/** A commit index, and the epoch of the entry before it. */
 export type CommitPoint = readonly [index: Index, epoch: Epoch]

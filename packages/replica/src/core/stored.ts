@@ -11,13 +11,13 @@ import type {
   NodeId,
   StoreId,
 } from '@coppice/protocol'
-import type { Journal } from './journal/journal.js'
-import type { ValueMark } from './journal/values/ports.js'
-import type { ClerkTable } from './state/exactly-once.js'
-import type { StateMachine } from './state/state-machine.js'
-import type { TokenTable } from './state/tokens/token-table.js'
+import type { Journal } from './journal/journal.ts'
+import type { ValueMark } from './journal/values/ports.ts'
+import type { ClerkTable } from './state/exactly-once.ts'
+import type { StateMachine } from './state/state-machine.ts'
+import type { TokenTable } from './state/tokens/token-table.ts'
 
-/** @internal A replica's durable metadata, which is written as one value. */
+/** A replica's durable metadata, which is written as one value. */
 export interface ReplicaMeta {
   /** The cluster's id. It is empty until the config service has assigned it, and never changes afterwards. */
   readonly clusterId: ClusterId
@@ -80,7 +80,7 @@ export interface ReplicaMeta {
   readonly standby?: { readonly currentAtMs: Millis; readonly configuration: Configuration } | undefined
 }
 
-/** @internal A snapshot of all entries below `index`; usable once committed to disk. */
+/** A snapshot of all entries below `index`; usable once committed to disk. */
 export interface SnapshotHeader {
   readonly snapshotId: string
   readonly index: Index
@@ -101,10 +101,10 @@ export interface SnapshotHeader {
   readonly values?: ValueMark
 }
 
-/** @internal Identifies another replica's snapshot that is being copied here. */
+/** Identifies another replica's snapshot that is being copied here. */
 export type SnapshotOrigin = Omit<SnapshotHeader, 'digest' | 'journal' | 'summaries' | 'values'>
 
-/** @internal The part of a snapshot that was on this disk when the process exited during its transfer. */
+/** The part of a snapshot that was on this disk when the process exited during its transfer. */
 export interface UnfinishedSnapshot {
   /** The name under which the partial snapshot is stored on this disk. */
   readonly snapshotId: string
@@ -113,7 +113,7 @@ export interface UnfinishedSnapshot {
   readonly have: readonly number[]
 }
 
-/** @internal The in-memory state that was built from a snapshot that is committed on this disk. */
+/** The in-memory state that was built from a snapshot that is committed on this disk. */
 export interface Rebuilt {
   readonly header: SnapshotHeader
   readonly machine: StateMachine
@@ -130,7 +130,6 @@ export interface Rebuilt {
  * One change to a replica's store. The writes of one effect are atomic: after a crash, either all of them are present
  * or none. The exception is an effect that contains only log records, of which the last ones may be missing after a
  * crash. Log records come first in their effect, and never follow a truncation.
- * @internal
  */
 export type DiskWrite =
   /** Append a whole record. The store keeps the highest `commitIndex` for the next start, in the same write (M9). */

@@ -5,16 +5,16 @@ import { unreachable } from '@coppice/protocol'
 import type { Caller, ConnectionId, Index, ServerAddress } from '@coppice/protocol'
 import { NodeDriver } from '@coppice/protocol/internal/helpers'
 import type { DrivenCore, DriverPorts, OtherEffect } from '@coppice/protocol/internal/helpers'
-import type { ReplicaEffect, ReplicaInput } from '../core/io.js'
-import type { JournalDone, JournalEffect } from '../core/journal/requests.js'
-import { LoadingInbox, type ClientInput } from '../core/parts/inbox/loading-inbox.js'
-import type { DiskWrite, Rebuilt } from '../core/stored.js'
+import type { ReplicaEffect, ReplicaInput } from '../core/io.ts'
+import type { JournalDone, JournalEffect } from '../core/journal/requests.ts'
+import { LoadingInbox, type ClientInput } from '../core/parts/inbox/loading-inbox.ts'
+import type { DiskWrite, Rebuilt } from '../core/stored.ts'
 
 type EffectOf<Kind> = Extract<ReplicaEffect, { kind: Kind }>
 type InputOf<Kind> = Extract<ReplicaInput, { kind: Kind }>
 type ReplicaCore = DrivenCore<ReplicaInput, ReplicaEffect>
 
-/** @internal A replica's disk. An operation that fails never calls `done`, and the disk reports the failure itself. */
+/** A replica's disk. An operation that fails never calls `done`, and the disk reports the failure itself. */
 export interface DiskPort<Core> {
   /** Makes the writes durable, in the order of the calls (R2). */
   write(writes: readonly DiskWrite[], done: () => void): void
@@ -39,7 +39,7 @@ export interface DiskPort<Core> {
   reload(rebuilt: Rebuilt | undefined, done: (core: Core) => void): void
 }
 
-/** @internal The surroundings of a replica. */
+/** The surroundings of a replica. */
 export interface ReplicaPorts<Core> extends DriverPorts<ReplicaInput, ReplicaEffect> {
   readonly disk: DiskPort<Core>
   /** Whether the server is about to shut down, and whether it has. `left` is called when the group has let it go. */
@@ -50,7 +50,7 @@ export interface ReplicaPorts<Core> extends DriverPorts<ReplicaInput, ReplicaEff
   onValuesLoaded(token: number): void
 }
 
-/** @internal Drives the successive cores of one replica. */
+/** Drives the successive cores of one replica. */
 export class ReplicaDriver<Core extends ReplicaCore> {
   /** The current core, or undefined while it is being loaded. */
   core: Core | undefined

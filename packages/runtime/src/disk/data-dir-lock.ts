@@ -11,13 +11,13 @@
 // replaced.
 import { closeSync, constants, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { StartupError } from '../process/startup-error.js'
-import { lockByName } from './abstract-lock.js'
-import { makeDataDir, unusable } from './data-dir.js'
-import { DirectoryWatch, type OpenFile } from './directory-watch.js'
-import { noSpaceCodeOf } from './no-space.js'
-import { restrictToOwner } from './owner-only.js'
-import { isLockedBySocket, lockBySocket } from './socket-lock.js'
+import { StartupError } from '../process/startup-error.ts'
+import { lockByName } from './abstract-lock.ts'
+import { makeDataDir, unusable } from './data-dir.ts'
+import { DirectoryWatch, type OpenFile } from './directory-watch.ts'
+import { noSpaceCodeOf } from './no-space.ts'
+import { restrictToOwner } from './owner-only.ts'
+import { isLockedBySocket, lockBySocket } from './socket-lock.ts'
 
 export type { OpenFile }
 
@@ -95,7 +95,7 @@ export async function lockDataDir(dir: string, what: string, isOwn?: (name: stri
 }
 
 /**
- * @internal Like `lockDataDir`, but writes nothing. It therefore does not stop a server that starts later in another
+ * Like `lockDataDir`, but writes nothing. It therefore does not stop a server that starts later in another
  * container.
  */
 export async function lockForReading(dir: string): Promise<{ release(): void }> {

@@ -1,9 +1,9 @@
 // Creates the directory of a server, a dev cluster or a workspace.
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeDirectory } from '../process/make-directory.js'
-import { StartupError } from '../process/startup-error.js'
-import { noSpaceCodeOf } from './no-space.js'
+import { makeDirectory } from '../process/make-directory.ts'
+import { StartupError } from '../process/startup-error.ts'
+import { noSpaceCodeOf } from './no-space.ts'
 
 export const GIT_IGNORE_FILE = '.gitignore'
 

@@ -3,7 +3,7 @@
 // checks are asynchronous, because a hung disk must not block the event loop.
 import { statSync } from 'node:fs'
 import { access, readFile, stat } from 'node:fs/promises'
-import { Housekeeping } from '../process/time/housekeeping.js'
+import { Housekeeping } from '../process/time/housekeeping.ts'
 
 /**
  * The base interval between checks, in ms. The first directory that a process watches is checked every second, the

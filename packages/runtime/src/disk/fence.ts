@@ -2,13 +2,13 @@
 // directory. The file has a line with the fence's kind, for programs, and then the reason, for people.
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { kindOfReleasedFence } from './migrations/fence-kinds.js'
-import { StartupError } from '../process/startup-error.js'
-import { replaceSecret } from '../network/tls/secret-file.js'
+import { kindOfReleasedFence } from './migrations/fence-kinds.ts'
+import { StartupError } from '../process/startup-error.ts'
+import { replaceSecret } from '../network/tls/secret-file.ts'
 
 const FENCE_FILE = 'FENCED'
 
-/** @internal The cause of a fence: another cluster or server has replaced this one, or a recovery or restore is unfinished. */
+/** The cause of a fence: another cluster or server has replaced this one, or a recovery or restore is unfinished. */
 export type FenceKind = 'replaced' | 'recovery' | 'restore'
 
 function readFence(dataDir: string): { kind: FenceKind; reason: string } | undefined {
@@ -18,18 +18,12 @@ function readFence(dataDir: string): { kind: FenceKind; reason: string } | undef
   return { kind: (kind as FenceKind | undefined) ?? kindOfReleasedFence(reason), reason }
 }
 
-/**
- * Returns undefined if the data directory is not fenced.
- * @internal
- */
+/** Returns undefined if the data directory is not fenced. */
 export function fenceKindOf(dataDir: string): FenceKind | undefined {
   return readFence(dataDir)?.kind
 }
 
-/**
- * Whether an entry of a data directory is the fence, or its temporary file.
- * @internal
- */
+/** Whether an entry of a data directory is the fence, or its temporary file. */
 export function isFenceFile(name: string): boolean {
   return name.startsWith(FENCE_FILE)
 }
@@ -37,17 +31,13 @@ export function isFenceFile(name: string): boolean {
 /**
  * Returns the reason why the data directory is fenced (barred from use by a FENCED file), or undefined if it is not
  * fenced.
- * @internal
  */
 export function fenceOf(dataDir: string): string | undefined {
   const fence = readFence(dataDir)
   return fence && `${dataDir} is fenced: ${fence.reason}`
 }
 
-/**
- * Throws a StartupError if the data directory is fenced, that is, if it contains a FENCED file.
- * @internal
- */
+/** Throws a StartupError if the data directory is fenced, that is, if it contains a FENCED file. */
 export function refuseFenced(dataDir: string): void {
   const reason = fenceOf(dataDir)
   if (reason !== undefined) throw new StartupError('STORE_UNUSABLE', reason)
@@ -56,7 +46,6 @@ export function refuseFenced(dataDir: string): void {
 /**
  * Writes the FENCED file, which keeps any server from starting on this data directory. Removes the file if `reason` is
  * undefined.
- * @internal
  */
 export function setFence(dataDir: string, reason: string | undefined, kind: FenceKind = 'replaced'): void {
   const path = join(dataDir, FENCE_FILE)

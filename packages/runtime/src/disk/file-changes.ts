@@ -3,7 +3,7 @@
 // and behind symbolic links.
 import { watch, type FSWatcher } from 'node:fs'
 import { dirname } from 'node:path'
-import { clearTimeout, setTimeout, type Timer } from '../process/time/timers.js'
+import { clearTimeout, setTimeout, type Timer } from '../process/time/timers.ts'
 
 /**
  * The delay between a file change and the check, in ms. The delay allows time for the other files of the same update to
@@ -14,10 +14,7 @@ const POLL_MS = 15_000
 /** The polling interval if a directory cannot be watched, for example at the limit of inotify watches. */
 const UNWATCHED_POLL_MS = 1_000
 
-/**
- * Calls `check` when one of the files may have changed.
- * @internal
- */
+/** Calls `check` when one of the files may have changed. */
 export class FileChanges {
   readonly #check: () => Promise<boolean>
   readonly #watchers: FSWatcher[] = []

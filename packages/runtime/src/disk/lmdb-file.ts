@@ -20,7 +20,7 @@ import { open, type FileHandle } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
-import { checkTree, LmdbDamaged, type LmdbPages } from './lmdb-tree.js'
+import { checkTree, LmdbDamaged, type LmdbPages } from './lmdb-tree.ts'
 
 // The layout of a meta page as lmdb-js 3.5 writes it, little-endian.
 const FLAGS_AT = 18

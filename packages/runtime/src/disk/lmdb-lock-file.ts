@@ -8,7 +8,7 @@
 // Once this process owns the environment, it removes the magic number from the lock file, so that lmdb-js kills any
 // other process that opens the environment. lmdb restores the magic number for the next process that is the only user.
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs'
-import { disableCopyOnWrite } from './copy-on-write.js'
+import { disableCopyOnWrite } from './copy-on-write.ts'
 
 // The layout of lmdb's lock file in lmdb-js 3.5: u32 magic · u32 format · u64 last transaction · u32 reader slots
 // ever used …

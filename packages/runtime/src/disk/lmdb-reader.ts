@@ -5,17 +5,16 @@
 // does not yield to the event loop, from which transactions begin.
 import { closeSync, openSync } from 'node:fs'
 import * as lmdb from 'lmdb'
-import { lmdbPaths, newestTables } from './lmdb-file.js'
-import { entriesFrom, hasIntactHead, readValue, type LmdbNode, type LmdbPages } from './lmdb-tree.js'
+import { lmdbPaths, newestTables } from './lmdb-file.ts'
+import { entriesFrom, hasIntactHead, readValue, type LmdbNode, type LmdbPages } from './lmdb-tree.ts'
 
 /**
  * A key of a table. Arrays are ordered by their elements. This is not lmdb's own type, so that users of this package do
  * not need lmdb's types.
- * @internal
  */
 export type LmdbKey = string | number | LmdbKey[]
 
-/** @internal The keys with start ≤ key < end. */
+/** The keys with start ≤ key < end. */
 export interface LmdbRange {
   readonly start?: LmdbKey
   readonly end?: LmdbKey
@@ -25,7 +24,6 @@ export interface LmdbRange {
 /**
  * A table of byte strings in key order. Reads see all durable commits, and may see one that is about to be reported as
  * durable. They throw if the file is damaged or cannot be read.
- * @internal
  */
 export interface LmdbTableReader {
   /** Returns a copy of the key's value, or undefined if the key does not exist. */

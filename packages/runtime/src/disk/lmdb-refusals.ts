@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { open, unlink } from 'node:fs/promises'
 import { constants } from 'node:os'
-import { noSpaceError } from './no-space.js'
+import { noSpaceError } from './no-space.ts'
 
 /** A transaction also copies some pages of the trees. */
 const TREE_BYTES = 64 * 1024

@@ -2,7 +2,7 @@
 // that leads outside the file, kills the process with a signal. Here each is an error. The values have their own checksums.
 import { read, readSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { uninitialized } from '../process/node-bytes.js'
+import { uninitialized } from '../process/node-bytes.ts'
 
 // Layout of a page, little-endian: u64 number · u64 transaction · u16 · u16 flags · u16 end of the offsets · u16 begin of the nodes · offsets …
 const FLAGS_AT = 18

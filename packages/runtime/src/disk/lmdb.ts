@@ -12,20 +12,20 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { open, type Database, type RootDatabase } from 'lmdb'
-import { makeDirectory } from '../process/make-directory.js'
-import { StartupError } from '../process/startup-error.js'
-import type { OpenFile } from './directory-watch.js'
-import { checkLmdbFile, lmdbPaths, prepareLmdbFile, WrittenMark } from './lmdb-file.js'
-import { LmdbLockFile } from './lmdb-lock-file.js'
-import { LmdbReader, type LmdbKey, type LmdbTableReader } from './lmdb-reader.js'
-import { repeatable } from './lmdb-refusals.js'
-import { LmdbDamaged } from './lmdb-tree.js'
-import { explainNoSpace } from './no-space.js'
-import { setImmediate } from '../process/time/timers.js'
+import { makeDirectory } from '../process/make-directory.ts'
+import { StartupError } from '../process/startup-error.ts'
+import type { OpenFile } from './directory-watch.ts'
+import { checkLmdbFile, lmdbPaths, prepareLmdbFile, WrittenMark } from './lmdb-file.ts'
+import { LmdbLockFile } from './lmdb-lock-file.ts'
+import { LmdbReader, type LmdbKey, type LmdbTableReader } from './lmdb-reader.ts'
+import { repeatable } from './lmdb-refusals.ts'
+import { LmdbDamaged } from './lmdb-tree.ts'
+import { explainNoSpace } from './no-space.ts'
+import { setImmediate } from '../process/time/timers.ts'
 
 export type { LmdbKey }
 
-/** @internal The options of `openLmdb`. */
+/** The options of `openLmdb`. */
 export interface LmdbOptions {
   /** Names of the tables this environment holds. */
   readonly tables: readonly string[]
@@ -44,7 +44,6 @@ export interface LmdbOptions {
   readonly retry?: (transact: () => Promise<void>) => Promise<void>
 }
 
-/** @internal */
 export interface LmdbTable extends LmdbTableReader {
   /**
    * Stores a value. It may be called only inside the `writes` callback of a commit. The caller may reuse `value` once
@@ -56,7 +55,6 @@ export interface LmdbTable extends LmdbTableReader {
 
 /**
  * An lmdb environment whose commits are durable and ordered. Concurrent commits share one transaction (group commit).
- * @internal
  */
 export interface Lmdb {
   /**
@@ -94,12 +92,11 @@ interface Commit {
   readonly durable: () => void
 }
 
-/** @internal Opens the environment of a stopped server, and writes nothing. */
+/** Opens the environment of a stopped server, and writes nothing. */
 export function openLmdb(path: string, options: ReadOnlyOptions): ReadableLmdb
 /**
  * Opens or creates the environment at `path`, for exclusive use by this process. Throws a StartupError (STORE_UNUSABLE,
  * DIRECTORY_IN_USE) with the reason if it cannot.
- * @internal
  */
 export function openLmdb(path: string, options: LmdbOptions): Lmdb
 export function openLmdb(path: string, options: LmdbOptions | ReadOnlyOptions): ReadableLmdb {

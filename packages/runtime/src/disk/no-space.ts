@@ -2,14 +2,11 @@
 import { statfsSync } from 'node:fs'
 import { constants } from 'node:os'
 import { dirname } from 'node:path'
-import { sleep } from '../process/time/sleep.js'
+import { sleep } from '../process/time/sleep.ts'
 
 const RETRY_MS = 500
 
-/**
- * Returns undefined for any other error. Node.js has no name for EDQUOT, so only the error's number shows a quota.
- * @internal
- */
+/** Returns undefined for any other error. Node.js has no name for EDQUOT, so only the error's number shows a quota. */
 export function noSpaceCodeOf(error: unknown): 'ENOSPC' | 'EDQUOT' | undefined {
   const { code, errno } = error as NodeJS.ErrnoException
   if (code === 'ENOSPC') return code
@@ -19,7 +16,6 @@ export function noSpaceCodeOf(error: unknown): 'ENOSPC' | 'EDQUOT' | undefined {
 /**
  * Repeats the writes of one store that its disk refuses for lack of space. Their errors name the path and the space
  * that is free at that moment. Any other error is passed on at once.
- * @internal
  */
 export class SpaceWait {
   /** Set while a server runs on the store. A command, and a server that stops, get the error instead of waiting. */
@@ -74,7 +70,6 @@ export class SpaceWait {
 /**
  * If a write to `path` has failed for lack of space, returns an error that names the path and the space that is free now.
  * Any other error is returned as it is.
- * @internal
  */
 export function explainNoSpace<E>(path: string, error: E): E | Error {
   const code = noSpaceCodeOf(error)

@@ -3,10 +3,9 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { explainNoSpace } from './no-space.js'
-import { syncDirectoryNow } from './sync-directory.js'
+import { explainNoSpace } from './no-space.ts'
+import { syncDirectoryNow } from './sync-directory.ts'
 
-/** @internal */
 export interface ReplaceOptions {
   /** The permissions, before the umask is applied. */
   readonly mode?: number
@@ -16,7 +15,7 @@ export interface ReplaceOptions {
 
 const nextOf = (path: string): string => `${path}.new`
 
-/** @internal Returns when the new content is durable. After a failure to write, the old content is still there. */
+/** Returns when the new content is durable. After a failure to write, the old content is still there. */
 export function replaceFile(path: string, text: string, { mode, isDurable = true }: ReplaceOptions = {}): void {
   const next = nextOf(path)
   try {
@@ -33,7 +32,7 @@ export function replaceFile(path: string, text: string, { mode, isDurable = true
   if (isDurable) syncDirectoryNow(dirname(path))
 }
 
-/** @internal Like `replaceFile`, but it does not block, and the caller flushes the directory after its last file. */
+/** Like `replaceFile`, but it does not block, and the caller flushes the directory after its last file. */
 export async function replaceFileInBatch(path: string, text: string): Promise<void> {
   const next = nextOf(path)
   try {

@@ -19,7 +19,7 @@ import {
 } from 'node:fs'
 import { connect, type Server } from 'node:net'
 import { basename, join } from 'node:path'
-import { listening } from './abstract-lock.js'
+import { listening } from './abstract-lock.ts'
 
 const HELD = 'lock.held'
 /** The prefix of a private directory that is about to be renamed to `lock.held`. */

@@ -3,13 +3,10 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** @internal The name of the lmdb environment of each kind of store. */
+/** The name of the lmdb environment of each kind of store. */
 export const STORE_NAMES = { replica: 'replica.lmdb', config: 'register' } as const
 
-/**
- * Whether the data directory holds a store of this kind.
- * @internal
- */
+/** Whether the data directory holds a store of this kind. */
 export function hasStore(dataDir: string, kind: keyof typeof STORE_NAMES): boolean {
   return existsSync(join(dataDir, STORE_NAMES[kind]))
 }

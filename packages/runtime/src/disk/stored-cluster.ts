@@ -1,10 +1,10 @@
 // Reads and changes the cluster id in the store of a stopped server.
 import type { ClusterId } from '@coppice/protocol'
-import { StartupError } from '../process/startup-error.js'
-import { lockDataDir } from './data-dir-lock.js'
-import { openLmdb, type Lmdb, type LmdbOptions } from './lmdb.js'
+import { StartupError } from '../process/startup-error.ts'
+import { lockDataDir } from './data-dir-lock.ts'
+import { openLmdb, type Lmdb, type LmdbOptions } from './lmdb.ts'
 
-/** @internal The open store of a stopped server. The server cannot start until `close` has been called. */
+/** The open store of a stopped server. The server cannot start until `close` has been called. */
 export interface StoredCluster {
   /** '' if the server has not learned its cluster id yet. */
   readonly clusterId: ClusterId
@@ -13,7 +13,7 @@ export interface StoredCluster {
   close(): Promise<void>
 }
 
-/** @internal Reads and writes the cluster id in one kind of store. */
+/** Reads and writes the cluster id in one kind of store. */
 export interface ClusterMark {
   /** Throws a StartupError when the store cannot be trusted. */
   read(lmdb: Lmdb): ClusterId
@@ -21,10 +21,7 @@ export interface ClusterMark {
   write(lmdb: Lmdb, to: ClusterId): void
 }
 
-/**
- * Locks the directory and opens the existing store at `path`. Rejects with a StartupError that gives the reason.
- * @internal
- */
+/** Locks the directory and opens the existing store at `path`. Rejects with a StartupError that gives the reason. */
 export async function openStoredCluster(
   dir: string,
   path: string,

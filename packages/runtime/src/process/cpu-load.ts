@@ -1,13 +1,12 @@
 // Measures how this process fares on the host's processors. Timers alone do not reveal an overloaded host: the
 // scheduler wakes a mostly idle process promptly, while a process that has work to do crawls.
 import { readFileSync } from 'node:fs'
-import { monotonicMs } from './time/timers.js'
+import { monotonicMs } from './time/timers.ts'
 
 const EVERY_MS = 1_000
 /** The amount of work for which `waitMs` is stated, in ms of processor time. */
 const WORK_MS = 10
 
-/** @internal */
 export interface CpuLoad {
   /** The fraction of one processor that the process has used. */
   readonly usage: number
@@ -15,10 +14,7 @@ export interface CpuLoad {
   readonly waitMs: number
 }
 
-/**
- * The counters of the process, in ms since it started. `ranMs` and `waitedMs` cover only its main thread.
- * @internal
- */
+/** The counters of the process, in ms since it started. `ranMs` and `waitedMs` cover only its main thread. */
 export interface CpuCounters {
   readonly at: number
   readonly usedMs: number
@@ -32,10 +28,7 @@ export const cpuLoadListeners = new Set<(load: CpuLoad) => void>()
 let counters: CpuCounters | undefined
 let load: CpuLoad = { usage: 0, waitMs: 0 }
 
-/**
- * The load of the last second or so. All servers of a process share the measurement.
- * @internal
- */
+/** The load of the last second or so. All servers of a process share the measurement. */
 export function cpuLoad(): CpuLoad {
   if (counters !== undefined && monotonicMs() - counters.at < EVERY_MS) return load
   const before = counters
@@ -45,7 +38,6 @@ export function cpuLoad(): CpuLoad {
   return load
 }
 
-/** @internal */
 export function loadBetween(before: CpuCounters, after: CpuCounters): CpuLoad {
   // A process that has hardly run would otherwise turn one short wait into a long one.
   const ranMs = Math.max(after.ranMs - before.ranMs, WORK_MS)
@@ -55,7 +47,7 @@ export function loadBetween(before: CpuCounters, after: CpuCounters): CpuLoad {
   }
 }
 
-/** @internal The processor time that all threads of the process have used so far, in ms. */
+/** The processor time that all threads of the process have used so far, in ms. */
 export function cpuUsedMs(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1e3

@@ -7,7 +7,7 @@ const named = (name: string): ReturnType<typeof channel> => channel(`tracing:cop
 const [start, end, failed] = [named('start'), named('end'), named('error')]
 const [asyncStart, asyncEnd] = [named('asyncStart'), named('asyncEnd')]
 
-/** @internal The diagnostics of this process. */
+/** The diagnostics of this process. */
 export const diagnostics: Diagnostics = {
   get isTracing() {
     return (

@@ -17,7 +17,6 @@ const V1 = 'sys/fs/cgroup/memory'
 /**
  * Returns the free memory and the memory limit of this process, or undefined if the system does not report them. `root`
  * is the root of the file system, which tests replace.
- * @internal
  */
 export function freeMemory(root = '/'): MemoryRoom | undefined {
   const all = [ofMachine(root), ...ofCgroups(root)].filter((remaining) => remaining !== undefined)

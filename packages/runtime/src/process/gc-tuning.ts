@@ -5,8 +5,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setFlagsFromString } from 'node:v8'
 import { OVERLOAD_STALL_MS } from '@coppice/protocol'
-import { clearTimeout, monotonicMs, setTimeout, type Timer } from './time/timers.js'
-import { cpuLoadListeners, type CpuLoad } from './cpu-load.js'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from './time/timers.ts'
+import { cpuLoadListeners, type CpuLoad } from './cpu-load.ts'
 
 interface Growth {
   /** The growth between two full collections, in percent of the live objects (20–30 MiB in a server). */
@@ -49,10 +49,7 @@ class GrowthPolicy {
   }
 }
 
-/**
- * Tunes the garbage collector of the whole process. Call it only in a process that runs nothing but a server.
- * @internal
- */
+/** Tunes the garbage collector of the whole process. Call it only in a process that runs nothing but a server. */
 export function tuneCollector(): void {
   const policy = new GrowthPolicy()
   // Only a full collection finalizes an object. An observer of `gc` events would also run after each minor one.
@@ -82,7 +79,6 @@ export function tuneCollector(): void {
 /**
  * Tunes the collector of a command that passes gigabytes through a small heap. V8 would otherwise run a full collection
  * after every few megabytes, although minor ones free those buffers.
- * @internal
  */
 export function tuneCollectorForStreaming(): void {
   setGrowth(STREAMING)

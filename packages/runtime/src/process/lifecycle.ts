@@ -2,10 +2,10 @@
 // ways: it leaves and stops gracefully, it halts after a fatal error, or it is killed. A server stops only once, and
 // its store is closed last.
 import { within } from '@coppice/protocol'
-import { remoteFileSystem } from '../disk/remote-file-system.js'
-import type { Logger } from './logger.js'
-import type { StartupError } from './startup-error.js'
-import { holdingTimers } from './time/clock.js'
+import { remoteFileSystem } from '../disk/remote-file-system.ts'
+import type { Logger } from './logger.ts'
+import type { StartupError } from './startup-error.ts'
+import { holdingTimers } from './time/clock.ts'
 
 /** Why a server is no longer running. A host that owns its process exits with `exitCode`. */
 export interface ServerStopped {
@@ -43,7 +43,7 @@ export interface RunningServer {
   readonly stopped: Promise<ServerStopped>
 }
 
-/** @internal A server whose process faults can be simulated: it can be paused, resumed and killed. */
+/** A server whose process faults can be simulated: it can be paused, resumed and killed. */
 export interface HostedServer extends RunningServer {
   /**
    * Like SIGSTOP: nothing happens until `resume`. The caller must hold back the messages that others send to the
@@ -56,7 +56,7 @@ export interface HostedServer extends RunningServer {
   crash(): Promise<void>
 }
 
-/** @internal The hooks that a server implements for each step of its lifecycle. */
+/** The hooks that a server implements for each step of its lifecycle. */
 export interface LivingServer {
   readonly logger: Logger
   /** The data directory; undefined for a server in memory. */
@@ -80,7 +80,7 @@ export interface LivingServer {
   quieten(): Promise<void>
 }
 
-/** @internal Stops a server exactly once, in the right order, and reports how it stopped. */
+/** Stops a server exactly once, in the right order, and reports how it stopped. */
 export class ServerLife {
   readonly stopped: Promise<ServerStopped>
   readonly #server: LivingServer

@@ -2,7 +2,7 @@
 // lists of these are logged, so users' keys and values cannot get into a log.
 import { pino } from 'pino'
 import type { EventName } from '@coppice/protocol'
-import { writeError } from './output.js'
+import { writeError } from './output.ts'
 
 /** The lowest severity that is logged. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent'
@@ -94,7 +94,7 @@ function withoutRepeatedKeys(fields: LogFields, identity: LogFields): LogFields 
 const MAX_STRING_LENGTH = 500
 const MAX_LIST_LENGTH = 32
 
-/** @internal Makes fields safe to log: bytes are replaced by their length, and long strings are truncated. */
+/** Makes fields safe to log: bytes are replaced by their length, and long strings are truncated. */
 export function plainFields(fields: LogFields = {}): Record<string, unknown> {
   const plain: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(fields)) plain[name] = plainField(value)

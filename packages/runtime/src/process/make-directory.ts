@@ -6,7 +6,6 @@ import { dirname } from 'node:path'
 /**
  * Does nothing if the directory exists. By default only its owner can use a new directory; new parents get the usual
  * mode. Throws as `mkdirSync` does.
- * @internal
  */
 export function makeDirectory(path: string, mode = 0o700): void {
   if (isDirectory(path)) return

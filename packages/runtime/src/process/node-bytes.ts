@@ -80,7 +80,7 @@ export function plain(buffer: Uint8Array): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length)
 }
 
-/** @internal Allocates bytes without zeroing them. The caller must overwrite all of them before they are read. */
+/** Allocates bytes without zeroing them. The caller must overwrite all of them before they are read. */
 export function uninitialized(length: number): Uint8Array {
   return plain(Buffer.allocUnsafeSlow(length))
 }

@@ -1,8 +1,8 @@
 // A server's stdout and stderr. Output never stops a server: what a destination does not take at once is queued up to a
 // bound, and further lines are dropped and counted.
 import { fstatSync, write } from 'node:fs'
-import { clearTimeout, monotonicMs, setTimeout, type Timer } from './time/timers.js'
-import { writeAvailable } from './write-available.js'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from './time/timers.ts'
+import { writeAvailable } from './write-available.ts'
 
 /** The bound of each stream's queue. */
 const MAX_QUEUED_BYTES = 1024 * 1024
@@ -124,15 +124,12 @@ class Output {
 const outputs: { 1?: Output; 2?: Output } = {}
 const outputOf = (fd: 1 | 2): Output => (outputs[fd] ??= new Output(fd))
 
-/** @internal Writes to stderr without ever blocking or failing. */
+/** Writes to stderr without ever blocking or failing. */
 export function writeError(text: string): void {
   outputOf(2).write(Buffer.from(text))
 }
 
-/**
- * The number of lines of stdout and stderr that this process has dropped.
- * @internal
- */
+/** The number of lines of stdout and stderr that this process has dropped. */
 export function droppedOutputLines(): number {
   return (outputs[1]?.droppedLines ?? 0) + (outputs[2]?.droppedLines ?? 0)
 }
@@ -140,7 +137,6 @@ export function droppedOutputLines(): number {
 /**
  * Sends everything that this process prints through the bounded queues, including Node's warnings and the console. A
  * command that runs servers calls it first.
- * @internal
  */
 export function queueStandardStreams(): void {
   for (const stream of [process.stdout, process.stderr]) {

@@ -1,5 +1,5 @@
 // SIGTERM and SIGINT stop a server gracefully, within a deadline. A second signal ends the process immediately.
-import { monotonicMs, setTimeout } from './time/timers.js'
+import { monotonicMs, setTimeout } from './time/timers.ts'
 
 /** The signals that stop a server. */
 export type ShutdownSignal = 'SIGTERM' | 'SIGINT'

@@ -2,13 +2,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { hostname } from 'node:os'
 
-/** @internal A name for operators: the host name and the process id. */
+/** A name for operators: the host name and the process id. */
 export const processName = `${hostname()}/${process.pid}`
 
-/** @internal The environment variables of this process. */
+/** The environment variables of this process. */
 export const environment: () => Readonly<Record<string, string | undefined>> = () => process.env
 
-/** @internal Returns a context that carries a value through the awaits of a function. Its type needs no types of Node. */
+/** Returns a context that carries a value through the awaits of a function. Its type needs no types of Node. */
 export function newAsyncContext<Value>(): {
   run<T>(value: Value, work: () => T): T
   getStore(): Value | undefined

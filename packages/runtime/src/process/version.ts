@@ -2,5 +2,5 @@
 // unavailable in tools that compile to CommonJS.
 import { THIS_RELEASE } from '@coppice/protocol'
 
-/** @internal The version of all Coppice packages. */
+/** The version of all Coppice packages. */
 export const VERSION: string = THIS_RELEASE

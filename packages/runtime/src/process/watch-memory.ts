@@ -8,7 +8,7 @@ const YOUNG_PART = 1 / 40
 const MAX_YOUNG_BYTES = 48 * MiB
 const HEAP_PART = 3 / 4
 
-/** @internal The size to which the long-lived objects of this process may grow. */
+/** The size to which the long-lived objects of this process may grow. */
 export function heapLimitBytes(): number {
   const total = getHeapStatistics().heap_size_limit
   const flags = `${process.env['NODE_OPTIONS'] ?? ''} ${process.execArgv.join(' ')}`
@@ -17,5 +17,4 @@ export function heapLimitBytes(): number {
   return total - Math.min(MAX_YOUNG_BYTES, Math.ceil(total * YOUNG_PART))
 }
 
-/** @internal */
 export const watchMemory = { usedBytes: 0, limitBytes: Math.floor(heapLimitBytes() * HEAP_PART) }

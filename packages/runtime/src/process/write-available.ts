@@ -5,7 +5,6 @@ import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
  * Writes as much as a pipe, socket or terminal takes without waiting, and returns the number of bytes. The blocking
  * mode is set for each write, because processes that share the descriptor change it when they start and exit.
  * `keepsBlocking` is for a descriptor that is shared with a user's program, which may not expect EAGAIN.
- * @internal
  */
 export function writeAvailable(fd: 1 | 2, bytes: Uint8Array, keepsBlocking = false): number {
   try {

@@ -3,8 +3,8 @@ import type { IncomingMessage } from 'node:http'
 import type { JsonPath, ReplyOf } from '@coppice/protocol/internal/routes'
 import { openHttp, plainConnect, proxyConnect, ReplyError, secureConnect } from '@coppice/runtime'
 import type { Connect, HttpCall, Trust } from '@coppice/runtime'
-import { routeTo, type Reach } from './http-route.js'
-import { note } from './note.js'
+import { routeTo, type Reach } from './http-route.ts'
+import { note } from './note.ts'
 
 /** The connection options and credentials for an HTTP request. */
 export interface HttpWay {

@@ -2,7 +2,7 @@
 // commands can report it and continue.
 import type { AdminClient } from '@coppice/clerk'
 import type { ProcessStatus } from '@coppice/protocol'
-import { messageOf } from './exit.js'
+import { messageOf } from './exit.ts'
 
 /**
  * The timeout of a status request. A running server responds within this time, even with TLS on a busy host, and a

@@ -2,8 +2,8 @@
 import type { ConfigState } from '@coppice/protocol'
 import type { JsonPath, ReplyOf } from '@coppice/protocol/internal/routes'
 import { ReplyError, type HttpCall } from '@coppice/runtime'
-import { askRoute, type HttpWay } from './ask-http.js'
-import { ExitError, EXIT, messageOf } from './exit.js'
+import { askRoute, type HttpWay } from './ask-http.ts'
+import { ExitError, EXIT, messageOf } from './exit.ts'
 
 const TIMEOUT_MS = 5_000
 

@@ -1,6 +1,6 @@
 // Asks a person at a terminal a question, such as whether to go ahead with a destructive action.
 import { createInterface } from 'node:readline/promises'
-import { forTerminal } from './terminal.js'
+import { forTerminal } from './terminal.ts'
 
 /** Resolves with true for "y" or "yes". */
 export async function confirm(question: string): Promise<boolean> {

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
-import { messageOf } from './exit.js'
+import { messageOf } from './exit.ts'
 
 const FILE = 'last-words.json'
 const crashReasonSchema = z.object({ words: z.string(), code: z.string().optional() })

@@ -1,6 +1,6 @@
 // Exit codes, and the one place where a failure becomes one.
 import { CoppiceError, withoutSecrets } from '@coppice/protocol'
-import { jsonText } from './terminal.js'
+import { jsonText } from './terminal.ts'
 
 /** Exit codes of the command. */
 export const EXIT = {

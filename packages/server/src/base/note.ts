@@ -1,5 +1,5 @@
 // Messages for the operator go to stderr, so that stdout carries only data.
-import { forTerminal, onOneLine } from './terminal.js'
+import { forTerminal, onOneLine } from './terminal.ts'
 
 const ERASE_LINE = '\r\u001b[K'
 const REDRAW_MS = 80

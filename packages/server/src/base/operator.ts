@@ -1,9 +1,9 @@
 // An operator's access to a running cluster. The command provides it, and backups and security work through it.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import type { ConfigState, GroupHere, GroupName, GroupStats } from '@coppice/protocol'
-import type { HttpWay } from './ask-http.js'
-import type { Server } from './ask-servers.js'
-import type { Reach } from './http-route.js'
+import type { HttpWay } from './ask-http.ts'
+import type { Server } from './ask-servers.ts'
+import type { Reach } from './http-route.ts'
 
 /** The cluster that the operator has named: by its addresses, by a data directory on this host, or by both. */
 export interface NamedCluster extends Reach {

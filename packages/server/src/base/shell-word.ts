@@ -1,5 +1,5 @@
 // Quotes the arguments of the commands that Coppice prints, so that pasting one runs that command and nothing else.
-import { onOneLine } from './terminal.js'
+import { onOneLine } from './terminal.ts'
 
 /** zsh expands a word that begins with `=`, and fish one that begins with `%`. */
 const PLAIN = /^[\w@+:,./-][\w@%+=:,./-]*$/

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { replaceFile } from '@coppice/runtime/internal/files'
 import * as z from 'zod'
 import { $ZodError } from 'zod/v4/core'
-import { ExitError, EXIT } from './exit.js'
+import { ExitError, EXIT } from './exit.ts'
 
 /** Returns undefined if the file does not exist. Throws if it is invalid. */
 export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.infer<T> | undefined {

@@ -1,5 +1,5 @@
 // Colours and tables for a terminal. NO_COLOR disables colours.
-import { coloured, onOneLine, type Colour } from './terminal.js'
+import { coloured, onOneLine, type Colour } from './terminal.ts'
 
 /** The check in `styleText` would let FORCE_COLOR overrule NO_COLOR. */
 function isColoured(stream: NodeJS.WriteStream): boolean {

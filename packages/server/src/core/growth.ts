@@ -3,7 +3,7 @@
 // register has no size, the hosts add the members too.
 import type { ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { DEFAULT_CLUSTER_SIZE, needsConfigServer } from '@coppice/protocol/internal/helpers'
-import type { Machine } from './machine.js'
+import type { Machine } from './machine.ts'
 
 /** The size to which the hosts grow their cluster. */
 export function sizeOf({ size }: ConfigState): ClusterSize {

@@ -1,7 +1,7 @@
 // The facts that a host has learned from its cluster. The list of config servers in machine.json lags behind the servers' stores.
 // Without knowing which entries came from the cluster, a server could take a list that has become outdated for the new
 // addresses of a clone (PROTOCOL M4).
-import type { Machine, MachineServer } from './machine.js'
+import type { Machine, MachineServer } from './machine.ts'
 
 /** The content of learned.json. */
 export interface Learned {

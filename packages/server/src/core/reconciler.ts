@@ -2,9 +2,9 @@
 // host's config server, and asks the config service to add the servers that the cluster lacks.
 import type { AdminResult, ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { hostsThatMayVote, needsConfigServer, performerOf, type Script } from '@coppice/protocol/internal/helpers'
-import { nextStep, sizeOf, type GrowthStep } from './growth.js'
-import { common, hasConfigServerIn, type Learned } from './learned.js'
-import type { Machine, MachineServer } from './machine.js'
+import { nextStep, sizeOf, type GrowthStep } from './growth.ts'
+import { common, hasConfigServerIn, type Learned } from './learned.ts'
+import type { Machine, MachineServer } from './machine.ts'
 
 /** The pause between two looks while the cluster grows, and afterwards. */
 const GROWING_MS = 1_000

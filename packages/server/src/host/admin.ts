@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
 import { Credentials, secureDial } from '@coppice/runtime'
-import type { Machine } from './machine-file.js'
+import type { Machine } from './machine-file.ts'
 
 const TIMEOUT_MS = 10_000
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { MAX_ZONE_CHARS, nodeIdSchema } from '@coppice/protocol'
 import * as z from 'zod'
-import { readStateFile, writeStateFile } from '../base/state-file.js'
+import { readStateFile, writeStateFile } from '../base/state-file.ts'
 
 const processSchema = z.strictObject({
   id: nodeIdSchema,

@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { backoffMs } from '@coppice/protocol'
 import { fenceOf, type DataDirLock } from '@coppice/runtime/server'
-import type { FencedHost } from '../backup/recover/stranded-writes.js'
-import { ExitError, EXIT } from '../base/exit.js'
-import { note } from '../base/note.js'
-import { shellWord } from '../base/shell-word.js'
-import { LEARNED_FILE } from './learned-servers.js'
-import { HOST_SETTINGS_FILE, MACHINE_FILE, readMachine, serverDirs, type Machine } from './machine-file.js'
+import type { FencedHost } from '../backup/recover/stranded-writes.ts'
+import { ExitError, EXIT } from '../base/exit.ts'
+import { note } from '../base/note.ts'
+import { shellWord } from '../base/shell-word.ts'
+import { LEARNED_FILE } from './learned-servers.ts'
+import { HOST_SETTINGS_FILE, MACHINE_FILE, readMachine, serverDirs, type Machine } from './machine-file.ts'
 
 /** Every server that has ever run has this file in its directory. */
 const LOCK_FILE = 'LOCK'
@@ -95,7 +95,7 @@ function fenceIn({ replicaDir, configDir = replicaDir }: FencedHost): string | u
 export async function refuseFencedHost(host: FencedHost, code: ExitError['exitCode']): Promise<void> {
   const fence = fenceIn(host)
   if (fence === undefined) return
-  const explanation = await (await import('../backup/recover/stranded-writes.js')).explainFence(host)
+  const explanation = await (await import('../backup/recover/stranded-writes.ts')).explainFence(host)
   const message =
     explanation === undefined ? fence : [explanation.cause, explanation.effect, explanation.next].join('. ')
   throw new FencedError(code, message, host, explanation?.reportAgain)

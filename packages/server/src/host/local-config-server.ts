@@ -1,10 +1,10 @@
 // The config server of a host, in the process of the command that supervises the host. It runs at most once, because
 // the process cannot be trusted with a vote after a broken invariant or a failure in lmdb.
 import type { RunningConfigServer } from '@coppice/configsvc/server'
-import { removeCrashReason, writeCrashReason } from '../base/crash-reason.js'
-import { EXIT, ExitError, messageOf } from '../base/exit.js'
-import { note } from '../base/note.js'
-import { LEAVE_MS, TERM_GRACE_MS } from '../process/child.js'
+import { removeCrashReason, writeCrashReason } from '../base/crash-reason.ts'
+import { EXIT, ExitError, messageOf } from '../base/exit.ts'
+import { note } from '../base/note.ts'
+import { LEAVE_MS, TERM_GRACE_MS } from '../process/child.ts'
 
 type Signal = 'SIGTERM' | 'SIGINT'
 

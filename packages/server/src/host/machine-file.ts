@@ -1,10 +1,10 @@
 // DATA/machine.json describes the servers of a host, as `init` or `join` set them up. Each server has the directory
 // DATA/ID, which contains its certificate.
 import { join } from 'node:path'
-import { readStateFile, writeStateFile } from '../base/state-file.js'
-import { machineSchema, type Machine } from '../core/machine.js'
+import { readStateFile, writeStateFile } from '../base/state-file.ts'
+import { machineSchema, type Machine } from '../core/machine.ts'
 
-export type { Machine, MachineServer } from '../core/machine.js'
+export type { Machine, MachineServer } from '../core/machine.ts'
 
 export const MACHINE_FILE = 'machine.json'
 /** The stored settings for which machine.json has no field. */

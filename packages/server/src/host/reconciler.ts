@@ -1,15 +1,15 @@
 // Runs the reconciler of a host (core/reconciler.ts): it executes the effects, and waits between the looks.
 import type { AdminClient } from '@coppice/clerk'
 import { runScript, type Executor } from '@coppice/protocol/internal/helpers'
-import { askNamedServer } from '../base/ask-server.js'
-import { messageOf } from '../base/exit.js'
-import { note } from '../base/note.js'
-import type { Machine } from '../core/machine.js'
-import { Reconciler, type ReconcilerEffects } from '../core/reconciler.js'
-import { HostCertificates } from '../security/certificates/host-certificates.js'
-import { writeLearned } from './learned-servers.js'
-import { writeMachine } from './machine-file.js'
-import type { MachineServers } from './servers.js'
+import { askNamedServer } from '../base/ask-server.ts'
+import { messageOf } from '../base/exit.ts'
+import { note } from '../base/note.ts'
+import type { Machine } from '../core/machine.ts'
+import { Reconciler, type ReconcilerEffects } from '../core/reconciler.ts'
+import { HostCertificates } from '../security/certificates/host-certificates.ts'
+import { writeLearned } from './learned-servers.ts'
+import { writeMachine } from './machine-file.ts'
+import type { MachineServers } from './servers.ts'
 
 /** The timeout of a change includes the state transfer to new members. */
 const CHANGE = { timeout: 60_000 }

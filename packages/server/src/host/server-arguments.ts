@@ -2,8 +2,8 @@
 // contain no secrets, because a server reads its certificate from its directory.
 import { join } from 'node:path'
 import type { LogLevel } from '@coppice/runtime/server'
-import type { ServeConfigOptions } from '../start/config-server.js'
-import type { Machine, MachineServer } from './machine-file.js'
+import type { ServeConfigOptions } from '../start/config-server.ts'
+import type { Machine, MachineServer } from './machine-file.ts'
 
 /** The settings of a host's servers. */
 export interface ServerSettings {

@@ -2,13 +2,13 @@
 // in this process, and moves to a child process if it fails. The replica always runs in a child process, so that neither
 // its load nor its death affects the config server.
 import type { RunningConfigServer } from '@coppice/configsvc/server'
-import { Child } from '../process/child.js'
-import { addressesOf } from '../start/options.js'
-import { confirmLearned } from './learned-servers.js'
-import { LocalConfigServer } from './local-config-server.js'
-import type { Machine } from './machine-file.js'
-import { configServerArguments, configServerOptions, replicaArguments } from './server-arguments.js'
-import type { ServerSettings } from './server-arguments.js'
+import { Child } from '../process/child.ts'
+import { addressesOf } from '../start/options.ts'
+import { confirmLearned } from './learned-servers.ts'
+import { LocalConfigServer } from './local-config-server.ts'
+import type { Machine } from './machine-file.ts'
+import { configServerArguments, configServerOptions, replicaArguments } from './server-arguments.ts'
+import type { ServerSettings } from './server-arguments.ts'
 
 const RESTART_MS = 1_000
 
@@ -47,7 +47,7 @@ export class MachineServers {
     const serve = async (): Promise<RunningConfigServer> => {
       // Import lazily, because other commands and hosts without a config server do not need this code.
       const { createLogger } = await import('@coppice/runtime/server')
-      const { serveSupervisedConfig } = await import('../start/config-server.js')
+      const { serveSupervisedConfig } = await import('../start/config-server.ts')
       const logger = createLogger({ id, role: 'config', level: this.#settings.logLevel })
       return serveSupervisedConfig({ ...options, logger }, { by: 'run' })
     }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { machineCodeSchema, type GroupName, type MachineCode } from '@coppice/protocol'
 import { makeDirectory } from '@coppice/runtime'
 import * as z from 'zod'
-import { writeStateFile } from '../base/state-file.js'
+import { writeStateFile } from '../base/state-file.ts'
 
 const ENDING = '.machine'
 const archiveSchema = z.object({ format: z.literal(1), files: machineCodeSchema })

@@ -1,5 +1,5 @@
 // The loading of user-defined state machines, for the coppice command. This entry is not a public API.
-export * from './archive.js'
-export * from './make-group.js'
-export * from './mergeables.js'
-export * from './own-machine.js'
+export * from './archive.ts'
+export * from './make-group.ts'
+export * from './mergeables.ts'
+export * from './own-machine.ts'

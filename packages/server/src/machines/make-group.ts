@@ -6,9 +6,9 @@ import { isAbsolute, relative, resolve } from 'node:path'
 import type { GroupName } from '@coppice/protocol'
 import type { GroupParts, MakeGroup } from '@coppice/replica/server'
 import type { Logger } from '@coppice/runtime/server'
-import { ExitError, EXIT } from '../base/exit.js'
-import { findArchive } from './archive.js'
-import { workRoutes } from './work-route.js'
+import { ExitError, EXIT } from '../base/exit.ts'
+import { findArchive } from './archive.ts'
+import { workRoutes } from './work-route.ts'
 
 export interface GroupMakerOptions {
   readonly id: string
@@ -29,7 +29,7 @@ export function groupMaker({ id, machines, archives, store, loggerOf, ...options
   return async (group, machine, directory) => {
     const logger = loggerOf(group)
     if (machine === undefined) return { ...store(), logger }
-    const { loadMachine } = await import('./own-machine.js')
+    const { loadMachine } = await import('./own-machine.ts')
     const warn = (message: string): void => logger.warn(message)
     const hasSource = machines !== undefined && existsSync(resolve(machines, machine))
     const file = (hasSource ? undefined : findArchive(group, [machines, archives])) ?? fileIn(machines, machine, id)

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Mergeable } from '@coppice/vkv/core'
-import { ExitError, EXIT } from '../base/exit.js'
+import { ExitError, EXIT } from '../base/exit.ts'
 
 /** Returns the list that the module exports by default. */
 export async function loadMergeables(file: string | undefined): Promise<readonly Mergeable[] | undefined> {

@@ -18,11 +18,11 @@ import {
 import type { MakeMachine } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
 import { noSpaceCodeOf } from '@coppice/runtime/server'
-import { ExitError, EXIT } from '../base/exit.js'
-import { bundlesIn, isArchive, readArchive, storeCode } from './archive.js'
-import { compile, digestOf, withCompiler, type Bundle } from './bundle/compile.js'
-import { changesSince, findStoredBundle, hasRenamedCode, storeBundle } from './bundle/stored.js'
-import { reloadOnSave } from './reload.js'
+import { ExitError, EXIT } from '../base/exit.ts'
+import { bundlesIn, isArchive, readArchive, storeCode } from './archive.ts'
+import { compile, digestOf, withCompiler, type Bundle } from './bundle/compile.ts'
+import { changesSince, findStoredBundle, hasRenamedCode, storeBundle } from './bundle/stored.ts'
+import { reloadOnSave } from './reload.ts'
 
 /** The module that was compiled last, with its source map. The machine's process loads it whenever it starts. */
 const RUNNING = 'running.mjs'

@@ -4,8 +4,8 @@ import { existsSync, realpathSync, renameSync, rmSync, statSync, writeFileSync }
 import { dirname, join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { hostIsolated, isCodeReplaceable, showInDev, type StoredCode } from '@coppice/machine'
-import { compile, withCompiler } from './bundle/compile.js'
-import { storeBundle } from './bundle/stored.js'
+import { compile, withCompiler } from './bundle/compile.ts'
+import { storeBundle } from './bundle/stored.ts'
 
 const POLL_MS = 300
 

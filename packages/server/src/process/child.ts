@@ -5,8 +5,8 @@ import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs'
 import { backoffMs } from '@coppice/protocol'
 import type { ServerSupervisor } from '@coppice/monitoring'
-import { isPaused, startTimeOf } from './processes.js'
-import { answerChild, FROM_DEV, type FromChild } from './parent.js'
+import { isPaused, startTimeOf } from './processes.ts'
+import { answerChild, FROM_DEV, type FromChild } from './parent.ts'
 
 export interface ChildOptions {
   readonly id: string

@@ -1,5 +1,5 @@
 // The shutdown of a command that runs servers as child processes: a signal stops all of them in order.
-import { EXIT } from '../base/exit.js'
+import { EXIT } from '../base/exit.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 

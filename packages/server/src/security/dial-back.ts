@@ -10,7 +10,7 @@ import type { CertificateName, Credentials } from '@coppice/runtime'
 import * as z from 'zod'
 import { askRoute } from '@coppice/runtime/internal/routes'
 import { HttpError, questionOf, tokenlessRouter, type OnRequest } from '@coppice/runtime/server'
-import { ASK_MS } from '../base/ask-server.js'
+import { ASK_MS } from '../base/ask-server.ts'
 
 const DIAL_MS = 3_000
 const MAX_PROOF_BYTES = 64

@@ -2,11 +2,11 @@
 // names.
 import { join } from 'node:path'
 import type { Credentials, Trust } from '@coppice/runtime'
-import { EXIT, ExitError } from '../base/exit.js'
-import type { NamedCluster } from '../base/operator.js'
-import { readClusterFile } from '../host/cluster-file.js'
-import { readMachine, serverDirs } from '../host/machine-file.js'
-import { serverCredentials } from './certificates/external-certificates.js'
+import { EXIT, ExitError } from '../base/exit.ts'
+import type { NamedCluster } from '../base/operator.ts'
+import { readClusterFile } from '../host/cluster-file.ts'
+import { readMachine, serverDirs } from '../host/machine-file.ts'
+import { serverCredentials } from './certificates/external-certificates.ts'
 
 /** If the cluster was selected by its address, the default data directory may belong to another cluster. */
 export function usesDataDir({ config, dataGiven }: Pick<NamedCluster, 'config' | 'dataGiven'>): boolean {

@@ -1,9 +1,9 @@
 // Merges the audit logs of all servers in time order.
 import type { AuditEntry } from '@coppice/protocol/internal/routes'
-import { askServers, serversOf } from '../base/ask-servers.js'
-import { EXIT } from '../base/exit.js'
-import { configStateOf, type Operator } from '../base/operator.js'
-import { tokenNamesIn } from './tokens/group-tokens.js'
+import { askServers, serversOf } from '../base/ask-servers.ts'
+import { EXIT } from '../base/exit.ts'
+import { configStateOf, type Operator } from '../base/operator.ts'
+import { tokenNamesIn } from './tokens/group-tokens.ts'
 
 /** Returns the `newest` entries of the last `sinceMs`. `problems` has a message for each server that did not answer. */
 export async function readAudit(

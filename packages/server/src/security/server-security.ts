@@ -3,8 +3,8 @@
 import { finished } from 'node:stream/promises'
 import { describeFinding } from '@coppice/monitoring/diagnostics'
 import { isReachable, openTo } from '@coppice/monitoring/internal/helpers'
-import type { KeptCertificates } from './authority/keep-certificates.js'
-import type { SharedClientTrust } from './authority/settings/share-client-trust.js'
+import type { KeptCertificates } from './authority/keep-certificates.ts'
+import type { SharedClientTrust } from './authority/settings/share-client-trust.ts'
 import type { AdminClient } from '@coppice/clerk'
 import { parseHostPort, type ConfigState } from '@coppice/protocol'
 import type { SecurityAnswer } from '@coppice/protocol/internal/routes'
@@ -22,16 +22,16 @@ import {
   type OnRequest,
   type Exchange,
 } from '@coppice/runtime/server'
-import { certificateAudit } from './audit-requests.js'
-import { ChangingTransport } from './changing-transport.js'
-import { dialBackRouter } from './dial-back.js'
-import { authModeNameOf, certificateSchema, emptySchema, type AuthModeName } from './messages.js'
-import { checkClientCa, checkServerIsNoUser } from './certificates/client-ca.js'
-import { PendingRequest } from './secure/pending-request.js'
-import { recordExternalCertificates } from './certificates/external-certificates.js'
-import { checkTlsSan } from './certificates/first-certificates.js'
-import { ExitError, EXIT } from '../base/exit.js'
-import type { ServerOptions } from '../start/options.js'
+import { certificateAudit } from './audit-requests.ts'
+import { ChangingTransport } from './changing-transport.ts'
+import { dialBackRouter } from './dial-back.ts'
+import { authModeNameOf, certificateSchema, emptySchema, type AuthModeName } from './messages.ts'
+import { checkClientCa, checkServerIsNoUser } from './certificates/client-ca.ts'
+import { PendingRequest } from './secure/pending-request.ts'
+import { recordExternalCertificates } from './certificates/external-certificates.ts'
+import { checkTlsSan } from './certificates/first-certificates.ts'
+import { ExitError, EXIT } from '../base/exit.ts'
+import type { ServerOptions } from '../start/options.ts'
 
 export interface ServerSecurityOptions extends Pick<
   ServerOptions,
@@ -135,8 +135,8 @@ export class ServerSecurity {
   }
 
   async #keep(credentials: Credentials): Promise<void> {
-    const { keepCertificates } = await import('./authority/keep-certificates.js')
-    const { SharedClientTrust } = await import('./authority/settings/share-client-trust.js')
+    const { keepCertificates } = await import('./authority/keep-certificates.ts')
+    const { SharedClientTrust } = await import('./authority/settings/share-client-trust.ts')
     const { connectAdmin } = await import('@coppice/clerk')
     const { dataDir, logger, certificates, etcdClientCa, etcdClientCertAuth } = this.#options
     const log = (message: string): void => logger.warn(message)

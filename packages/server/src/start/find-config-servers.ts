@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { secureDial, type Credentials } from '@coppice/runtime'
 import { hasStore } from '@coppice/runtime/server'
-import { serverNote } from '../base/server-note.js'
+import { serverNote } from '../base/server-note.ts'
 
 /** The address of a config server, with its id if that is known. */
 export interface ConfigServerAddress {

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { bodyOf, isRelocation } from '@coppice/protocol'
 import { replaceSecret, StartupError } from '@coppice/runtime/server'
 import * as z from 'zod'
-import { messageOf } from '../base/exit.js'
-import { serverNote } from '../base/server-note.js'
-import type { ConfigServerAddress, NamedServer } from './find-config-servers.js'
+import { messageOf } from '../base/exit.ts'
+import { serverNote } from '../base/server-note.ts'
+import type { ConfigServerAddress, NamedServer } from './find-config-servers.ts'
 
 const schema = z.object({
   given: z.array(z.string()),

@@ -7,17 +7,17 @@ import type { Transport } from '@coppice/runtime'
 import { createLogger, type Logger } from '@coppice/runtime/server'
 import type { Mergeable } from '@coppice/vkv/core'
 import { makeDataDir } from '@coppice/runtime/internal/helpers'
-import { OwnBackups, type BackupOptions } from '../backup/schedule/own-backups.js'
-import { ExitError, EXIT } from '../base/exit.js'
-import { readMachine } from '../host/machine-file.js'
-import { ARCHIVES_DIR, findArchive } from '../machines/archive.js'
-import { groupMaker } from '../machines/make-group.js'
-import { workRoutes } from '../machines/work-route.js'
-import { supervisorOfProcess } from '../process/parent.js'
-import { ServerSecurity } from '../security/server-security.js'
-import { findConfigServers, type ConfigServerAddress } from './find-config-servers.js'
-import { addressesOf, credentialsOf, type ServerOptions } from './options.js'
-import { Placement } from './placement.js'
+import { OwnBackups, type BackupOptions } from '../backup/schedule/own-backups.ts'
+import { ExitError, EXIT } from '../base/exit.ts'
+import { readMachine } from '../host/machine-file.ts'
+import { ARCHIVES_DIR, findArchive } from '../machines/archive.ts'
+import { groupMaker } from '../machines/make-group.ts'
+import { workRoutes } from '../machines/work-route.ts'
+import { supervisorOfProcess } from '../process/parent.ts'
+import { ServerSecurity } from '../security/server-security.ts'
+import { findConfigServers, type ConfigServerAddress } from './find-config-servers.ts'
+import { addressesOf, credentialsOf, type ServerOptions } from './options.ts'
+import { Placement } from './placement.ts'
 
 /** The options of `serveReplica`. */
 export interface ServeReplicaOptions extends ServerOptions {
@@ -82,7 +82,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
   // Import lazily, so that a process that runs only a config server does not load the replica's code.
   const { startReplica } = await import('@coppice/replica/server')
   const { attachMonitor } = await import('@coppice/monitoring')
-  const { storeParts } = await import('./store.js')
+  const { storeParts } = await import('./store.ts')
   const store = (): ReturnType<typeof storeParts> => storeParts(options)
   const placement = new Placement(dataDir, options.configServers)
   const configServers = await findConfigServers(
@@ -99,7 +99,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
     machine === undefined
       ? undefined
       : await (
-          await import('../machines/own-machine.js')
+          await import('../machines/own-machine.ts')
         ).loadMachine(machine, dataDir, { ...loading, isolated: true, warn })
   const optional = {
     ...(advertise === undefined ? {} : { advertise }),

@@ -3,9 +3,9 @@
 // value must be contiguous in any linearization. Together these operations form a block. Block A must precede block B
 // if an operation of A returned before an operation of B was invoked. This relation has a cycle only if two blocks must
 // each precede the other. Such a pair can be found with two sorted lists.
-import { APPEND, INITIAL, NONE, READ, WRITE } from './encode.js'
-import type { Encoded } from './encode.js'
-import type { Sources } from './sources.js'
+import { APPEND, INITIAL, NONE, READ, WRITE } from './encode.ts'
+import type { Encoded } from './encode.ts'
+import type { Sources } from './sources.ts'
 
 /**
  * A block: a group of operations that must be contiguous in any linearization. The fields record which of its

@@ -1,14 +1,14 @@
 // Checks the history of one key. If the writer of every observed value is known, a polynomial-time check is used.
 // Otherwise a linearization is searched for.
-import { checkBlocks } from './blocks.js'
-import { encode } from './encode.js'
-import type { Encoded } from './encode.js'
-import { search } from './search.js'
-import type { Budget } from './search.js'
-import { uniqueSources } from './sources.js'
-import { foundUnmade } from './unmade.js'
-import { findWitness } from './witness.js'
-import type { Operation } from './history.js'
+import { checkBlocks } from './blocks.ts'
+import { encode } from './encode.ts'
+import type { Encoded } from './encode.ts'
+import { search } from './search.ts'
+import type { Budget } from './search.ts'
+import { uniqueSources } from './sources.ts'
+import { foundUnmade } from './unmade.ts'
+import { findWitness } from './witness.ts'
+import type { Operation } from './history.ts'
 
 export type KeyResult =
   | { readonly verdict: 'ok' | 'unknown' }

@@ -1,9 +1,9 @@
 // Decides whether a recorded history is linearizable. Linearizability is a local property, so each key is checked
 // separately: by the polynomial check if its values are unique, and otherwise by search.
-import { checkKey } from './check-key.js'
-import { explain } from './explain.js'
-import type { Budget } from './search.js'
-import type { Operation } from './history.js'
+import { checkKey } from './check-key.ts'
+import { explain } from './explain.ts'
+import type { Budget } from './search.ts'
+import type { Operation } from './history.ts'
 
 /** The options of `checkHistory`. */
 export interface CheckOptions {

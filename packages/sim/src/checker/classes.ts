@@ -1,8 +1,8 @@
 // Groups mutations into classes. Mutations with the same effect are interchangeable and form one class. An open
 // mutation is one without a response, which may take effect at any later time or never. Open mutations are only counted
 // per class, so even a thousand of them cost nothing until the search needs one.
-import { APPEND, CAS, WRITE } from './encode.js'
-import type { Encoded } from './encode.js'
+import { APPEND, CAS, WRITE } from './encode.ts'
+import type { Encoded } from './encode.ts'
 
 export class Classes {
   /** Class of each mutation; -1 for reads. */

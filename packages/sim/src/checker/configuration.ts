@@ -1,9 +1,9 @@
 // One configuration of the search. It consists of the position in the list of events, the register's state, and the
 // operations that were invoked but have not taken effect. Every change is recorded in an undo log, called the trail, so
 // backtracking costs only as much as the forward steps did.
-import { ABSENT, APPEND, CAS, DIFFERS, READ, WRITE, after } from './encode.js'
-import type { Encoded } from './encode.js'
-import type { Classes } from './classes.js'
+import { ABSENT, APPEND, CAS, DIFFERS, READ, WRITE, after } from './encode.ts'
+import type { Encoded } from './encode.ts'
+import type { Classes } from './classes.ts'
 
 // The kinds of entries in the undo log (the trail). Each kind identifies the field that the entry restores.
 const POSITION = 0

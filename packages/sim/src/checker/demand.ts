@@ -1,11 +1,11 @@
 // Tracks which operations will require a state, and which operations can still produce that state. The search must not
 // overwrite a value, or drop a write of it, if an operation requires the value and nothing can produce it again in
 // time. Every linearization satisfies this condition, so the pruning loses no solution.
-import { CAS, DEAD, DIFFERS, READ, WRITE, makes } from './encode.js'
-import { Windows, firstAbove } from './windows.js'
-import type { Encoded } from './encode.js'
-import type { Classes } from './classes.js'
-import type { Configuration } from './configuration.js'
+import { CAS, DEAD, DIFFERS, READ, WRITE, makes } from './encode.ts'
+import { Windows, firstAbove } from './windows.ts'
+import type { Encoded } from './encode.ts'
+import type { Classes } from './classes.ts'
+import type { Configuration } from './configuration.ts'
 
 interface Askers {
   /**

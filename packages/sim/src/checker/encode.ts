@@ -1,8 +1,8 @@
 // Encodes the operations of one key for the searches. There are five kinds of operations, states are small integers,
 // and the data is stored in typed arrays.
-import { ABSENT, DEAD, DEAD_OTHER, States, wantedValues } from './states.js'
-import type { Operation } from './history.js'
-import type { Json } from './json.js'
+import { ABSENT, DEAD, DEAD_OTHER, States, wantedValues } from './states.ts'
+import type { Operation } from './history.ts'
+import type { Json } from './json.ts'
 
 /**
  * Stands for the state before the first write, where the operation that wrote an observed value is expected (see

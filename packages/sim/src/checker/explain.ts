@@ -1,11 +1,11 @@
 // Finds and describes the smallest offending part of a history that is not linearizable. Operations are removed as long
 // as the rest is still contradictory. An operation is removed only if removing it cannot create a new contradiction.
-import { canonical } from './json.js'
-import { checkKey } from './check-key.js'
-import type { KeyResult } from './check-key.js'
-import type { Budget } from './search.js'
-import type { Operation } from './history.js'
-import type { Json } from './json.js'
+import { canonical } from './json.ts'
+import { checkKey } from './check-key.ts'
+import type { KeyResult } from './check-key.ts'
+import type { Budget } from './search.ts'
+import type { Operation } from './history.ts'
+import type { Json } from './json.ts'
 
 /** The total number of operations that may be checked, over all attempts to find a smaller part. */
 const MAX_WORK = 1_500_000
@@ -123,7 +123,7 @@ function describeOperations(own: readonly Operation[], part: readonly Operation[
   return [head, ...lines].join('\n')
 }
 
-/** @internal Describes one operation for people, with its line numbers. */
+/** Describes one operation for people, with its line numbers. */
 export function describe({ process, f, value, outcome, invoked, completed }: Operation): string {
   const span = completed === Infinity ? `line ${invoked}, no answer` : `lines ${invoked}–${completed}`
   return `process ${process} ${describeCall(f, value, outcome)} (${span})`

@@ -2,14 +2,14 @@
 // continues with other random choices. The distance grows after each failure. This search can find an order, but can
 // never refute a history. If thousands of operations overlap, it finds an order long before an exhaustive search has
 // left its first dead end.
-import { CAS, READ, after } from './encode.js'
-import type { Encoded } from './encode.js'
-import { Classes } from './classes.js'
-import { Configuration } from './configuration.js'
-import { Demand } from './demand.js'
-import { DROP, forcedMove, movesOf, openMovesOf } from './moves.js'
-import type { Noise } from './moves.js'
-import type { Budget } from './search.js'
+import { CAS, READ, after } from './encode.ts'
+import type { Encoded } from './encode.ts'
+import { Classes } from './classes.ts'
+import { Configuration } from './configuration.ts'
+import { Demand } from './demand.ts'
+import { DROP, forcedMove, movesOf, openMovesOf } from './moves.ts'
+import type { Noise } from './moves.ts'
+import type { Budget } from './search.ts'
 
 /**
  * The number of events by which the search backtracks at first. BACK_GROWTH multiplies the distance after each failure.

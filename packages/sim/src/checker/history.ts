@@ -1,12 +1,12 @@
 // Parses recorded histories of key-value registers: JSON lines in real-time order, with one event per line. An
 // invocation and its response form one operation. Positions are line numbers.
-import { canonical, parseJson } from './json.js'
-import type { Json } from './json.js'
+import { canonical, parseJson } from './json.ts'
+import type { Json } from './json.ts'
 
 /** The kinds of operation on a register. */
 export type HistoryFunction = 'read' | 'write' | 'cas' | 'append'
 
-/** @internal One line of a history. */
+/** One line of a history. */
 export interface HistoryEvent {
   readonly process: number | string
   readonly type: 'invoke' | 'ok' | 'fail' | 'info'
@@ -38,7 +38,7 @@ export interface Operation {
   readonly completed: number
 }
 
-/** @internal A history that cannot be read; `line` counts from 1. */
+/** A history that cannot be read; `line` counts from 1. */
 export class HistoryError extends Error {
   override readonly name = 'HistoryError'
   readonly line: number
@@ -69,7 +69,6 @@ export function parseHistory(text: string): Operation[] {
 /**
  * The operations of events that were recorded in memory; positions count from 1. Throws
  * HistoryError.
- * @internal
  */
 export function operationsOf(events: readonly HistoryEvent[]): Operation[] {
   const pairing = new Pairing()

@@ -5,7 +5,7 @@
 /** A JSON value, or an ExactNumber inside one. */
 export type Json = unknown
 
-/** @internal A number whose text would lose digits as a double; compared by its normalised decimal form. */
+/** A number whose text would lose digits as a double; compared by its normalised decimal form. */
 export class ExactNumber {
   readonly text: string
   constructor(text: string) {

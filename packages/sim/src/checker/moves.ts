@@ -5,12 +5,12 @@
 // - Among equal mutations, the one that returns first is applied first, and open mutations are applied last.
 // - A write or an open mutation takes effect only if some operation observes it.
 // - A state is not left while an operation requires it and nothing can produce it again in time.
-import { CAS, DIFFERS, READ, WRITE, after, makes } from './encode.js'
-import type { Encoded } from './encode.js'
-import type { Classes } from './classes.js'
-import { FRESH, UNSEEN } from './configuration.js'
-import type { Configuration } from './configuration.js'
-import type { Demand } from './demand.js'
+import { CAS, DIFFERS, READ, WRITE, after, makes } from './encode.ts'
+import type { Encoded } from './encode.ts'
+import type { Classes } from './classes.ts'
+import { FRESH, UNSEEN } from './configuration.ts'
+import type { Configuration } from './configuration.ts'
+import type { Demand } from './demand.ts'
 
 /**
  * The search move that treats the mutation whose response has been reached as having taken effect earlier, unobserved.

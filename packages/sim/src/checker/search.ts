@@ -2,12 +2,12 @@
 // (Lowe, "Testing for linearizability", 2017; Horn and Kroening's P-compositionality). Events are processed in order. A
 // read takes effect as soon as the state satisfies it. A mutation takes effect only when that is needed to explain the
 // current response (moves.ts).
-import type { Encoded } from './encode.js'
-import { Classes } from './classes.js'
-import { Configuration } from './configuration.js'
-import { Demand } from './demand.js'
-import { findOrder } from './find-order.js'
-import { DROP, forcedMove, movesOf, openMovesOf } from './moves.js'
+import type { Encoded } from './encode.ts'
+import { Classes } from './classes.ts'
+import { Configuration } from './configuration.ts'
+import { Demand } from './demand.ts'
+import { findOrder } from './find-order.ts'
+import { DROP, forcedMove, movesOf, openMovesOf } from './moves.ts'
 
 export type SearchResult =
   | { readonly verdict: 'ok' | 'unknown' }

@@ -1,9 +1,9 @@
 // Determines which operation produced the value that each operation observed. If every required value can come from
 // only one operation, this needs no search. The source of a read or a comparison is the operation that wrote its value.
 // The source of an append is the operation that precedes it in a string that was read.
-import { ABSENT, CAS, DEAD, DEAD_OTHER, INITIAL, NONE, READ, makes } from './encode.js'
-import type { Encoded } from './encode.js'
-import { TextChains } from './text-chains.js'
+import { ABSENT, CAS, DEAD, DEAD_OTHER, INITIAL, NONE, READ, makes } from './encode.ts'
+import type { Encoded } from './encode.ts'
+import { TextChains } from './text-chains.ts'
 
 export interface Sources {
   /** For each operation, its source: the operation that wrote the value it observed, or INITIAL or NONE. */

@@ -1,9 +1,9 @@
 // Maps the values of a register to small integers, called states. Values that no read or comparison ever requires are
 // indistinguishable, so they share the state DEAD. In a history with appends, a string has its own state only if it is
 // a prefix of some required string.
-import { canonical } from './json.js'
-import type { Json } from './json.js'
-import type { Operation } from './history.js'
+import { canonical } from './json.ts'
+import type { Json } from './json.ts'
+import type { Operation } from './history.ts'
 
 /** The state shared by all strings that no operation requires. Null never maps to this state. */
 export const DEAD = 0

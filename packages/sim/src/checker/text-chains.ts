@@ -1,7 +1,7 @@
 // Determines which appends produced the strings that were read, by splitting each string into appended parts, starting
 // at its end. If only one operation fits each part, the order of all appends in the string is known.
-import { ABSENT, APPEND, CAS, INITIAL, READ, WRITE } from './encode.js'
-import type { Encoded } from './encode.js'
+import { ABSENT, APPEND, CAS, INITIAL, READ, WRITE } from './encode.ts'
+import type { Encoded } from './encode.ts'
 
 /**
  * A position in a string at which an append or a write ended. It holds the state at that position, and the operation

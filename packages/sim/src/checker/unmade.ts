@@ -1,10 +1,10 @@
 // A refutation that needs no search, based on two rules. First, an observed value must have been written by an
 // operation that was invoked before the observing operation returned. Second, the value must not have been certainly
 // overwritten before the observing operation was invoked.
-import { ABSENT } from './states.js'
-import { CAS, READ, makes } from './encode.js'
-import { Windows, firstAbove } from './windows.js'
-import type { Encoded } from './encode.js'
+import { ABSENT } from './states.ts'
+import { CAS, READ, makes } from './encode.ts'
+import { Windows, firstAbove } from './windows.ts'
+import type { Encoded } from './encode.ts'
 
 interface Makers {
   /**

@@ -1,8 +1,8 @@
 // Computes the latest time until which a value can stay current. Suppose that the value is current at some moment, and
 // that an operation invoked after that moment writes or observes another value. The first value has then certainly been
 // replaced by the time that operation returns.
-import { APPEND, DIFFERS, READ, WRITE } from './encode.js'
-import type { Encoded } from './encode.js'
+import { APPEND, DIFFERS, READ, WRITE } from './encode.ts'
+import type { Encoded } from './encode.ts'
 
 export class Windows {
   readonly #calls: number[] = []

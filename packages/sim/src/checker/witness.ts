@@ -1,10 +1,10 @@
 // Builds a linearization from ordered blocks of operations (see blocks.ts), inserts the failed comparisons where they
 // fit, and replays the result. An order that replays correctly proves that the history is linearizable, no matter how
 // the order was found.
-import { ABSENT, DIFFERS, INITIAL, READ, after } from './encode.js'
-import type { Encoded } from './encode.js'
-import { forwardBlocks, membersOf, zoneBefore } from './blocks.js'
-import type { Block, Following } from './blocks.js'
+import { ABSENT, DIFFERS, INITIAL, READ, after } from './encode.ts'
+import type { Encoded } from './encode.ts'
+import { forwardBlocks, membersOf, zoneBefore } from './blocks.ts'
+import type { Block, Following } from './blocks.ts'
 
 /** The number of times that blocks are moved to make a place for a failed comparison. */
 const ROUNDS = 16

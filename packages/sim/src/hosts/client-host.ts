@@ -2,13 +2,13 @@
 // crash, none of the client's code runs any more.
 import type { ClerkPorts } from '@coppice/clerk/core'
 import type { Caller, ClientLink, Clock, Dialer } from '@coppice/protocol'
-import type { NodeClock } from '../kernel/clock.js'
-import type { Kernel } from '../kernel/kernel.js'
-import { Link } from '../kernel/links.js'
-import type { LinkClient, LinkServer } from '../kernel/links.js'
-import type { Network } from '../kernel/network.js'
-import type { Prng } from '../kernel/prng.js'
-import type { Trace } from '../kernel/trace.js'
+import type { NodeClock } from '../kernel/clock.ts'
+import type { Kernel } from '../kernel/kernel.ts'
+import { Link } from '../kernel/links.ts'
+import type { LinkClient, LinkServer } from '../kernel/links.ts'
+import type { Network } from '../kernel/network.ts'
+import type { Prng } from '../kernel/prng.ts'
+import type { Trace } from '../kernel/trace.ts'
 
 /**
  * The minimum delay of a timer, as with real timers. A timer without any delay would never let the simulated clock

@@ -11,11 +11,11 @@ import type {
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { Liveness, ClusterFacts, ConfigState, Message, NodeId, ServerStore } from '@coppice/protocol'
 import { NodeDriver } from '@coppice/protocol/internal/helpers'
-import type { NodeClock } from '../kernel/clock.js'
-import { WriteQueue } from '../kernel/disk.js'
-import type { HostObserver } from './observer.js'
-import { Host } from './host.js'
-import type { Placement, Surroundings } from './host.js'
+import type { NodeClock } from '../kernel/clock.ts'
+import { WriteQueue } from '../kernel/disk.ts'
+import type { HostObserver } from './observer.ts'
+import { Host } from './host.ts'
+import type { Placement, Surroundings } from './host.ts'
 
 export class ConfigHost extends Host {
   readonly role = 'config'

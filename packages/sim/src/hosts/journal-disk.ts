@@ -1,8 +1,8 @@
 // The simulated files of a replica's journal and values. Requests complete after a delay, and all except reads in order.
 // A crash loses, tears or garbles what has not been synced.
 import type { JournalContent, JournalDone, JournalEffect } from '@coppice/replica'
-import type { Kernel } from '../kernel/kernel.js'
-import type { Prng } from '../kernel/prng.js'
+import type { Kernel } from '../kernel/kernel.ts'
+import type { Prng } from '../kernel/prng.ts'
 
 export class JournalDisk {
   /** A factor on the latency. */

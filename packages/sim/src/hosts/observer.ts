@@ -1,5 +1,5 @@
 // What simulated servers tell the oracle of their run.
-import type { Oracle } from '../oracle/oracle.js'
+import type { Oracle } from '../oracle/oracle.ts'
 
 type ConfigHooks = 'accepted' | 'sentByConfig'
 type ReplicaHooks = 'durable' | 'loaded' | 'proposed' | 'replied' | 'sentByReplica' | 'stepped'

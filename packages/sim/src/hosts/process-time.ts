@@ -1,7 +1,7 @@
 // The clock and the event loop of one simulated process, as the ports of its driver.
 import type { Clock } from '@coppice/protocol'
 import { PULSE_MS, type EventLoop, type Pulsed } from '@coppice/protocol/internal/helpers'
-import type { Host, Surroundings } from './host.js'
+import type { Host, Surroundings } from './host.ts'
 
 /** Timers have a granularity, so a timer for a time in the past fires this many ms later. */
 const GRAIN_MS = 0.05

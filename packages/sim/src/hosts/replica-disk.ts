@@ -4,9 +4,9 @@
 // writes is durable.
 import { isBulk } from '@coppice/replica'
 import type { DiskWrite } from '@coppice/replica'
-import { WriteQueue } from '../kernel/disk.js'
-import type { Kernel } from '../kernel/kernel.js'
-import type { Prng } from '../kernel/prng.js'
+import { WriteQueue } from '../kernel/disk.ts'
+import type { Kernel } from '../kernel/kernel.ts'
+import type { Prng } from '../kernel/prng.ts'
 
 interface Queued {
   readonly writes: readonly DiskWrite[]

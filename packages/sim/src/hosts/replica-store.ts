@@ -4,7 +4,7 @@ import { assert, InvariantError } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
 import { formatMeta, JournalContent, StoreContent } from '@coppice/replica'
 import type { DiskWrite, JournalExtent, ReplicaMeta, SnapshotHeader, StoredRecord } from '@coppice/replica'
-import { Violation } from '../kernel/violation.js'
+import { Violation } from '../kernel/violation.ts'
 
 export interface StoreImage {
   readonly meta: ReplicaMeta

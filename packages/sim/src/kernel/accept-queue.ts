@@ -1,5 +1,5 @@
 // The connections that wait at a server which accepts only so many a second.
-import type { Kernel } from './kernel.js'
+import type { Kernel } from './kernel.ts'
 
 /** As in production, a queue that has not been empty for this many ms is a backlog. */
 const BACKLOG_MS = 1_000

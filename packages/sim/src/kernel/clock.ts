@@ -1,7 +1,7 @@
 // The clocks of one host (PROTOCOL 0, A1). The monotonic clock runs too fast or too slow by up to the drift bound ρ.
 // That clock stops while the host is suspended, unless a third clock counts the suspension. The wall clock may jump.
 // From such a jump, the host detects that more time may have passed than the monotonic clock shows.
-import type { Kernel } from './kernel.js'
+import type { Kernel } from './kernel.ts'
 
 /** True time when a run begins, ms since 1970. */
 export const WALL_AT_START_MS = 1_700_000_000_000

@@ -1,8 +1,8 @@
 // The simulated disk of one store (PROTOCOL 0, 7). Writes are queued, become durable in groups, and complete in order.
 // A crash keeps an arbitrary prefix of the pending writes, and the writes of one `write` call are kept or lost
 // together. The `apply` function maintains the durable content.
-import type { Kernel } from './kernel.js'
-import type { Prng } from './prng.js'
+import type { Kernel } from './kernel.ts'
+import type { Prng } from './prng.ts'
 
 interface Pending<W> {
   readonly writes: readonly W[]

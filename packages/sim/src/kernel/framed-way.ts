@@ -12,7 +12,7 @@ import {
   type Message,
   type TextPort,
 } from '@coppice/protocol'
-import { check } from './violation.js'
+import { check } from './violation.ts'
 
 /** The socket buffer holds this many fragments, as in production. */
 const WINDOW_FRAGMENTS = 4

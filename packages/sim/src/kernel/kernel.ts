@@ -4,9 +4,9 @@
 // drains the clients' promises by awaiting a fixed number of microtasks, called hops. A continuation that needs more
 // hops runs at the next drain, which is still deterministic. No other code in the process (timers, the test runner) can
 // run in between, so Date.now and Math.random can safely be made to throw during the run.
-import { EventQueue } from './event-queue.js'
-import type { Scheduled } from './event-queue.js'
-import { check } from './violation.js'
+import { EventQueue } from './event-queue.ts'
+import type { Scheduled } from './event-queue.ts'
+import { check } from './violation.ts'
 
 /**
  * The number of microtasks (hops) that the simulator awaits to let the clients' promises settle. The longest measured

@@ -3,11 +3,11 @@
 // resets existing ones. The fault injector may reset any connection, which loses everything in flight.
 import { asKnownBy, commonVersion } from '@coppice/protocol'
 import type { Caller, ClientLink, ConnectionId, LinkKind, Message } from '@coppice/protocol'
-import type { AcceptQueue } from './accept-queue.js'
-import { pack, type Parcel } from './by-value.js'
-import { FramedWay } from './framed-way.js'
-import type { Network, NetworkNode } from './network.js'
-import type { Prng } from './prng.js'
+import type { AcceptQueue } from './accept-queue.ts'
+import { pack, type Parcel } from './by-value.ts'
+import { FramedWay } from './framed-way.ts'
+import type { Network, NetworkNode } from './network.ts'
+import type { Prng } from './prng.ts'
 
 /** A server process as client connections see it. */
 export interface LinkServer extends NetworkNode {

@@ -2,7 +2,7 @@
 // that a store sends with what that store has on disk, and with what it has sent before.
 import { compareBallots, type RecoveredRegister, type RegisterWrite } from '@coppice/configsvc'
 import { DEFAULT_GROUP, type Accepted, type Ballot, type Message, type StoreId } from '@coppice/protocol'
-import { check } from '../kernel/violation.js'
+import { check } from '../kernel/violation.ts'
 
 type Position = Pick<Accepted, 'ballot' | 'version'>
 

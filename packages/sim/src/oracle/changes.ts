@@ -4,7 +4,7 @@ import type { BytesPort, Index, LineageEntry, Millis, Writer } from '@coppice/pr
 import { formatMeta, ReplicaLoader } from '@coppice/replica'
 import type { Asker, ChangeSink, StateCapture, StateHashing, StateLoader, StateMachine } from '@coppice/replica'
 import { KvMachine } from '@coppice/vkv/core'
-import { versionBelow, VERSIONS } from '../hosts/operation-count.js'
+import { versionBelow, VERSIONS } from '../hosts/operation-count.ts'
 
 export interface TrueChange {
   readonly index: Index

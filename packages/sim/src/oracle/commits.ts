@@ -5,12 +5,12 @@ import { epochAt, GENESIS_LINEAGE, readRecordHeader } from '@coppice/protocol'
 import type { BytesPort, ConfigState, Epoch, Index, LineageEntry } from '@coppice/protocol'
 import { claimOf } from '@coppice/replica'
 import type { ReplicaMeta, StateMachine } from '@coppice/replica'
-import type { ReplicaStore } from '../hosts/replica-store.js'
-import { check } from '../kernel/violation.js'
-import { changesOf, replay } from './changes.js'
-import type { TrueChange } from './changes.js'
-import type { Ledger } from './ledger.js'
-import type { Registers } from './registers.js'
+import type { ReplicaStore } from '../hosts/replica-store.ts'
+import { check } from '../kernel/violation.ts'
+import { changesOf, replay } from './changes.ts'
+import type { TrueChange } from './changes.ts'
+import type { Ledger } from './ledger.ts'
+import type { Registers } from './registers.ts'
 
 export class Commits {
   readonly #registers: Registers

@@ -40,8 +40,8 @@ import {
   STREAM_SESSIONS,
   TXN_DONE,
 } from '@coppice/vkv/internal'
-import { check } from '../kernel/violation.js'
-import { HolderBounds, type Holder } from './holder-bounds.js'
+import { check } from '../kernel/violation.ts'
+import { HolderBounds, type Holder } from './holder-bounds.ts'
 
 /** The maximum number of expiries that the state machine's tables process in one tick. */
 const ENDS_PER_TICK = 1_000

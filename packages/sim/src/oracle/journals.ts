@@ -2,8 +2,8 @@
 // is missing above a journal's floor, and what a replica has on its disk is what it wrote.
 import type { BytesPort, Index } from '@coppice/protocol'
 import { scanRecords, UNDO, type Journal, type NamedValue, type Position, type ValueCursor } from '@coppice/replica'
-import type { ReplicaHost } from '../hosts/replica-host.js'
-import { check } from '../kernel/violation.js'
+import type { ReplicaHost } from '../hosts/replica-host.ts'
+import { check } from '../kernel/violation.ts'
 
 /** How far a journal has been checked. */
 interface Checked {

@@ -2,7 +2,7 @@
 // request ran at most once, and that no request ran after its client session was removed.
 import { Reader, readRecordHeader, readRun, readU32, RECORD_HEADER_BYTES, RUN_OUTCOMES } from '@coppice/protocol'
 import type { BytesPort, Index, TokenChange } from '@coppice/protocol'
-import { check } from '../kernel/violation.js'
+import { check } from '../kernel/violation.ts'
 
 interface Request {
   readonly clerkId: number

@@ -4,7 +4,7 @@
 // the logs are equal up to that record.
 import { readRecordHeader, readU32 } from '@coppice/protocol'
 import type { Epoch, Index } from '@coppice/protocol'
-import { check } from '../kernel/violation.js'
+import { check } from '../kernel/violation.ts'
 
 interface Seen {
   readonly crc: number

@@ -2,8 +2,8 @@
 // the jobs in a list, predicts each reply, and checks each change that a worker is sent.
 import { Reader, readU53, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import * as wire from '@coppice/vkv/internal'
-import { check } from '../kernel/violation.js'
-import { sessionOf, type PublishedChange } from './expiry.js'
+import { check } from '../kernel/violation.ts'
+import { sessionOf, type PublishedChange } from './expiry.ts'
 
 /** A waiting worker must get a job at most this long after it has become ready: the interval between two ticks. */
 const TICK_MS = 10

@@ -3,7 +3,7 @@
 // agreement while the voters change (P1–P3, P6), and checks the chain of epochs (I1).
 import type { Accepted, Ballot, ConfigState, Epoch, NodeId, StoreId } from '@coppice/protocol'
 import { compareBallots } from '@coppice/configsvc'
-import { check } from '../kernel/violation.js'
+import { check } from '../kernel/violation.ts'
 
 interface Vote {
   readonly value: string

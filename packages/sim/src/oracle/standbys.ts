@@ -2,8 +2,8 @@
 // time it claims to have the writes.
 import type { ConfigState, Index, Millis, NodeId } from '@coppice/protocol'
 import { claimOf } from '@coppice/replica'
-import type { ReplicaHost } from '../hosts/replica-host.js'
-import { check } from '../kernel/violation.js'
+import type { ReplicaHost } from '../hosts/replica-host.ts'
+import { check } from '../kernel/violation.ts'
 
 /** A member that is cut off from the config leader needs this long to notice, so a standby's claims may be off by as much. */
 const NOTICE_MS = 4_000

@@ -3,7 +3,7 @@
 // of the revocation. No request with a valid token may be rejected.
 import { readU32, REPLY_SKIPPED } from '@coppice/protocol'
 import type { ConnectionId, Index, Message, Millis, NodeId, RepliesMessage } from '@coppice/protocol'
-import { check } from '../kernel/violation.js'
+import { check } from '../kernel/violation.ts'
 
 /**
  * The validity of a token's secret. `good`: the secret is valid. `over`: it has been revoked. `open`: its creation or

@@ -4,9 +4,9 @@
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import { Writer as Output } from '@coppice/protocol'
 import type { ChangeSink, StateMachine, TimerRun } from '@coppice/replica'
-import { check } from '../kernel/violation.js'
-import { OpenQueries } from './open-queries.js'
-import type { RecordedCall } from './recorded-clerk.js'
+import { check } from '../kernel/violation.ts'
+import { OpenQueries } from './open-queries.ts'
+import type { RecordedCall } from './recorded-clerk.ts'
 
 /** A committed command, and the state machine's answer at its index. */
 interface Executed {

@@ -2,7 +2,7 @@
 // a query. The applied log contains all commands that completed before the query started, and it contains no command
 // that started after the query completed. Each query is therefore evaluated after only a few entries, instead of after
 // every entry.
-import type { RecordedCall } from './recorded-clerk.js'
+import type { RecordedCall } from './recorded-clerk.ts'
 
 export class OpenQueries {
   /** The answered queries, in order of their start. */

@@ -1,8 +1,8 @@
 // Decides which version of a user-defined machine each simulated replica runs.
 import type { BytesPort, Millis } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
-import type { Cluster } from '../cluster.js'
-import { check } from '../kernel/violation.js'
+import type { Cluster } from '../cluster.ts'
+import { check } from '../kernel/violation.ts'
 
 type Factory = (bytes: BytesPort, report: (message: string) => void) => StateMachine
 

@@ -3,10 +3,10 @@
 // negative, and every lock must be free at the end.
 import { type Bank, Db } from '@coppice/vkv/core'
 import { CRASH_POINTS } from '@coppice/vkv/internal'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const ACCOUNTS = ['a', 'b', 'c']
 const PAID_IN = 100

@@ -1,9 +1,9 @@
 // Processes that read through the client cache (PROTOCOL 9) while they and others write the same keys. Their reads go
 // into the history, and must be linearizable like all others.
 import { type Cache, Db } from '@coppice/vkv/core'
-import type { ClientHost } from '../hosts/client-host.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const CLIENTS = 3
 const KEYS = 2

@@ -4,7 +4,7 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import type { BytesPort, Outcome } from '@coppice/protocol'
 import { decodeGetReply, decodeWriteReply, encodeCondPut, encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
-import type { Call, History, Value } from './history.js'
+import type { Call, History, Value } from './history.ts'
 
 /**
  * The outcome of a write: `ok`, `mismatch` for a failed comparison, or the `outcome` field of its error. After a

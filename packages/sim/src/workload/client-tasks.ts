@@ -2,10 +2,10 @@
 import { Clerk } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import type { Caller } from '@coppice/protocol'
-import type { Cluster } from '../cluster.js'
-import type { ClientHost } from '../hosts/client-host.js'
-import { Violation } from '../kernel/violation.js'
-import { History } from './history.js'
+import type { Cluster } from '../cluster.ts'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { Violation } from '../kernel/violation.ts'
+import { History } from './history.ts'
 
 /** The work of all client processes of one run. */
 export class ClientTasks {

@@ -4,10 +4,10 @@
 // counter must also keep its expiry when a put overwrites it, and take the one that `expire` gives it; oracle/expiry.ts
 // checks this at each entry. The processes also move units between keys with `transact`, and check every state that it shows.
 import { Db, DELETE, type Transaction } from '@coppice/vkv/core'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const CLIENTS = 3
 const NUMBERS = ['sum/a', 'sum/b']

@@ -4,12 +4,12 @@
 import type { Clerk } from '@coppice/clerk/core'
 import { CompactedError, EMPTY_BYTES } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
-import { EtcdWatcher } from './etcd-watcher.js'
-import { bytesOf, EtcdModel, type ModelWrite, shownKey } from './etcd-model.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
+import { EtcdWatcher } from './etcd-watcher.ts'
+import { bytesOf, EtcdModel, type ModelWrite, shownKey } from './etcd-model.ts'
 
 const CLIENTS = 3
 const KEYS = 4

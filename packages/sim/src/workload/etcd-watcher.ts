@@ -2,8 +2,8 @@
 // keeps its client from finishing, which ends the run as a violation.
 import { Writer, type Index } from '@coppice/protocol'
 import { writeEvent, type EventHub, type KeyRange, type KeyValue, type Subscription } from '@coppice/vkv/etcd'
-import { check } from '../kernel/violation.js'
-import { bytesOf, type EtcdModel, type State } from './etcd-model.js'
+import { check } from '../kernel/violation.ts'
+import { bytesOf, type EtcdModel, type State } from './etcd-model.ts'
 
 export class EtcdWatcher {
   readonly #subscription: Subscription

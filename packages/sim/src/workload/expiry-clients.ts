@@ -7,11 +7,11 @@
 // Transactions are checked in the same ways.
 import { CHANGE_EXPIRE, Db, type Session, STREAM_KEYS } from '@coppice/vkv/core'
 import { CHANGE_SESSION_END, STREAM_SESSIONS } from '@coppice/vkv/internal'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { sessionOf } from '../oracle/expiry.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { sessionOf } from '../oracle/expiry.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 interface Named {
   readonly idempotencyKey: string

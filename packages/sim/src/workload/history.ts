@@ -3,8 +3,8 @@
 // not return an older version of its key than any client knew when the read started. Second, each version must have
 // exactly one value.
 import type { Outcome } from '@coppice/protocol'
-import type { Operation } from '../checker/index.js'
-import { check } from '../kernel/violation.js'
+import type { Operation } from '../checker/index.ts'
+import { check } from '../kernel/violation.ts'
 
 /** A value, or null if the key is absent. */
 export type Value = string | null

@@ -9,9 +9,9 @@ import {
   CHANGE_LOCK_QUEUED,
   decodeLockChange,
 } from '@coppice/vkv/internal'
-import { check } from '../kernel/violation.js'
+import { check } from '../kernel/violation.ts'
 
-/** @internal The state of one lock, as derived from its changes. A contradiction is a violation. */
+/** The state of one lock, as derived from its changes. A contradiction is a violation. */
 export class LockJournal {
   readonly #lock: string
   /** The waiters, oldest first. */

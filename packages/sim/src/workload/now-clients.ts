@@ -4,10 +4,10 @@
 import { Clerk } from '@coppice/clerk/core'
 import type { Index } from '@coppice/protocol'
 import { Db, type Watch } from '@coppice/vkv/core'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 /** A write that was acknowledged. */
 interface Written {

@@ -2,7 +2,7 @@
 // a single request whose reply is returned.
 import { writeU32 } from '@coppice/protocol'
 import type { ClientToConfig, ClientToReplica, Message, Millis, Ops } from '@coppice/protocol'
-import type { ClientHost } from '../hosts/client-host.js'
+import type { ClientHost } from '../hosts/client-host.ts'
 
 /** Encodes one operation or query into its own buffer. */
 export function opsOf(operation: Uint8Array): Ops {

@@ -4,10 +4,10 @@
 // - An attempt's signal is aborted before the next attempt starts.
 // - Once everything has healed, every job that nobody has cancelled or replaced is completed.
 import { Db, type Job, type Queue } from '@coppice/vkv/core'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check, Violation } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check, Violation } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const QUEUES = ['mail', 'mail/urgent']
 const WORKERS = 4

@@ -2,10 +2,10 @@
 // so it can predict every refusal and the usage that any replica lists (PROTOCOL 5 R4).
 import { CoppiceError } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const CLIENTS = 2
 const KEYS = 6

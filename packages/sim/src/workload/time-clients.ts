@@ -1,10 +1,10 @@
 // Clients that ask for the time (PROTOCOL 3). True time must lie within each answer, and `earliest` must never be less
 // than in any answer that was received before the request.
 import type { Clerk } from '@coppice/clerk/core'
-import { WALL_AT_START_MS } from '../kernel/clock.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import { WALL_AT_START_MS } from '../kernel/clock.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const TIMEOUT_MS = 5_000
 /**

@@ -1,10 +1,10 @@
 // The operator who creates and revokes access tokens on a host of the cluster. The operator retries each request until
 // a reply arrives, and reports each token's validity to the oracle (token-witness.ts).
 import type { Caller, TokenChange } from '@coppice/protocol'
-import type { Cluster } from '../cluster.js'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { askOnce } from './questions.js'
+import type { Cluster } from '../cluster.ts'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { askOnce } from './questions.ts'
 
 const OWNER: Caller = { kind: 'server' }
 const TIMEOUT_MS = 4_000

@@ -3,11 +3,11 @@
 // half a move, or both branches of one transaction. Each key's part of a transaction also goes into the history.
 import { Db, type KvEntry, type TxnResult } from '@coppice/vkv/core'
 import { decodeTxnReply } from '@coppice/vkv/internal'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { Call } from './history.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { Call } from './history.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const KEYS = ['move/a', 'move/b', 'move/c', 'move/d']
 /** A transaction whose condition fails writes its unique tag to this key, in its else branch. */

@@ -3,10 +3,10 @@
 import { AdminClient } from '@coppice/clerk/core'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigState, Index } from '@coppice/protocol'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import { outcomeOf } from './calls.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import { outcomeOf } from './calls.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 const TIMEOUT_MS = 2_000
 const PAUSE_MS = 10

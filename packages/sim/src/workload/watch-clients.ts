@@ -4,10 +4,10 @@ import { CompactedError } from '@coppice/protocol'
 import type { Change, CoppiceError, Index } from '@coppice/protocol'
 import type { WatchHandle } from '@coppice/clerk/core'
 import { STREAM_KEYS } from '@coppice/vkv/core'
-import type { ClientHost } from '../hosts/client-host.js'
-import { check } from '../kernel/violation.js'
-import type { TrueChange } from '../oracle/changes.js'
-import type { ClientTasks } from './client-tasks.js'
+import type { ClientHost } from '../hosts/client-host.ts'
+import { check } from '../kernel/violation.ts'
+import type { TrueChange } from '../oracle/changes.ts'
+import type { ClientTasks } from './client-tasks.ts'
 
 /** The flow control window of slow watchers, in bytes. The window holds only a few changes. */
 const SMALL_WINDOW = 300

@@ -2,31 +2,31 @@
 // increments on a few keys, in single calls and in bursts, with short and long timeouts. They also pause, crash, and
 // return as new processes.
 import type { Clerk } from '@coppice/clerk/core'
-import type { Cluster } from '../cluster.js'
-import type { ClientHost } from '../hosts/client-host.js'
-import type { Prng } from '../kernel/prng.js'
-import { check } from '../kernel/violation.js'
-import { ZONES } from '../zones.js'
-import { BankClients } from './bank-clients.js'
-import { CacheClients } from './cache-clients.js'
-import { Calls } from './calls.js'
-import { ClientTasks } from './client-tasks.js'
-import { ClosingClients } from './closing-clients.js'
-import { CountClients } from './count-clients.js'
-import { EndingClients } from './expiry-clients.js'
-import { EtcdClients } from './etcd-clients.js'
-import { LockClients } from './lock-clients.js'
-import { MergeClients } from './merge-clients.js'
-import { NowClients } from './now-clients.js'
-import { OrderClients } from './order-clients.js'
-import { PastClients } from './past-clients.js'
-import { QueueClients } from './queue-clients.js'
-import { QuotaClients } from './quota-clients.js'
-import { TimeClients } from './time-clients.js'
-import { TokenClients } from './token-clients.js'
-import { TxnClients } from './txn-clients.js'
-import { Verifiers } from './verifiers.js'
-import { WatchClients } from './watch-clients.js'
+import type { Cluster } from '../cluster.ts'
+import type { ClientHost } from '../hosts/client-host.ts'
+import type { Prng } from '../kernel/prng.ts'
+import { check } from '../kernel/violation.ts'
+import { ZONES } from '../zones.ts'
+import { BankClients } from './bank-clients.ts'
+import { CacheClients } from './cache-clients.ts'
+import { Calls } from './calls.ts'
+import { ClientTasks } from './client-tasks.ts'
+import { ClosingClients } from './closing-clients.ts'
+import { CountClients } from './count-clients.ts'
+import { EndingClients } from './expiry-clients.ts'
+import { EtcdClients } from './etcd-clients.ts'
+import { LockClients } from './lock-clients.ts'
+import { MergeClients } from './merge-clients.ts'
+import { NowClients } from './now-clients.ts'
+import { OrderClients } from './order-clients.ts'
+import { PastClients } from './past-clients.ts'
+import { QueueClients } from './queue-clients.ts'
+import { QuotaClients } from './quota-clients.ts'
+import { TimeClients } from './time-clients.ts'
+import { TokenClients } from './token-clients.ts'
+import { TxnClients } from './txn-clients.ts'
+import { Verifiers } from './verifiers.ts'
+import { WatchClients } from './watch-clients.ts'
 
 interface Client {
   readonly host: ClientHost
@@ -40,10 +40,7 @@ interface Client {
 /** Clients outside of the busy zone pause this many times longer. */
 const QUIET_FACTOR = 12
 
-/**
- * The clients of a run, as scenarios see them.
- * @internal
- */
+/** The clients of a run, as scenarios see them. */
 export class Workload {
   readonly bank: BankClients
   readonly locks: LockClients

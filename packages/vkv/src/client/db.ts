@@ -14,21 +14,21 @@ import {
   type Resolution,
   type TimeRange,
 } from '@coppice/clerk/core'
-import { Bank, type BankOptions } from './bank/bank.js'
-import { heldResourcesOf, FAREWELL_MS } from './calls/held-resources.js'
-import { Budget, type Options } from './calls/budget.js'
-import { windDown } from './calls/wind-down.js'
-import { Cache, type CacheOptions } from './cache/cache.js'
-import { campaign, elect, type CampaignOptions, type ElectOptions, type Leadership } from './locks/election.js'
-import { leaderOf, observeLeader, type Leader } from './locks/observe-leader.js'
-import { withLocks, type HeldLocks, type LocksOptions } from './locks/several-locks.js'
-import { checkOptions, KNOWN } from './calls/known-options.js'
-import { textKv, type Kv } from './kv/kv.js'
-import { acquireLock, withLock, type HeldLock, type LockOptions } from './locks/lock.js'
-import { listLocks, type ListLocksOptions } from './locks/list-locks.js'
-import type { LockInfo } from './locks/lock-info.js'
-import { releaseLock, type ReleaseOptions } from './locks/take-over.js'
-import type { KvPorts } from './ports.js'
+import { Bank, type BankOptions } from './bank/bank.ts'
+import { heldResourcesOf, FAREWELL_MS } from './calls/held-resources.ts'
+import { Budget, type Options } from './calls/budget.ts'
+import { windDown } from './calls/wind-down.ts'
+import { Cache, type CacheOptions } from './cache/cache.ts'
+import { campaign, elect, type CampaignOptions, type ElectOptions, type Leadership } from './locks/election.ts'
+import { leaderOf, observeLeader, type Leader } from './locks/observe-leader.ts'
+import { withLocks, type HeldLocks, type LocksOptions } from './locks/several-locks.ts'
+import { checkOptions, KNOWN } from './calls/known-options.ts'
+import { textKv, type Kv } from './kv/kv.ts'
+import { acquireLock, withLock, type HeldLock, type LockOptions } from './locks/lock.ts'
+import { listLocks, type ListLocksOptions } from './locks/list-locks.ts'
+import type { LockInfo } from './locks/lock-info.ts'
+import { releaseLock, type ReleaseOptions } from './locks/take-over.ts'
+import type { KvPorts } from './ports.ts'
 import {
   listQueues,
   Queue,
@@ -36,12 +36,12 @@ import {
   type ListQueuesOptions,
   type QueueInfo,
   type QueueOptions,
-} from './queues/queue.js'
-import { Quotas } from './quotas.js'
-import type { Session } from './sessions/session.js'
-import { sessionsOf, type SessionInfo, type SessionOptions, type Sessions } from './sessions/sessions.js'
-import { Semaphore, type SemaphoreOptions } from './recipes/semaphore.js'
-import { checkFunction, invalid, kindOf, nameText } from './values/codecs.js'
+} from './queues/queue.ts'
+import { Quotas } from './quotas.ts'
+import type { Session } from './sessions/session.ts'
+import { sessionsOf, type SessionInfo, type SessionOptions, type Sessions } from './sessions/sessions.ts'
+import { Semaphore, type SemaphoreOptions } from './recipes/semaphore.ts'
+import { checkFunction, invalid, kindOf, nameText } from './values/codecs.ts'
 
 /** A clerk that can be closed. */
 export interface ClosableClerk extends ClerkLike {

@@ -2,11 +2,11 @@
 // until the idempotency key expires.
 import type { Index, Writer } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
-import type { Merges } from './native/merges/apply-merge.js'
-import { OPERATIONS } from './operation-table.js'
-import type { KeyStore } from './store/key-store.js'
-import { OP_COND_PUT, type ParsedOperation } from './wire/operations/operations.js'
-import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies/replies.js'
+import type { Merges } from './native/merges/apply-merge.ts'
+import { OPERATIONS } from './operation-table.ts'
+import type { KeyStore } from './store/key-store.ts'
+import { OP_COND_PUT, type ParsedOperation } from './wire/operations/operations.ts'
+import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies/replies.ts'
 
 /** `op` was parsed from b[start, end). */
 export function applyOnce(

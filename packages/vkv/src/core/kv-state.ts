@@ -1,20 +1,20 @@
 // The state of vKV as a whole (PROTOCOL 7): its version, its size, its hash, and how it is saved and loaded with its history.
 import type { BytesPort, Index, Millis, QueueStats, TokenUsage } from '@coppice/protocol'
 import type { Journal, JournalUser, MachineSize, StateCapture, StateHashing, StateLoader } from '@coppice/replica'
-import { eventViews } from './etcd/events.js'
-import { KvRules } from './kv-rules.js'
-import { Merges } from './native/merges/apply-merge.js'
-import type { Mergeable } from './native/merges/registry.js'
-import { valuesNeededBy } from './needed-values.js'
-import type { CacheLeases } from './store/cache-leases.js'
-import { captureHistory, HistoryImport } from './store/history/portable-history.js'
-import { recordIn, type KeyRecord } from './store/key-record.js'
-import { KeyStore } from './store/key-store.js'
-import { largeValuesOf } from './store/large-values.js'
-import type { Lifetimes } from './store/lifetimes/lifetimes.js'
-import type { SessionTable } from './store/lifetimes/session-table.js'
-import type { MergeTable } from './store/merge-table.js'
-import { queueNames, summaryOf } from './store/queues/read-queues.js'
+import { eventViews } from './etcd/events.ts'
+import { KvRules } from './kv-rules.ts'
+import { Merges } from './native/merges/apply-merge.ts'
+import type { Mergeable } from './native/merges/registry.ts'
+import { valuesNeededBy } from './needed-values.ts'
+import type { CacheLeases } from './store/cache-leases.ts'
+import { captureHistory, HistoryImport } from './store/history/portable-history.ts'
+import { recordIn, type KeyRecord } from './store/key-record.ts'
+import { KeyStore } from './store/key-store.ts'
+import { largeValuesOf } from './store/large-values.ts'
+import type { Lifetimes } from './store/lifetimes/lifetimes.ts'
+import type { SessionTable } from './store/lifetimes/session-table.ts'
+import type { MergeTable } from './store/merge-table.ts'
+import { queueNames, summaryOf } from './store/queues/read-queues.ts'
 import {
   ETCD_FORMAT,
   FIRST_FORMAT,
@@ -23,9 +23,9 @@ import {
   TableCapture,
   TableLoader,
   type MachineMarks,
-} from './table/capture.js'
-import { TableHash } from './table/table-hash.js'
-import type { Table } from './table/table.js'
+} from './table/capture.ts'
+import { TableHash } from './table/table-hash.ts'
+import type { Table } from './table/table.ts'
 import {
   SINCE_ETCD,
   SINCE_GRACE,
@@ -37,12 +37,11 @@ import {
   SINCE_SHORT_GRACE,
   SINCE_TOKEN_LIMITS,
   SINCE_UNLIMITED_LEASES,
-} from './wire/since.js'
+} from './wire/since.ts'
 
 /** Metrics cover this many queues, in the order of their names. */
 const MAX_MEASURED_QUEUES = 1_000
 
-/** @internal */
 export abstract class KvState extends KvRules {
   protected readonly bytes: BytesPort
   protected store: KeyStore

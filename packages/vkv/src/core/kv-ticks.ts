@@ -2,11 +2,10 @@
 // `dueAt` is reached, so all replicas do this work at the same index.
 import type { Index, Millis, ShortTrouble } from '@coppice/protocol'
 import { finish, type ChangeSink, type Job } from '@coppice/replica'
-import { KvState } from './kv-state.js'
-import { BYTES_PER_TICK, endDue, ENDS_PER_TICK } from './store/expiry.js'
-import { SINCE_FORGOTTEN_LOCKS, SINCE_SHORT_GRACE, SINCE_SMALL_TICKS } from './wire/since.js'
+import { KvState } from './kv-state.ts'
+import { BYTES_PER_TICK, endDue, ENDS_PER_TICK } from './store/expiry.ts'
+import { SINCE_FORGOTTEN_LOCKS, SINCE_SHORT_GRACE, SINCE_SMALL_TICKS } from './wire/since.ts'
 
-/** @internal */
 export abstract class KvTicks extends KvState {
   /** The number of expirations in the latest consecutive ticks that reached their size limit. It is not replicated. */
   #continuedEnds = 0

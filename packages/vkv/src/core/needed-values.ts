@@ -1,11 +1,11 @@
 // Tells the primary which large values to load before it logs an operation of either API (PROTOCOL 7 V3).
 import type { ValueBatch } from '@coppice/replica'
-import { valuesOfEtcdTxn } from './etcd/needed-values.js'
-import { decidingValues, returnedValues } from './native/needed-values.js'
-import type { KeyStore } from './store/key-store.js'
-import { batchesOf } from './store/stored-value.js'
-import { OP_ETCD_TXN } from './wire/etcd/requests.js'
-import { ParsedOperation } from './wire/operations/operations.js'
+import { valuesOfEtcdTxn } from './etcd/needed-values.ts'
+import { decidingValues, returnedValues } from './native/needed-values.ts'
+import type { KeyStore } from './store/key-store.ts'
+import { batchesOf } from './store/stored-value.ts'
+import { OP_ETCD_TXN } from './wire/etcd/requests.ts'
+import { ParsedOperation } from './wire/operations/operations.ts'
 
 /** No result refers to this object, so all stores can share it. */
 const op = new ParsedOperation()

@@ -2,29 +2,29 @@
 // operation, give it an encoding in wire/, a function that applies it, and a row here.
 import { readU53, type Index, type Writer } from '@coppice/protocol'
 import type { Allowed, ChangeSink, Job, NotAllowed, OperationNames } from '@coppice/replica'
-import { cacheDenial } from './access/cache-denial.js'
-import { etcdDenial } from './access/etcd-denial.js'
-import * as denials from './access/operation-denial.js'
-import { applyEtcd } from './etcd/apply.js'
-import { putDirectly } from './etcd/direct-put.js'
-import { applyDeleteRange } from './native/apply-delete-range.js'
-import { applyExpire } from './native/apply-expire.js'
-import { applyIncrement } from './native/apply-increment.js'
-import { applyTxn } from './native/apply-txn.js'
-import { applyWrite } from './native/apply-write.js'
-import { isSmallCompletion, mayGrow } from './native/job-steps.js'
-import type { Merges } from './native/merges/apply-merge.js'
-import { applySetQuota } from './quota-requests.js'
-import { endSession } from './store/expiry.js'
-import type { KeyStore } from './store/key-store.js'
-import * as cache from './wire/operations/cache-operations.js'
-import { OP_DELETE_RANGE } from './wire/operations/delete-range.js'
-import { someStep } from './wire/etcd/model.js'
-import * as etcd from './wire/etcd/requests.js'
-import { OP_EXPIRE } from './wire/operations/expire.js'
-import { OP_ONCE } from './wire/operations/idempotency.js'
-import { hasTtl, OP_INCREMENT } from './wire/operations/increment.js'
-import { OP_MERGE } from './wire/operations/merge-operations.js'
+import { cacheDenial } from './access/cache-denial.ts'
+import { etcdDenial } from './access/etcd-denial.ts'
+import * as denials from './access/operation-denial.ts'
+import { applyEtcd } from './etcd/apply.ts'
+import { putDirectly } from './etcd/direct-put.ts'
+import { applyDeleteRange } from './native/apply-delete-range.ts'
+import { applyExpire } from './native/apply-expire.ts'
+import { applyIncrement } from './native/apply-increment.ts'
+import { applyTxn } from './native/apply-txn.ts'
+import { applyWrite } from './native/apply-write.ts'
+import { isSmallCompletion, mayGrow } from './native/job-steps.ts'
+import type { Merges } from './native/merges/apply-merge.ts'
+import { applySetQuota } from './quota-requests.ts'
+import { endSession } from './store/expiry.ts'
+import type { KeyStore } from './store/key-store.ts'
+import * as cache from './wire/operations/cache-operations.ts'
+import { OP_DELETE_RANGE } from './wire/operations/delete-range.ts'
+import { someStep } from './wire/etcd/model.ts'
+import * as etcd from './wire/etcd/requests.ts'
+import { OP_EXPIRE } from './wire/operations/expire.ts'
+import { OP_ONCE } from './wire/operations/idempotency.ts'
+import { hasTtl, OP_INCREMENT } from './wire/operations/increment.ts'
+import { OP_MERGE } from './wire/operations/merge-operations.ts'
 import {
   OP_ACQUIRE,
   OP_COND_PUT,
@@ -33,22 +33,22 @@ import {
   OP_RELEASE,
   OP_RENEW,
   writeHasTtl,
-} from './wire/operations/operations.js'
-import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations/operations.js'
-import { OP_PURGE_HISTORY } from './wire/operations/purge-history.js'
-import { decodeWork, OP_WORK, workReadsTime } from './wire/queues/work.js'
-import { OP_SET_QUOTA } from './wire/quotas.js'
-import { QUERY_NAMES } from './wire/queries/query-names.js'
-import { WRITE_OK } from './wire/replies/replies.js'
-import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/operations/revoke-leases.js'
+} from './wire/operations/operations.ts'
+import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations/operations.ts'
+import { OP_PURGE_HISTORY } from './wire/operations/purge-history.ts'
+import { decodeWork, OP_WORK, workReadsTime } from './wire/queues/work.ts'
+import { OP_SET_QUOTA } from './wire/quotas.ts'
+import { QUERY_NAMES } from './wire/queries/query-names.ts'
+import { WRITE_OK } from './wire/replies/replies.ts'
+import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/operations/revoke-leases.ts'
 import {
   OP_END_SESSION,
   OP_KEEP_ALIVE,
   OP_OPEN_SESSION,
   OP_OPEN_STICKY_SESSION,
   OP_OPEN_WORKER_SESSION,
-} from './wire/operations/session-operations.js'
-import { OP_TXN, OP_TXN_TIMED } from './wire/operations/txn-operations.js'
+} from './wire/operations/session-operations.ts'
+import { OP_TXN, OP_TXN_TIMED } from './wire/operations/txn-operations.ts'
 
 /** In all methods, `op` is the valid operation that was parsed from `b`. */
 export interface Operation {

@@ -1,23 +1,23 @@
 // Validates, authorizes and answers the queries of both APIs (PROTOCOL 9).
 import { copyOfRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { Allowed, LogPosition, NotAllowed, QueryCaller, Job } from '@coppice/replica'
-import { etcdDenial } from './access/etcd-denial.js'
-import { queryDenial } from './access/query-denial.js'
-import { getDirectly } from './etcd/direct-get.js'
-import { readEtcd } from './etcd/read.js'
-import { readChanges } from './native/merges/read-changes.js'
-import { writeMergeable } from './native/merges/read-mergeable.js'
-import type { MergeRegistry } from './native/merges/registry.js'
-import { readPast } from './native/past/past.js'
-import { readCount, readRange, type TtlMsOf } from './native/range.js'
-import { writeKeySession } from './native/key-session.js'
-import { readMany } from './native/read-many.js'
-import { listQuotas } from './quota-requests.js'
-import type { KeyStore } from './store/key-store.js'
-import { readQueues } from './store/queues/read-queues.js'
-import type { Table } from './table/table.js'
-import { isEtcdQuery, parseEtcdRequest } from './wire/etcd/requests.js'
-import { isPastQuery, pastProblem } from './wire/queries/past-queries.js'
+import { etcdDenial } from './access/etcd-denial.ts'
+import { queryDenial } from './access/query-denial.ts'
+import { getDirectly } from './etcd/direct-get.ts'
+import { readEtcd } from './etcd/read.ts'
+import { readChanges } from './native/merges/read-changes.ts'
+import { writeMergeable } from './native/merges/read-mergeable.ts'
+import type { MergeRegistry } from './native/merges/registry.ts'
+import { readPast } from './native/past/past.ts'
+import { readCount, readRange, type TtlMsOf } from './native/range.ts'
+import { writeKeySession } from './native/key-session.ts'
+import { readMany } from './native/read-many.ts'
+import { listQuotas } from './quota-requests.ts'
+import type { KeyStore } from './store/key-store.ts'
+import { readQueues } from './store/queues/read-queues.ts'
+import type { Table } from './table/table.ts'
+import { isEtcdQuery, parseEtcdRequest } from './wire/etcd/requests.ts'
+import { isPastQuery, pastProblem } from './wire/queries/past-queries.ts'
 import {
   ENTRY_SESSION,
   QUERY_COUNT,
@@ -31,10 +31,10 @@ import {
   queryProblem,
   TABLE_KEYS,
   TABLE_LOCKS,
-} from './wire/queries/queries.js'
-import { MAX_NAMED_WAITERS, QUERY_WAITERS, writeWaiter } from './wire/queries/waiters.js'
-import { isQueueQuery, queueQueryProblem } from './wire/queues/queue-queries.js'
-import { QUERY_QUOTAS } from './wire/quotas.js'
+} from './wire/queries/queries.ts'
+import { MAX_NAMED_WAITERS, QUERY_WAITERS, writeWaiter } from './wire/queries/waiters.ts'
+import { isQueueQuery, queueQueryProblem } from './wire/queues/queue-queries.ts'
+import { QUERY_QUOTAS } from './wire/quotas.ts'
 
 export function problemOfQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
   if (start < end && isEtcdQuery(buffer[start]!)) {

@@ -6,19 +6,19 @@
 //
 // Both branches of a transaction count, because the one that runs is not known until it is applied.
 import type { Asker } from '@coppice/replica'
-import { shown } from './access/denials.js'
-import { MAX_DIGITS } from './native/apply-increment.js'
-import { claimedJob, isSmallCompletion, mayGrow } from './native/job-steps.js'
-import type { KeyStore } from './store/key-store.js'
-import { beginsWith } from './table/compare-bytes.js'
-import type { Table } from './table/table.js'
-import { someStep, spanContains, spanOf, type Span } from './wire/etcd/model.js'
-import { OP_ETCD_TXN } from './wire/etcd/requests.js'
-import { OP_COND_PUT, OP_PUT, type ParsedOperation } from './wire/operations/operations.js'
-import { STEP_COMPLETE, STEP_ENQUEUE, STEP_GET, STEP_PUT, STEP_RETRY } from './wire/operations/step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED } from './wire/operations/txn-operations.js'
-import { eachWrittenKey } from './wire/operations/written-keys.js'
-import { countedBytes, type ListedQuota } from './wire/quotas.js'
+import { shown } from './access/denials.ts'
+import { MAX_DIGITS } from './native/apply-increment.ts'
+import { claimedJob, isSmallCompletion, mayGrow } from './native/job-steps.ts'
+import type { KeyStore } from './store/key-store.ts'
+import { beginsWith } from './table/compare-bytes.ts'
+import type { Table } from './table/table.ts'
+import { someStep, spanContains, spanOf, type Span } from './wire/etcd/model.ts'
+import { OP_ETCD_TXN } from './wire/etcd/requests.ts'
+import { OP_COND_PUT, OP_PUT, type ParsedOperation } from './wire/operations/operations.ts'
+import { STEP_COMPLETE, STEP_ENQUEUE, STEP_GET, STEP_PUT, STEP_RETRY } from './wire/operations/step-cursor.ts'
+import { OP_TXN, OP_TXN_TIMED } from './wire/operations/txn-operations.ts'
+import { eachWrittenKey } from './wire/operations/written-keys.ts'
+import { countedBytes, type ListedQuota } from './wire/quotas.ts'
 
 /** The size of a value that is known only once the operation is applied. */
 const UNKNOWN = Infinity

@@ -1,12 +1,12 @@
 // Answers the requests about quotas (PROTOCOL 5 R4).
 import { readU53, type Index, type Writer } from '@coppice/protocol'
 import type { Allowed } from '@coppice/replica'
-import type { KeyStore } from './store/key-store.js'
-import type { Quotas } from './store/quotas.js'
-import { beginsWith } from './table/compare-bytes.js'
-import { compareKeys } from './wire/etcd/model.js'
-import type { ParsedOperation } from './wire/operations/operations.js'
-import { QUOTA_DENIED, QUOTA_PREFIX_AT, writeQuota } from './wire/quotas.js'
+import type { KeyStore } from './store/key-store.ts'
+import type { Quotas } from './store/quotas.ts'
+import { beginsWith } from './table/compare-bytes.ts'
+import { compareKeys } from './wire/etcd/model.ts'
+import type { ParsedOperation } from './wire/operations/operations.ts'
+import { QUOTA_DENIED, QUOTA_PREFIX_AT, writeQuota } from './wire/quotas.ts'
 
 export function applySetQuota(op: ParsedOperation, index: Index, b: Uint8Array, store: KeyStore, out: Writer): void {
   // Admission does not examine the operations of a token that may read, write and lock all keys.

@@ -3,13 +3,13 @@ import type { KeyAnswers } from '@coppice/monitoring'
 import type { ReadAs } from '@coppice/replica/server'
 import { sleep } from '@coppice/runtime'
 import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
-import { childPages, type KeyPage } from '../client/kv/reads/children.js'
-import type { KeyVersion } from '../client/kv/reads/past.js'
-import { decodeKeySession } from '../core/native/key-session.js'
-import { decodeSession } from '../core/store/lifetimes/session-table.js'
-import { ID_BYTES, writeOrdered } from '../core/table/expiry-index.js'
-import { encodePastOfKey, QUERY_VERSIONS } from '../core/wire/queries/past-queries.js'
-import { decodePastStatus, readPage, readState } from '../core/wire/replies/past-replies.js'
+import { childPages, type KeyPage } from '../client/kv/reads/children.ts'
+import type { KeyVersion } from '../client/kv/reads/past.ts'
+import { decodeKeySession } from '../core/native/key-session.ts'
+import { decodeSession } from '../core/store/lifetimes/session-table.ts'
+import { ID_BYTES, writeOrdered } from '../core/table/expiry-index.ts'
+import { encodePastOfKey, QUERY_VERSIONS } from '../core/wire/queries/past-queries.ts'
+import { decodePastStatus, readPage, readState } from '../core/wire/replies/past-replies.ts'
 import {
   encodeEntry,
   encodeEntrySession,
@@ -17,10 +17,10 @@ import {
   TABLE_KEYS,
   TABLE_SESSIONS,
   type KeySpan,
-} from '../core/wire/queries/queries.js'
-import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies/replies.js'
-import { decodeQuotas, encodeListQuotas } from '../core/wire/quotas.js'
-import { leaseText } from '../core/etcd/lease-text.js'
+} from '../core/wire/queries/queries.ts'
+import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies/replies.ts'
+import { decodeQuotas, encodeListQuotas } from '../core/wire/quotas.ts'
+import { leaseText } from '../core/etcd/lease-text.ts'
 
 const PAGE_ENTRIES = 50
 const MAX_SHOWN_BYTES = 256 * 1024

@@ -5,8 +5,8 @@ import { CoppiceError, MAX_KEY_BYTES, type ErrorCode } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { HttpError, sendText, routesOf, type Call, type Route } from '@coppice/runtime/server'
 import { isServer, showsServerCertificate } from '@coppice/runtime/internal/helpers'
-import type { Db } from '../client/db.js'
-import { earlier, head, history, list, readerOf, valueOf, type Read } from './key-queries.js'
+import type { Db } from '../client/db.ts'
+import { earlier, head, history, list, readerOf, valueOf, type Read } from './key-queries.ts'
 
 const TIMEOUT_MS = 30_000
 /** A member that was paused may execute its copy of a change much later. */
@@ -104,7 +104,7 @@ async function withDb<T>(
   { who }: Call,
   work: (db: Db) => Promise<T>,
 ): Promise<T> {
-  const { open } = await import('../index.js')
+  const { open } = await import('../index.ts')
   try {
     const options = { group: access.group, token: who.token, timeout: TIMEOUT_MS }
     const connect = (): Db =>

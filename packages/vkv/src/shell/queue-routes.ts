@@ -2,10 +2,10 @@
 import type { DeadJobEntry, Listing, QueueEntry } from '@coppice/monitoring'
 import type { ReadAs } from '@coppice/replica/server'
 import { HttpError, routesOf, type Route, type Call } from '@coppice/runtime/server'
-import { MAX_QUEUE_NAME_BYTES } from '../core/wire/queues/job-names.js'
-import { decodeDeadJobs, decodeQueues, encodeQueueQuery } from '../core/wire/queues/queue-queries.js'
-import { QUERY_DEAD_JOBS, QUERY_QUEUES } from '../core/wire/queues/queue-queries.js'
-import { readerOf, type Read } from './key-queries.js'
+import { MAX_QUEUE_NAME_BYTES } from '../core/wire/queues/job-names.ts'
+import { decodeDeadJobs, decodeQueues, encodeQueueQuery } from '../core/wire/queues/queue-queries.ts'
+import { QUERY_DEAD_JOBS, QUERY_QUEUES } from '../core/wire/queues/queue-queries.ts'
+import { readerOf, type Read } from './key-queries.ts'
 
 /** The maximum number of entries in a response, which is meant for people to read. */
 const MAX_ENTRIES = 100

@@ -2,14 +2,14 @@
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { nodeText } from '@coppice/runtime'
 import { routesOf, type Route } from '@coppice/runtime/server'
-import { queueOfSemaphore, readLocks, waitersOf } from '../client/locks/list-locks.js'
-import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.js'
-import { decodeSession } from '../core/store/lifetimes/session-table.js'
-import { decodeLock } from '../core/store/locks/lock-record.js'
-import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries/queries.js'
-import { decodeRangeReply, type RangeEntry } from '../core/wire/replies/replies.js'
-import { leaseOfSession } from '../core/etcd/lease-text.js'
-import { readerOf, type Read } from './key-queries.js'
+import { queueOfSemaphore, readLocks, waitersOf } from '../client/locks/list-locks.ts'
+import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.ts'
+import { decodeSession } from '../core/store/lifetimes/session-table.ts'
+import { decodeLock } from '../core/store/locks/lock-record.ts'
+import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries/queries.ts'
+import { decodeRangeReply, type RangeEntry } from '../core/wire/replies/replies.ts'
+import { leaseOfSession } from '../core/etcd/lease-text.ts'
+import { readerOf, type Read } from './key-queries.ts'
 
 /** Maximum number of entries in a response, which is meant for people to read. */
 const MOST = 100

@@ -1,8 +1,8 @@
 // Every call and loop of the table against an abort, a drain, a close, an outage with `failFast`, and `advance`.
 import { expect, test } from 'vitest'
-import { latch } from '../start.js'
-import { fixtureOf, objectsOf, type Fixture } from './fixture.js'
-import { CALLS, ENDLESS, FAREWELLS, IMMEDIATE, LOOPS, PARTS, WORKERS } from './table.js'
+import { latch } from '../start.ts'
+import { fixtureOf, objectsOf, type Fixture } from './fixture.ts'
+import { CALLS, ENDLESS, FAREWELLS, IMMEDIATE, LOOPS, PARTS, WORKERS } from './table.ts'
 
 type Outcomes = Record<string, string>
 

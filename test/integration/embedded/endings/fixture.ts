@@ -6,7 +6,7 @@ import { command, defineMachine, query } from '@coppice/machine'
 import { counter, openWorkspace } from '@coppice/mergeable'
 import type { DbOptions } from '@coppice/vkv'
 import { onTestFinished } from 'vitest'
-import { start } from '../start.js'
+import { start } from '../start.ts'
 
 /** No holder expires within a test, however far it advances the time. */
 export const LONG = { ttl: '24h' }

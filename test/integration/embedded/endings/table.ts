@@ -1,7 +1,7 @@
 // Every public method of the client and of mergeable values, by the way in which it ends. The adapters have their rows in
 // adapters/harness/endings.test.ts.
 import { once } from 'node:events'
-import { LONG, mailer, type Fixture } from './fixture.js'
+import { LONG, mailer, type Fixture } from './fixture.ts'
 
 type Signal = { readonly signal?: AbortSignal }
 type Row = (f: Fixture, o: Signal) => Promise<unknown>

@@ -5,10 +5,10 @@ import { connect, createServer } from 'node:http2'
 import { duplexPair, type Duplex } from 'node:stream'
 import { Writer } from '@coppice/protocol'
 import { expect, onTestFinished, test } from 'vitest'
-import { ServerConnection } from '../../../../packages/runtime/src/network/http2/core/connection.js'
-import { encodeHeaders } from '../../../../packages/runtime/src/network/http2/core/hpack.js'
+import { ServerConnection } from '../../../../packages/runtime/src/network/http2/core/connection.ts'
+import { encodeHeaders } from '../../../../packages/runtime/src/network/http2/core/hpack.ts'
 import { rounds } from '../../../kit/index.mjs'
-import fc from '../../../unit/seeded-fast-check.js'
+import fc from '../../../unit/seeded-fast-check.ts'
 import {
   ACK,
   block,
@@ -20,7 +20,7 @@ import {
   errorsIn,
   frame,
   framesOf,
-} from '../../../unit/runtime/http2/peer.js'
+} from '../../../unit/runtime/http2/peer.ts'
 import {
   GOAWAY,
   HEADERS,
@@ -34,8 +34,8 @@ import {
   request,
   RST,
   SETTINGS,
-} from '../../../unit/runtime/http2/peer.js'
-import { settings, text, u32, WINDOW, type Frame, type Header } from '../../../unit/runtime/http2/peer.js'
+} from '../../../unit/runtime/http2/peer.ts'
+import { settings, text, u32, WINDOW, type Frame, type Header } from '../../../unit/runtime/http2/peer.ts'
 
 const FULL: Header[] = [...POST, [':authority', 'host']]
 const LAST_PING = 'the end!'

@@ -2,11 +2,11 @@
 import { duplexPair } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Http2Session } from '../../../../packages/runtime/src/network/http2/session.js'
-import { framesOf, GOAWAY, PREFACE, request, settings } from '../../../unit/runtime/http2/peer.js'
+import { Http2Session } from '../../../../packages/runtime/src/network/http2/session.ts'
+import { framesOf, GOAWAY, PREFACE, request, settings } from '../../../unit/runtime/http2/peer.ts'
 
 const clock = vi.hoisted(() => ({ now: 1, tick: () => undefined as void }))
-vi.mock('../../../../packages/runtime/src/process/time/timers.js', async (original) => ({
+vi.mock('../../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
   ...(await original<object>()),
   monotonicMs: () => clock.now,
   setInterval: (tick: () => void) => ((clock.tick = tick), { unref: () => undefined }),

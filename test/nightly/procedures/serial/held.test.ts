@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { seeded } from '../../../kit/random.mjs'
-import { Load } from '../../../process/support/load.js'
-import { install, PREVIOUS } from '../../../process/support/released-packages.js'
-import { STEP_MS, succeeds, untilLayout } from '../../../process/support/sized-cluster.js'
-import { eventually, serversOf, Site } from '../site.js'
+import { Load } from '../../../process/support/load.ts'
+import { install, PREVIOUS } from '../../../process/support/released-packages.ts'
+import { STEP_MS, succeeds, untilLayout } from '../../../process/support/sized-cluster.ts'
+import { eventually, serversOf, Site } from '../site.ts'
 
 async function startPrevious(): Promise<Site> {
   const site = new Site(seeded(1), PREVIOUS)

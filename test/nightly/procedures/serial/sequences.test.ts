@@ -4,12 +4,12 @@ import { rmSync } from 'node:fs'
 import { readAuthority } from '@coppice/server/authority'
 import type { Finding } from '@coppice/monitoring/diagnostics'
 import { describe, expect, test } from 'vitest'
-import { TestCa } from '../../../conformance/tls-kit.js'
+import { TestCa } from '../../../conformance/tls-kit.ts'
 import { firstNewSeed, rounds } from '../../../kit/index.mjs'
 import { seeded } from '../../../kit/random.mjs'
-import { STEP_MS, succeeds } from '../../../process/support/sized-cluster.js'
+import { STEP_MS, succeeds } from '../../../process/support/sized-cluster.ts'
 import { RELEASES } from '../../../released/archive.mjs'
-import { eventually, identityOf, PROCEDURES, serversOf, Site, type Procedure } from '../site.js'
+import { eventually, identityOf, PROCEDURES, serversOf, Site, type Procedure } from '../site.ts'
 
 const LENGTH = 5
 const REGROWTH: Procedure[] = ['size1', 'rotate', 'size3']

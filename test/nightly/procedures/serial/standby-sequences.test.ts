@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest'
 import { firstNewSeed, rounds } from '../../../kit/index.mjs'
 import { seeded } from '../../../kit/random.mjs'
-import { STEP_MS, succeeds } from '../../../process/support/sized-cluster.js'
-import { STANDBY_PROCEDURES, StandbySite, type Layout, type StandbyProcedure } from '../standby-site.js'
+import { STEP_MS, succeeds } from '../../../process/support/sized-cluster.ts'
+import { STANDBY_PROCEDURES, StandbySite, type Layout, type StandbyProcedure } from '../standby-site.ts'
 
 const LENGTH = 3
 type Sequence = [Layout, StandbyProcedure[], number]

@@ -9,9 +9,9 @@ import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test } from 'vitest'
 import { runbook } from '../../../drill/runbook.mjs'
 import { freeAddress } from '../../../kit/index.mjs'
-import { Host } from '../../../process/support/host.js'
-import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../../process/support/sized-cluster.js'
-import { eventually, expectNoAdvice, serversOf } from '../site.js'
+import { Host } from '../../../process/support/host.ts'
+import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../../../process/support/sized-cluster.ts'
+import { eventually, expectNoAdvice, serversOf } from '../site.ts'
 
 const HOME = { voters: 'c1 c2 c3', main: 'r1 r2 r3', orders: 'r1 r2 r3' }
 const NAME = 'coppice.test'

@@ -12,9 +12,9 @@ import type {
   ReplicaToClient,
 } from '@coppice/protocol'
 import { Clerk, type ClerkOptions } from '@coppice/clerk/core'
-import { FakeTime } from './fake-time.js'
-import { type FakeLink, FakeNetwork } from './fake-network.js'
-import { type Answer, type Entry, Model } from './model-replica.js'
+import { FakeTime } from './fake-time.ts'
+import { type FakeLink, FakeNetwork } from './fake-network.ts'
+import { type Answer, type Entry, Model } from './model-replica.ts'
 import { seeded } from '../../../kit/random.mjs'
 
 const COMMIT_MS = 2

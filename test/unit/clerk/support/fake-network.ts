@@ -3,7 +3,7 @@
 import { decodeMessage, encodeMessage, NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { ClientLink, Dialer, LinkKind, Message } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
-import type { FakeTime } from './fake-time.js'
+import type { FakeTime } from './fake-time.ts'
 
 /** What becomes of one message: when each copy arrives; none: it is lost. */
 export type Delays = (message: Message, toServer: boolean, address: string) => readonly number[]

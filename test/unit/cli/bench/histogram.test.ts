@@ -1,11 +1,11 @@
 // Percentiles of the histogram against those of the sorted values, and how results of several
 // processes are put together.
 import { expect, test } from 'vitest'
-import { Histogram } from '../../../../packages/cli/src/bench/histogram.js'
-import { latencyBars } from '../../../../packages/cli/src/bench/latency-bars.js'
-import { Random } from '../../../../packages/cli/src/bench/random.js'
-import { Recorder } from '../../../../packages/cli/src/bench/recorder.js'
-import { merged } from '../../../../packages/cli/src/bench/run.js'
+import { Histogram } from '../../../../packages/cli/src/bench/histogram.ts'
+import { latencyBars } from '../../../../packages/cli/src/bench/latency-bars.ts'
+import { Random } from '../../../../packages/cli/src/bench/random.ts'
+import { Recorder } from '../../../../packages/cli/src/bench/recorder.ts'
+import { merged } from '../../../../packages/cli/src/bench/run.ts'
 
 function histogramOf(values: readonly number[]): Histogram {
   const histogram = new Histogram()

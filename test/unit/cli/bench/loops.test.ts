@@ -1,17 +1,17 @@
 // What the mixes do, how the closed loop goes round, and that the open loop counts from the times
 // it planned.
 import { expect, test } from 'vitest'
-import { closedLoop } from '../../../../packages/cli/src/bench/closed-loop.js'
-import { Dataset } from '../../../../packages/cli/src/bench/dataset.js'
-import { load } from '../../../../packages/cli/src/bench/load.js'
-import { KINDS, MIX_NAMES, MIXES } from '../../../../packages/cli/src/bench/mixes.js'
-import { openLoop } from '../../../../packages/cli/src/bench/open-loop.js'
-import type { Bench } from '../../../../packages/cli/src/bench/perform.js'
-import { Random } from '../../../../packages/cli/src/bench/random.js'
-import { Recorder } from '../../../../packages/cli/src/bench/recorder.js'
-import { merged } from '../../../../packages/cli/src/bench/run.js'
-import type { Store } from '../../../../packages/cli/src/bench/store.js'
-import { Workload } from '../../../../packages/cli/src/bench/workload.js'
+import { closedLoop } from '../../../../packages/cli/src/bench/closed-loop.ts'
+import { Dataset } from '../../../../packages/cli/src/bench/dataset.ts'
+import { load } from '../../../../packages/cli/src/bench/load.ts'
+import { KINDS, MIX_NAMES, MIXES } from '../../../../packages/cli/src/bench/mixes.ts'
+import { openLoop } from '../../../../packages/cli/src/bench/open-loop.ts'
+import type { Bench } from '../../../../packages/cli/src/bench/perform.ts'
+import { Random } from '../../../../packages/cli/src/bench/random.ts'
+import { Recorder } from '../../../../packages/cli/src/bench/recorder.ts'
+import { merged } from '../../../../packages/cli/src/bench/run.ts'
+import type { Store } from '../../../../packages/cli/src/bench/store.ts'
+import { Workload } from '../../../../packages/cli/src/bench/workload.ts'
 
 const COMMON = { keys: 1_000, seed: 1, client: 0, clients: 1 }
 

@@ -1,9 +1,9 @@
 // The skew of chosen keys against what Zipf's law says, and the bookkeeping of inserted keys.
 import { expect, test } from 'vitest'
-import { Inserts } from '../../../../packages/cli/src/bench/inserts.js'
-import { keyChooser, scattered } from '../../../../packages/cli/src/bench/key-chooser.js'
-import { Random } from '../../../../packages/cli/src/bench/random.js'
-import { Zipfian } from '../../../../packages/cli/src/bench/zipfian.js'
+import { Inserts } from '../../../../packages/cli/src/bench/inserts.ts'
+import { keyChooser, scattered } from '../../../../packages/cli/src/bench/key-chooser.ts'
+import { Random } from '../../../../packages/cli/src/bench/random.ts'
+import { Zipfian } from '../../../../packages/cli/src/bench/zipfian.ts'
 
 const DRAWS = 400_000
 

@@ -3,8 +3,8 @@
 // exactly-once and linearizable.
 import { readU32, Writer } from '@coppice/protocol'
 import type { ReplicaToClient } from '@coppice/protocol'
-import { addOp, readOp } from './counter-machine.js'
-import type { Cluster } from './cluster.js'
+import { addOp, readOp } from './counter-machine.ts'
+import type { Cluster } from './cluster.ts'
 
 export interface Seen {
   /** Greatest value anybody was told. */

@@ -3,8 +3,8 @@
 import type { ReplicaNode } from '@coppice/replica'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '@coppice/replica'
 import { NEWEST_PROTOCOL, PREVIOUS, type Caller, type ClientToReplica, type ReplicaToClient } from '@coppice/protocol'
-import { CounterMachine } from './counter-machine.js'
-import { TestDisk } from './disk.js'
+import { CounterMachine } from './counter-machine.ts'
+import { TestDisk } from './disk.ts'
 import { seeded } from '../../../kit/random.mjs'
 
 export interface Faults {

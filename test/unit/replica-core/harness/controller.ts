@@ -3,7 +3,7 @@
 // attempt then takes another number.
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { Configuration, ConfigToReplica, Lineage, ReplicaToConfig } from '@coppice/protocol'
-import type { Cluster } from './cluster.js'
+import type { Cluster } from './cluster.ts'
 
 type SealReply = Extract<ReplicaToConfig, { kind: 'sealReply' }>
 

@@ -12,7 +12,7 @@ import type {
   StateMachine,
   UnfinishedSnapshot,
 } from '@coppice/replica'
-import { testBytes } from './bytes.js'
+import { testBytes } from './bytes.ts'
 
 export class TestDisk {
   meta

@@ -1,5 +1,5 @@
 // Services for a test of one part of the core.
-import type { Services } from '../../../../packages/replica/src/core/services/services.js'
+import type { Services } from '../../../../packages/replica/src/core/services/services.ts'
 
 /**
  * Returns services that one flat object implements, so that a test sets `fake.now` and `fake.commitIndex` alike. A

@@ -1,8 +1,8 @@
 // A running cluster of three with a clerk, for the scenarios.
 import { DEFAULT_PARAMS, type Params } from '@coppice/protocol'
-import { Cluster } from './cluster.js'
-import { Controller } from './controller.js'
-import { TestClerk } from './clerk.js'
+import { Cluster } from './cluster.ts'
+import { Controller } from './controller.ts'
+import { TestClerk } from './clerk.ts'
 
 export interface Setup {
   c: Cluster

@@ -2,9 +2,9 @@
 import { NEWEST_PROTOCOL, readU32, type ReplicaToClient } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
-import { packed } from './clerk.js'
-import type { CounterMachine } from './counter-machine.js'
-import { startCluster, type Setup } from './setup.js'
+import { packed } from './clerk.ts'
+import type { CounterMachine } from './counter-machine.ts'
+import { startCluster, type Setup } from './setup.ts'
 
 const CONNECTION = 1
 

@@ -1,9 +1,9 @@
 // Connections of a closed cluster: an operator on a machine of it, and programs with tokens.
 import { createHash } from 'node:crypto'
 import type { Caller, ClientToReplica, ReplicaToClient, TokenChange } from '@coppice/protocol'
-import { packed } from './clerk.js'
-import { addOp, readOp } from './counter-machine.js'
-import type { Setup } from './setup.js'
+import { packed } from './clerk.ts'
+import { addOp, readOp } from './counter-machine.ts'
+import type { Setup } from './setup.ts'
 
 type Created = Extract<TokenChange, { kind: 'create' }>
 

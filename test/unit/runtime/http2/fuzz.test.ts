@@ -2,8 +2,8 @@
 // client checks everything that the core sends, and a twin checks that the cutting of the input makes no difference.
 import { expect, test } from 'vitest'
 import { rounds } from '../../../kit/index.mjs'
-import { ACK, block, bytes, CONTINUATION, DATA, END_HEADERS, END_STREAM, frame, GOAWAY, HEADERS } from './peer.js'
-import { PADDED, Peer, PING, POST, RST, SETTINGS, settings, text, u32, WINDOW, type Frame } from './peer.js'
+import { ACK, block, bytes, CONTINUATION, DATA, END_HEADERS, END_STREAM, frame, GOAWAY, HEADERS } from './peer.ts'
+import { PADDED, Peer, PING, POST, RST, SETTINGS, settings, text, u32, WINDOW, type Frame } from './peer.ts'
 import { seeded } from '../../../kit/random.mjs'
 
 const STEPS = 80

@@ -1,7 +1,7 @@
 // The limits, the keep-alive and the fairness of one HTTP/2 connection.
 import { expect, test } from 'vitest'
-import { ACK, block, CONTINUATION, DATA, END_HEADERS, END_STREAM, errorsIn, frame, GOAWAY, HEADERS } from './peer.js'
-import { Peer, PING, POST, PRIORITY, request, RST, SETTINGS, settings, text, u32, WINDOW } from './peer.js'
+import { ACK, block, CONTINUATION, DATA, END_HEADERS, END_STREAM, errorsIn, frame, GOAWAY, HEADERS } from './peer.ts'
+import { Peer, PING, POST, PRIORITY, request, RST, SETTINGS, settings, text, u32, WINDOW } from './peer.ts'
 
 const CALM = 'connection ENHANCE_YOUR_CALM'
 const ping = frame(PING, 0, 0, '12345678')

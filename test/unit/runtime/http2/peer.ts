@@ -1,7 +1,7 @@
 // A scripted client of the HTTP/2 core. It builds and parses frames without the core's code.
 import { Writer } from '@coppice/protocol'
-import { ServerConnection } from '../../../../packages/runtime/src/network/http2/core/connection.js'
-import type { StreamEvent } from '../../../../packages/runtime/src/network/http2/core/stream.js'
+import { ServerConnection } from '../../../../packages/runtime/src/network/http2/core/connection.ts'
+import type { StreamEvent } from '../../../../packages/runtime/src/network/http2/core/stream.ts'
 
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 export const [DATA, HEADERS, PRIORITY, RST, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION] = [

@@ -1,7 +1,7 @@
 // The requirements of RFC 7541 for a decoder. node-http2.test.ts compares both tables with those of nghttp2.
 import { expect, test } from 'vitest'
-import { encodeHeaders, HeaderDecoder } from '../../../../packages/runtime/src/network/http2/core/hpack.js'
-import { bytes, text, type Bytes } from './peer.js'
+import { encodeHeaders, HeaderDecoder } from '../../../../packages/runtime/src/network/http2/core/hpack.ts'
+import { bytes, text, type Bytes } from './peer.ts'
 
 const NEWEST = 0x80 | 62
 const insert = (name: string, value: string) => bytes([0x40], text(name), text(value))

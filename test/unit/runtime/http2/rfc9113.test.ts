@@ -2,11 +2,11 @@
 // The requirements for TLS are tested in test/process/etcd/etcd-tls.test.ts.
 import { Writer } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { ServerConnection } from '../../../../packages/runtime/src/network/http2/core/connection.js'
-import { HeaderDecoder } from '../../../../packages/runtime/src/network/http2/core/hpack.js'
-import { EtcdError } from '../../../../packages/etcd-api/src/errors.js'
-import { errorBlock, OK_TRAILERS, RESPONSE_HEADERS } from '../../../../packages/etcd-api/src/grpc/status.js'
-import { ACK, block, bytes, CONTINUATION, DATA, dataBytesIn, END_HEADERS, END_STREAM, errorsIn } from './peer.js'
+import { ServerConnection } from '../../../../packages/runtime/src/network/http2/core/connection.ts'
+import { HeaderDecoder } from '../../../../packages/runtime/src/network/http2/core/hpack.ts'
+import { EtcdError } from '../../../../packages/etcd-api/src/errors.ts'
+import { errorBlock, OK_TRAILERS, RESPONSE_HEADERS } from '../../../../packages/etcd-api/src/grpc/status.ts'
+import { ACK, block, bytes, CONTINUATION, DATA, dataBytesIn, END_HEADERS, END_STREAM, errorsIn } from './peer.ts'
 import {
   frame,
   framesOf,
@@ -20,8 +20,8 @@ import {
   PREFACE,
   PRIORITY,
   PUSH,
-} from './peer.js'
-import { request, RST, SETTINGS, settings, text, u32, WINDOW, type Bytes, type Header } from './peer.js'
+} from './peer.ts'
+import { request, RST, SETTINGS, settings, text, u32, WINDOW, type Bytes, type Header } from './peer.ts'
 
 const MAX = 2 ** 31 - 1
 const OPEN = request(1)

@@ -16,8 +16,8 @@ import type {
   Outcome,
   ReplicaToClient,
 } from '@coppice/protocol'
-import { isSignal, refusedCall } from '../calls/failures.js'
-import { lastingRefusal } from '../routing/refusal.js'
+import { isSignal, refusedCall } from '../calls/failures.ts'
+import { lastingRefusal } from '../routing/refusal.ts'
 
 /** Options of one call of the admin client. */
 export interface AdminCallOptions {

@@ -11,8 +11,8 @@ import {
   tokenChangeSchema,
 } from '@coppice/protocol'
 import type { Duration, Random, ReplicaToClient, Scope, TokenChange, TokenInfo } from '@coppice/protocol'
-import { refusedCall } from '../calls/failures.js'
-import type { AdminCallOptions } from './admin-call.js'
+import { refusedCall } from '../calls/failures.ts'
+import type { AdminCallOptions } from './admin-call.ts'
 
 /** The name, permissions and lifetime of a new access token. */
 export interface NewToken {
@@ -52,7 +52,7 @@ export interface TokenUse {
   readonly ordinal: number
 }
 
-/** @internal Generates secrets and the hashes that servers store. */
+/** Generates secrets and the hashes that servers store. */
 export interface SecretPort {
   /** Returns 256 random bits as a string. */
   create(): string

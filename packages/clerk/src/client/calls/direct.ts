@@ -1,9 +1,9 @@
 // The zero-copy hot path: operations are encoded into the send buffer, and replies are decoded in the receive buffer. A
 // clerk that has no such path gets an adapter that copies the bytes.
-import type { CallOptions, ClerkLike, Decode, DirectCalls, ReadOptions, SubmitOptions } from '../api.js'
-import type { Sessions } from '../writes/sessions.js'
-import type { Call, CallOwner } from './call.js'
-import { CallSpace } from './space.js'
+import type { CallOptions, ClerkLike, Decode, DirectCalls, ReadOptions, SubmitOptions } from '../api.ts'
+import type { Sessions } from '../writes/sessions.ts'
+import type { Call, CallOwner } from './call.ts'
+import { CallSpace } from './space.ts'
 
 export interface DirectPorts {
   readonly sessions: Sessions
@@ -65,7 +65,7 @@ class OverBytes implements DirectCalls {
   }
 }
 
-/** @internal Returns the clerk's hot path, or an equivalent adapter over its other methods. */
+/** Returns the clerk's hot path, or an equivalent adapter over its other methods. */
 export function directOf(clerk: ClerkLike): DirectCalls {
   return clerk.direct ?? new OverBytes(clerk)
 }

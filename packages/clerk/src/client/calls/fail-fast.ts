@@ -1,11 +1,11 @@
 // The option `failFast`: a call does not wait for a cluster that cannot serve it. A write that has been sent keeps
 // waiting, because it may have been applied.
 import { CoppiceError } from '@coppice/protocol'
-import type { CallKind, ClerkLike } from '../api.js'
-import type { Outage } from '../routing/outage.js'
-import type { Routing } from '../routing/routing.js'
-import type { Call } from './call.js'
-import type { OpenCalls } from './open-calls.js'
+import type { CallKind, ClerkLike } from '../api.ts'
+import type { Outage } from '../routing/outage.ts'
+import type { Routing } from '../routing/routing.ts'
+import type { Call } from './call.ts'
+import type { OpenCalls } from './open-calls.ts'
 
 interface FailFastPorts {
   readonly calls: OpenCalls
@@ -68,7 +68,7 @@ export class FailFast {
   }
 }
 
-/** @internal Settles like `work`, or like `otherwise` as soon as nobody can serve a call of this kind. */
+/** Settles like `work`, or like `otherwise` as soon as nobody can serve a call of this kind. */
 export function unlessUnreachable<T, Other = undefined>(
   clerk: ClerkLike,
   work: Promise<T>,

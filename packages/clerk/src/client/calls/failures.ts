@@ -1,7 +1,7 @@
 // Builds the errors of calls, with their code, outcome and message.
 import { CoppiceError, MAX_OPERATION_BYTES } from '@coppice/protocol'
 import type { AbortSignalLike, ClerkId, Epoch, ErrorCode, Outcome } from '@coppice/protocol'
-import type { Call } from './call.js'
+import type { Call } from './call.ts'
 
 export interface FailureDetails {
   readonly outcome: Outcome
@@ -43,7 +43,7 @@ export function failureWithoutStackTrace(...args: Parameters<typeof failure>): C
   return withoutStackTrace(() => failure(...args))
 }
 
-/** @internal Creates an error without a stack trace, which is most of an error's cost. */
+/** Creates an error without a stack trace, which is most of an error's cost. */
 export function withoutStackTrace(create: () => CoppiceError): CoppiceError {
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit')
   // Unlike an assignment, `Reflect.set` does not throw if the program has frozen the built-in objects.

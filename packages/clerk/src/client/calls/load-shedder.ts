@@ -2,7 +2,7 @@
 // every call would be sent just before its deadline, and the backlog would outlast the overload by a whole timeout.
 // Shedding begins only when calls would time out anyway, so a burst that can finish in time is left alone.
 import type { Millis } from '@coppice/protocol'
-import type { Call, CallQueue } from './call.js'
+import type { Call, CallQueue } from './call.ts'
 
 /** The interval over which calls and answers are counted, in ms. */
 const PERIOD_MS = 500

@@ -1,7 +1,7 @@
 // Traces a call, and names it in a timeout.
 import { CoppiceError, type ErrorCode } from '@coppice/protocol'
-import type { ClerkLike } from '../api.js'
-import { SHED } from './failures.js'
+import type { ClerkLike } from '../api.ts'
+import { SHED } from './failures.ts'
 
 /** The codes of a call whose time has run out. Their stack traces show only a timer. */
 const TIMEOUTS: ReadonlySet<ErrorCode> = new Set(['TIMEOUT', 'UNAVAILABLE', 'OVERLOADED'])
@@ -10,7 +10,6 @@ const MAX_KEY_CHARS = 64
 /**
  * Runs one call of the public API, which starts synchronously. `key` is evaluated only for a trace or a timeout, and
  * returns '' if the call has no key.
- * @internal
  */
 export function observed<T>(
   clerk: ClerkLike,
@@ -24,7 +23,7 @@ export function observed<T>(
   return diagnostics.trace(event, () => named(operation, key, run))
 }
 
-/** @internal Like `observed`, but without a trace. */
+/** Like `observed`, but without a trace. */
 export async function named<T>(operation: string, key: (() => string) | undefined, run: () => Promise<T>): Promise<T> {
   try {
     return await run()
@@ -42,7 +41,7 @@ export async function named<T>(operation: string, key: (() => string) | undefine
   }
 }
 
-/** @internal Names a call in an error, for example as `put "user/ada"`. */
+/** Names a call in an error, for example as `put "user/ada"`. */
 export function callName(operation: string, key = ''): string {
   if (key === '') return operation
   return `${operation} ${JSON.stringify(key.slice(0, MAX_KEY_CHARS))}${key.length > MAX_KEY_CHARS ? '…' : ''}`
@@ -51,7 +50,6 @@ export function callName(operation: string, key = ''): string {
 /**
  * Binds a callback to the async context of the call that registers it. It would otherwise run in the context of whichever
  * call has opened the socket or set the timer.
- * @internal
  */
 export function inContext<Args extends unknown[], Result>(
   { diagnostics }: Pick<ClerkLike, 'diagnostics'>,

@@ -2,8 +2,8 @@
 // and its promise is settled exactly once. Calls that share a signal share one listener.
 import { whenAborted } from '@coppice/protocol'
 import type { AbortSignalLike, Clock } from '@coppice/protocol'
-import type { Call } from './call.js'
-import { TimeoutQueue } from './timeout-queue.js'
+import type { Call } from './call.ts'
+import { TimeoutQueue } from './timeout-queue.ts'
 
 interface SignalCalls {
   readonly calls: Set<Call>

@@ -1,7 +1,7 @@
 // Calls that wait until the clerk knows a configuration.
 import type { Outcome } from '@coppice/protocol'
-import type { Call, CallOwner } from './call.js'
-import type { OpenCalls } from './open-calls.js'
+import type { Call, CallOwner } from './call.ts'
+import type { OpenCalls } from './open-calls.ts'
 
 export class Readiness implements CallOwner {
   readonly #calls: OpenCalls

@@ -2,7 +2,7 @@
 // as a u32. Operations that were encoded consecutively (space.ts) already have this layout and are sent without a copy.
 import { writeU32 } from '@coppice/protocol'
 import type { Ops } from '@coppice/protocol'
-import type { Call } from './call.js'
+import type { Call } from './call.ts'
 
 /** Below this length, a loop copies faster than a native call. */
 const SHORT = 48

@@ -2,8 +2,8 @@
 // is preceded by its length, so consecutive operations already form the body of a network frame. A chunk stays in
 // memory while any call refers to it.
 import { EMPTY_BYTES, writeU32 } from '@coppice/protocol'
-import type { Decode, Space } from '../api.js'
-import { type Call, type CallOwner, newCall } from './call.js'
+import type { Decode, Space } from '../api.ts'
+import { type Call, type CallOwner, newCall } from './call.ts'
 
 const CHUNK_BYTES = 64 * 1024
 /**

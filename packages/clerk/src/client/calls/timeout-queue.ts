@@ -1,7 +1,7 @@
 // Times out all open calls of a clerk with a single timer. Calls that are due at the same time share a bucket, and a
 // heap orders the buckets, so a call costs neither a timer nor an object.
 import type { Clock, Millis } from '@coppice/protocol'
-import type { Call } from './call.js'
+import type { Call } from './call.ts'
 
 /** The width of a bucket, in ms. A call may time out this much later than requested. Long timeouts use wider ones. */
 const BUCKET_MS = 10

@@ -12,18 +12,18 @@ import type {
   RefusalReason,
   RefusedMessage,
 } from '@coppice/protocol'
-import type { ReadOptions } from '../api.js'
-import { Avoided } from '../routing/avoided.js'
-import { type Call, type CallOwner, CallQueue } from '../calls/call.js'
-import { failure } from '../calls/failures.js'
-import { LoadShedder } from '../calls/load-shedder.js'
-import type { Member, ReplicaLink } from '../routing/members.js'
-import type { OpenCalls } from '../calls/open-calls.js'
-import { ReplicaChoice } from '../routing/replica-choice.js'
-import type { Routing } from '../routing/routing.js'
-import { buildOps, copyOut } from '../calls/run-builder.js'
-import { CALL_WINDOW, RETRY_WINDOW } from '../settings.js'
-import { SentReads } from './sent-reads.js'
+import type { ReadOptions } from '../api.ts'
+import { Avoided } from '../routing/avoided.ts'
+import { type Call, type CallOwner, CallQueue } from '../calls/call.ts'
+import { failure } from '../calls/failures.ts'
+import { LoadShedder } from '../calls/load-shedder.ts'
+import type { Member, ReplicaLink } from '../routing/members.ts'
+import type { OpenCalls } from '../calls/open-calls.ts'
+import { ReplicaChoice } from '../routing/replica-choice.ts'
+import type { Routing } from '../routing/routing.ts'
+import { buildOps, copyOut } from '../calls/run-builder.ts'
+import { CALL_WINDOW, RETRY_WINDOW } from '../settings.ts'
+import { SentReads } from './sent-reads.ts'
 
 const FRAME_BYTES = FRAGMENT_BYTES - 64
 const AVOID_BASE_MS = 10

@@ -1,7 +1,7 @@
 // The reads that were sent and may still be answered, by id. Ids are consecutive and few are in flight, so an array
 // serves as a ring buffer. Collisions overflow into a map.
 import { assert } from '@coppice/protocol'
-import type { Call } from '../calls/call.js'
+import type { Call } from '../calls/call.ts'
 
 /** A power of two. */
 const PLACES = 4_096

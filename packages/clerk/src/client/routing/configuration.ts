@@ -18,10 +18,10 @@ import type {
   ReplicaToClient,
   ServerList,
 } from '@coppice/protocol'
-import { noGroupMessage } from '../no-group.js'
-import type { Pace } from './pace.js'
-import { lastingRefusal } from './refusal.js'
-import { TIMINGS } from './timings.js'
+import { noGroupMessage } from '../no-group.ts'
+import type { Pace } from './pace.ts'
+import { lastingRefusal } from './refusal.ts'
+import { TIMINGS } from './timings.ts'
 
 export interface FinderPorts {
   readonly clock: Clock

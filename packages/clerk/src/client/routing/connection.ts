@@ -6,10 +6,10 @@
 //   home, moving → home      the home fails or sends the clerk away
 //   home, moving → all       the clerk is busy or stalls, a reply is too late, or every member has been tried
 import type { Configuration, Millis, NodeId, ReplicaToClient } from '@coppice/protocol'
-import type { ClerkPorts } from '../api.js'
-import type { Members, ReplicaLink } from './members.js'
-import type { Pace } from './pace.js'
-import { TIMINGS } from './timings.js'
+import type { ClerkPorts } from '../api.ts'
+import type { Members, ReplicaLink } from './members.ts'
+import type { Pace } from './pace.ts'
+import { TIMINGS } from './timings.ts'
 
 type State =
   /** Like `all`, but slow calls do not prolong it, so that a new fleet soon has one connection for each client. */

@@ -1,8 +1,8 @@
 // Detects that the members can be reached, but cannot serve, as after the loss of a majority. No member knows that a
 // failover will not succeed, so the clerk measures for how long it has waited. It does so only for the option `failFast`.
 import { DEFAULT_PARAMS, timeoutsOf, type Millis } from '@coppice/protocol'
-import type { Routing } from './routing.js'
-import { TIMINGS } from './timings.js'
+import type { Routing } from './routing.ts'
+import { TIMINGS } from './timings.ts'
 
 interface OutagePorts {
   readonly routing: Routing

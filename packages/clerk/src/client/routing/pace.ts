@@ -1,7 +1,7 @@
 // Tracks how much the application uses a clerk, which decides how many connections the clerk holds and how fast it
 // reacts to a failure (PROTOCOL 6, rule K2).
 import type { Clock, Millis } from '@coppice/protocol'
-import { TIMINGS } from './timings.js'
+import { TIMINGS } from './timings.ts'
 
 export class Pace {
   /** Whether the application has made a call since the clerk was last idle. */

@@ -1,9 +1,9 @@
 // Chooses a replica for reads and watches: at random, in the clerk's zone if possible. The choice is kept while that
 // replica is available.
 import type { Clock, NodeId, Random } from '@coppice/protocol'
-import type { Avoided } from './avoided.js'
-import type { Member } from './members.js'
-import type { Routing } from './routing.js'
+import type { Avoided } from './avoided.ts'
+import type { Member } from './members.ts'
+import type { Routing } from './routing.ts'
 
 export interface ReplicaChoicePorts {
   readonly clock: Clock

@@ -3,7 +3,7 @@
 // not start after the recorded index.
 import { REPLY_SKIPPED, readU32 } from '@coppice/protocol'
 import type { Index, RepliesMessage, RequestId } from '@coppice/protocol'
-import type { RequestWindow } from './window.js'
+import type { RequestWindow } from './window.ts'
 
 export class Marker {
   readonly #window: RequestWindow

@@ -1,13 +1,13 @@
 // The ports, limits and request state that the sending and receiving halves of a session share.
 import type { Clock, Random } from '@coppice/protocol'
-import type { Call, CallQueue } from '../calls/call.js'
-import type { Contact } from './contact.js'
-import type { RequestOutcomes } from './request-outcomes.js'
-import type { Markers } from './markers.js'
-import type { OpenCalls } from '../calls/open-calls.js'
-import type { Registration } from './registration.js'
-import type { RequestWindow } from './window.js'
-import type { Routing } from '../routing/routing.js'
+import type { Call, CallQueue } from '../calls/call.ts'
+import type { Contact } from './contact.ts'
+import type { RequestOutcomes } from './request-outcomes.ts'
+import type { Markers } from './markers.ts'
+import type { OpenCalls } from '../calls/open-calls.ts'
+import type { Registration } from './registration.ts'
+import type { RequestWindow } from './window.ts'
+import type { Routing } from '../routing/routing.ts'
 
 export interface SessionPorts {
   readonly clock: Clock

@@ -2,7 +2,7 @@
 // same nonce gets the same clerkId.
 import { NONCE_BYTES, sameBytes } from '@coppice/protocol'
 import type { ClerkId, Random, RegisteredMessage } from '@coppice/protocol'
-import type { ReplicaLink } from '../routing/members.js'
+import type { ReplicaLink } from '../routing/members.ts'
 
 export class Registration {
   readonly #random: Random

@@ -1,9 +1,9 @@
 // The outcomes of abandoned requests, for `resolve`. Only the newest ones are remembered.
 import { CoppiceError } from '@coppice/protocol'
 import type { ClerkId, Outcome, RequestId } from '@coppice/protocol'
-import type { Resolution } from '../api.js'
-import type { Call, CallOwner } from '../calls/call.js'
-import type { OpenCalls } from '../calls/open-calls.js'
+import type { Resolution } from '../api.ts'
+import type { Call, CallOwner } from '../calls/call.ts'
+import type { OpenCalls } from '../calls/open-calls.ts'
 
 export const MAX_OUTCOMES = 1_024
 /** Larger replies are not kept with an outcome. */

@@ -4,9 +4,9 @@
 // - It is sent after the earlier writes that use one of its keys have ended, because those may have to be repeated.
 // - It is sent after all other earlier writes have been sent. Reservations on different keys thus read concurrently, and
 //   share their round trips.
-import type { KeysOf, Reservation, UsedKeys } from '../api.js'
-import { observeEnd, type Call } from '../calls/call.js'
-import type { Session } from './session.js'
+import type { KeysOf, Reservation, UsedKeys } from '../api.ts'
+import { observeEnd, type Call } from '../calls/call.ts'
+import type { Session } from './session.ts'
 
 /**
  * A reservation that waits for an earlier write of its keys delays all later writes by a round trip. With more of them,

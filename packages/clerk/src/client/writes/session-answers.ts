@@ -9,17 +9,17 @@ import type {
   RepliesMessage,
   RequestId,
 } from '@coppice/protocol'
-import type { Call, CallQueue } from '../calls/call.js'
-import { failure } from '../calls/failures.js'
-import type { Resolution } from '../api.js'
-import type { Member } from '../routing/members.js'
-import { copyOut } from '../calls/run-builder.js'
-import { sessionTimeOf, type Contact } from './contact.js'
-import type { Markers } from './markers.js'
-import type { Registration } from './registration.js'
-import type { RequestWindow } from './window.js'
-import type { Sender } from './sender.js'
-import type { SessionParts, SessionPorts } from './parts.js'
+import type { Call, CallQueue } from '../calls/call.ts'
+import { failure } from '../calls/failures.ts'
+import type { Resolution } from '../api.ts'
+import type { Member } from '../routing/members.ts'
+import { copyOut } from '../calls/run-builder.ts'
+import { sessionTimeOf, type Contact } from './contact.ts'
+import type { Markers } from './markers.ts'
+import type { Registration } from './registration.ts'
+import type { RequestWindow } from './window.ts'
+import type { Sender } from './sender.ts'
+import type { SessionParts, SessionPorts } from './parts.ts'
 
 const OVERLOAD_BASE_MS = 5
 const OVERLOAD_MAX_MS = 500

@@ -10,17 +10,17 @@ import type {
   RepliesMessage,
   RequestId,
 } from '@coppice/protocol'
-import type { WritePause } from '../api.js'
-import { type Call, type CallOwner, CallQueue } from '../calls/call.js'
-import { LoadShedder } from '../calls/load-shedder.js'
-import { Contact } from './contact.js'
-import type { Member } from '../routing/members.js'
-import type { SessionLimits, SessionPorts } from './parts.js'
-import { Markers } from './markers.js'
-import { Registration } from './registration.js'
-import { RequestWindow } from './window.js'
-import { Sender } from './sender.js'
-import { SessionAnswers } from './session-answers.js'
+import type { WritePause } from '../api.ts'
+import { type Call, type CallOwner, CallQueue } from '../calls/call.ts'
+import { LoadShedder } from '../calls/load-shedder.ts'
+import { Contact } from './contact.ts'
+import type { Member } from '../routing/members.ts'
+import type { SessionLimits, SessionPorts } from './parts.ts'
+import { Markers } from './markers.ts'
+import { Registration } from './registration.ts'
+import { RequestWindow } from './window.ts'
+import { Sender } from './sender.ts'
+import { SessionAnswers } from './session-answers.ts'
 
 export class Session implements CallOwner {
   readonly #ports: SessionPorts

@@ -3,7 +3,7 @@
 // the Skip reports the outcome.
 import { BULK_OPERATION_BYTES, CLERK_WINDOW, RangeCounter, assert } from '@coppice/protocol'
 import type { RequestId } from '@coppice/protocol'
-import type { Call } from '../calls/call.js'
+import type { Call } from '../calls/call.ts'
 
 const NONE: readonly (Call | undefined)[] = Array.from({ length: CLERK_WINDOW }, () => undefined)
 

@@ -3,12 +3,11 @@
 // write ends. The remaining requests of this write are sent as unordered requests, so that they overtake the paused
 // writes.
 import { CoppiceError } from '@coppice/protocol'
-import type { ClerkLike, SubmitOptions, WritePause } from '../api.js'
+import type { ClerkLike, SubmitOptions, WritePause } from '../api.ts'
 
 /**
  * Reserves one write's position among the ordered writes of its connection. The owner must call `release` when the
  * write has ended.
- * @internal
  */
 export class WriteSlot {
   readonly #clerk: ClerkLike

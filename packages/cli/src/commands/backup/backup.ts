@@ -15,14 +15,14 @@ import type { WrittenBackup } from '@coppice/server/internal/backup/operations'
 import { ExitError, EXIT, sendResult } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
 import { Option, type Command } from 'commander'
-import { contentsOf, describe, describeContents, factsOf, warningsOf } from './describe.js'
-import { settingsFor } from '../../base/context.js'
-import { interruptible } from '../../base/interruption.js'
-import { operatorOf } from '../../base/operator.js'
-import { addressOption, countOption, durationOption } from '../../base/options.js'
-import { bytesText, note, paint, print, printJson } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { BACKUP_KEEP } from '../../settings/table.js'
+import { contentsOf, describe, describeContents, factsOf, warningsOf } from './describe.ts'
+import { settingsFor } from '../../base/context.ts'
+import { interruptible } from '../../base/interruption.ts'
+import { operatorOf } from '../../base/operator.ts'
+import { addressOption, countOption, durationOption } from '../../base/options.ts'
+import { bytesText, note, paint, print, printJson } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { BACKUP_KEEP } from '../../settings/table.ts'
 
 interface BackupFlags {
   readonly from?: string
@@ -113,7 +113,7 @@ Examples:
       const location = given ?? settings.backupTo
       if (location === undefined)
         throw new ExitError(EXIT.usage, 'give a directory or s3://BUCKET/PREFIX, or set COPPICE_BACKUP_TO')
-      await (await import('./print-backups.js')).printBackups(settings, location)
+      await (await import('./print-backups.ts')).printBackups(settings, location)
     })
 
   backup

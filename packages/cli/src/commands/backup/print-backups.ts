@@ -2,8 +2,8 @@
 import { isDirectory, isS3, pathBelow } from '@coppice/server/internal/backup'
 import { listBackups, takenAtOf } from '@coppice/server/internal/backup/operations'
 import { EXIT, ExitError } from '@coppice/server/internal/base'
-import { note, onOneLine, print, printJson, table } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
+import { note, onOneLine, print, printJson, table } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
 
 export async function printBackups(settings: Settings, location: string): Promise<void> {
   if (!isS3(location) && !isDirectory(location)) throw new ExitError(EXIT.notFound, `${location} is not a directory`)

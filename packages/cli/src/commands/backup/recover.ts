@@ -5,12 +5,12 @@ import { readMachine, runHost, withDirectory, type Machine } from '@coppice/serv
 import type { Survivor, Recovery, RecoveryFlags } from '@coppice/server/internal/backup/operations'
 import { credentialsIn, newJoinLine, urlOf } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
-import { dismissStrandedWrites, exportStrandedWrites } from './stranded.js'
-import { settingsFor } from '../../base/context.js'
-import { note, print, printJson } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { addServerSettings } from '../../settings/flags.js'
-import { hostSettingsOf, type HostSettings } from '../../settings/host-settings.js'
+import { dismissStrandedWrites, exportStrandedWrites } from './stranded.ts'
+import { settingsFor } from '../../base/context.ts'
+import { note, print, printJson } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { addServerSettings } from '../../settings/flags.ts'
+import { hostSettingsOf, type HostSettings } from '../../settings/host-settings.ts'
 
 interface RecoverFlags extends RecoveryFlags {
   readonly start: boolean

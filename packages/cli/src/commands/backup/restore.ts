@@ -6,9 +6,9 @@ import { lostField } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { MACHINE_FILE, CLUSTER_FILE } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { countOption, idOption } from '../../base/options.js'
-import { note, print, printJson } from '../../base/output.js'
+import { settingsFor } from '../../base/context.ts'
+import { countOption, idOption } from '../../base/options.ts'
+import { note, print, printJson } from '../../base/output.ts'
 
 /** The replica with which `coppice dev` and `coppice init` begin. */
 const FIRST_REPLICA = 'r1'

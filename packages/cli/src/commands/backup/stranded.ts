@@ -1,9 +1,9 @@
 // `coppice recover --export` on a fenced host, and `coppice recover --dismiss` on a host of its successor.
 import { resolve } from 'node:path'
 import type { ExportedGroup } from '@coppice/server/internal/backup/operations'
-import { operatorOf } from '../../base/operator.js'
-import { print, printJson } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
+import { operatorOf } from '../../base/operator.ts'
+import { print, printJson } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
 
 export async function exportStrandedWrites(settings: Settings, into: string): Promise<void> {
   const { saveStranded } = await import('@coppice/server/internal/backup/operations')

@@ -4,10 +4,10 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { adminOf, readMachine } from '@coppice/server/internal/host'
 import { newJoinLine, urlOf, credentialsIn } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
-import { settingsOf } from '../../base/settings.js'
-import { countOption, durationOption } from '../../base/options.js'
-import { print, printJson } from '../../base/output.js'
-import { reachOwnServers } from '../../host/own-servers.js'
+import { settingsOf } from '../../base/settings.ts'
+import { countOption, durationOption } from '../../base/options.ts'
+import { print, printJson } from '../../base/output.ts'
+import { reachOwnServers } from '../../host/own-servers.ts'
 
 interface InviteFlags {
   readonly machines?: number

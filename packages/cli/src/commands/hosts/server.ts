@@ -6,7 +6,7 @@ import type { ConfigServerAddress, ServerOptions } from '@coppice/server'
 import { ExitError, removeCrashReason, EXIT, writeCrashReason } from '@coppice/server/internal/base'
 import { attachToParent, LEAVE_MS, supervisorOfProcess } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
+import { settingsFor } from '../../base/context.ts'
 import {
   AFFINITY_MODES,
   addressOption,
@@ -16,12 +16,12 @@ import {
   namedAddress,
   namedAddresses,
   someAddresses,
-} from '../../base/options.js'
-import type { AffinityMode } from '../../base/options.js'
-import { print, printJson } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { addServerSettings } from '../../settings/flags.js'
-import { configOptionsOf, replicaOptionsOf } from '../../settings/server-options.js'
+} from '../../base/options.ts'
+import type { AffinityMode } from '../../base/options.ts'
+import { print, printJson } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { addServerSettings } from '../../settings/flags.ts'
+import { configOptionsOf, replicaOptionsOf } from '../../settings/server-options.ts'
 
 interface Running {
   readonly address: string

@@ -1,8 +1,8 @@
 // coppice epochs: lists the configurations of the group, newest last, with the cost of each change.
 import type { CatchUp, EpochSummary } from '@coppice/protocol'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
-import { bytesText, print, printJson, table } from '../../base/output.js'
+import { settingsFor, withAdmin } from '../../base/context.ts'
+import { bytesText, print, printJson, table } from '../../base/output.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

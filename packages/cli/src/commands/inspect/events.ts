@@ -1,14 +1,14 @@
 // coppice events: prints the events of all servers in time order.
 import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
-import { httpWayTo } from '../../base/http-way.js'
-import { countOption } from '../../base/options.js'
-import { endWithReader, jsonText, note, onOneLine, paint, print } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { UNKNOWN, knownServers, type KnownServer } from '../../inspection/known-servers.js'
-import { Follower } from '../../events/follow.js'
-import type { SeenEvent } from '../../events/server-events.js'
+import { settingsFor, withAdmin } from '../../base/context.ts'
+import { httpWayTo } from '../../base/http-way.ts'
+import { countOption } from '../../base/options.ts'
+import { endWithReader, jsonText, note, onOneLine, paint, print } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { UNKNOWN, knownServers, type KnownServer } from '../../inspection/known-servers.ts'
+import { Follower } from '../../events/follow.ts'
+import type { SeenEvent } from '../../events/server-events.ts'
 
 const DEFAULT_TIMEOUT_MS = 3_000
 const DEFAULT_NEWEST = 100

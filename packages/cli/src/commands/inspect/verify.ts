@@ -5,8 +5,8 @@ import type { AdminClient } from '@coppice/clerk'
 import { configurationOf, type ConfigState, type ScrubReport } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
-import { note, print, printJson, table } from '../../base/output.js'
+import { settingsFor, withAdmin } from '../../base/context.ts'
+import { note, print, printJson, table } from '../../base/output.ts'
 
 /** The default timeout, which is long enough to hash several GiB of state on a busy host. */
 const DEFAULT_TIMEOUT_MS = 120_000

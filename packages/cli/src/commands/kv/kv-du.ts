@@ -1,9 +1,9 @@
 // coppice kv du: the keys, bytes and quota of each folder under a prefix.
 import type { Command } from 'commander'
 import { usageUnder, type Usage } from '@coppice/vkv/internal'
-import { settingsFor, withDb } from '../../base/context.js'
-import { bytesText, endWithReader, print, printJson, table } from '../../base/output.js'
-import { jsonField, shownName } from '../../kv/show.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { bytesText, endWithReader, print, printJson, table } from '../../base/output.ts'
+import { jsonField, shownName } from '../../kv/show.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

@@ -4,12 +4,12 @@ import { CompactedError } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, Page } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
-import { endWithReader, note, print, printJson, printValue } from '../../base/output.js'
-import { mergeableOf } from '../../kv/merge-answers.js'
-import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
-import { jsonField, shownName, textOf } from '../../kv/show.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { countOption } from '../../base/options.ts'
+import { endWithReader, note, print, printJson, printValue } from '../../base/output.ts'
+import { mergeableOf } from '../../kv/merge-answers.ts'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.ts'
+import { jsonField, shownName, textOf } from '../../kv/show.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 
@@ -72,7 +72,7 @@ async function printKey({ db, json, options, at, showsViews }: Reading, key: str
   if (entry === undefined) throw new ExitError(EXIT.notFound, `no key ${key}`)
   const merged = showsViews ? await mergeableOf(db, key, options) : undefined
   if (merged !== undefined) {
-    const { shownView } = await import('../../kv/merged.js')
+    const { shownView } = await import('../../kv/merged.ts')
     const { view, text } = shownView(merged)
     return json ? printJson({ key, value: view, type: merged.type, version: merged.version }) : printValue(text)
   }
@@ -91,7 +91,7 @@ async function printPrefix(reading: Reading, prefix: string, limit: number | und
     more = page.more
     count += page.entries.length
     const types = showsViews ? await typesIn(reading, page) : new Map<string, Mergeable>()
-    const views = types.size === 0 ? undefined : await import('../../kv/merged.js')
+    const views = types.size === 0 ? undefined : await import('../../kv/merged.ts')
     const lines: string[] = []
     for (const { key, value, version } of page.entries) {
       const merged = types.size === 0 ? undefined : types.get(nameOf(key))

@@ -2,11 +2,11 @@
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import type { KeyChange } from '@coppice/vkv'
-import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
-import { endWithReader, print, printJson, table } from '../../base/output.js'
-import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
-import { agoText, jsonField, shownName, shownValue } from '../../kv/show.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { countOption } from '../../base/options.ts'
+import { endWithReader, print, printJson, table } from '../../base/output.ts'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.ts'
+import { agoText, jsonField, shownName, shownValue } from '../../kv/show.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

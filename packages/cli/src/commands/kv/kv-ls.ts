@@ -2,12 +2,12 @@
 import { definedOptions } from '@coppice/protocol'
 import { Option, type Command } from 'commander'
 import type { RangeOptions } from '@coppice/vkv'
-import { shellOption } from '../../base/command-line.js'
-import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
-import { endWithReader, note, print, printJson } from '../../base/output.js'
-import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
-import { jsonField, shownName, textOf } from '../../kv/show.js'
+import { shellOption } from '../../base/command-line.ts'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { countOption } from '../../base/options.ts'
+import { endWithReader, note, print, printJson } from '../../base/output.ts'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.ts'
+import { jsonField, shownName, textOf } from '../../kv/show.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

@@ -1,10 +1,10 @@
 // coppice kv merge: merges a value that was edited elsewhere with the concurrent changes in the store.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
-import { print, printJson } from '../../base/output.js'
-import { mergeableOf, refusalMessage } from '../../kv/merge-answers.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { countOption } from '../../base/options.ts'
+import { print, printJson } from '../../base/output.ts'
+import { mergeableOf, refusalMessage } from '../../kv/merge-answers.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 
@@ -44,7 +44,7 @@ Example:
       const { base, baseVersion, mine, accept, typeVersion, idempotencyKey } = flags
       if (base !== undefined && baseVersion !== undefined)
         throw new ExitError(EXIT.usage, 'give --base or --base-version, not both')
-      const { shownView, typeNamed, valueIn } = await import('../../kv/merged.js')
+      const { shownView, typeNamed, valueIn } = await import('../../kv/merged.ts')
       const type = typeNamed(flags.type)
       const { answer, incoming } = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
         const stored = type.name === 'text' ? await mergeableOf(db, key, {}) : undefined

@@ -4,11 +4,11 @@ import type { AdminClient } from '@coppice/clerk'
 import { CompactedError, type Index, type ProcessStatus } from '@coppice/protocol'
 import { ExitError, EXIT, confirm } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin, withDb } from '../../base/context.js'
-import { print, printJson } from '../../base/output.js'
-import { warn } from '../../base/warnings.js'
-import { askReplicas } from '../../change/preview.js'
-import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
+import { settingsFor, withAdmin, withDb } from '../../base/context.ts'
+import { print, printJson } from '../../base/output.ts'
+import { warn } from '../../base/warnings.ts'
+import { askReplicas } from '../../change/preview.ts'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const POLL_MS = 100

@@ -3,10 +3,10 @@ import { CompactedError, CoppiceError } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { Option, type Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
-import type { Settings } from '../../base/settings.js'
-import type { Export } from '../../kv/export.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { countOption } from '../../base/options.ts'
+import type { Settings } from '../../base/settings.ts'
+import type { Export } from '../../kv/export.ts'
 
 /** The timeout of a call that is one of many, which is long enough to continue through a failover. */
 export const TRANSFER_TIMEOUT_MS = 60_000
@@ -42,7 +42,7 @@ Examples:
     .action(async (path: string, flags: ImportFlags, command: Command) => {
       const settings = settingsFor(command)
       const { prefix, concurrency, resume = false, ifAbsent = false } = flags
-      const { prepareImport } = await import('../../kv/import.js')
+      const { prepareImport } = await import('../../kv/import.ts')
       const run = await prepareImport({ path, prefix, concurrency, resume, ifAbsent, json: settings.output === 'json' })
       process.exitCode = await withDb(settings, TRANSFER_TIMEOUT_MS, run)
     })
@@ -70,7 +70,7 @@ Examples:
     )
     .action(async (path: string, { prefix, fromBackup }: { prefix: string; fromBackup?: string }, command: Command) => {
       const settings = settingsFor(command)
-      const { prepareExport } = await import('../../kv/export.js')
+      const { prepareExport } = await import('../../kv/export.ts')
       const write = prepareExport({ path, prefix, json: settings.output === 'json' })
       if (fromBackup === undefined) return void (process.exitCode = await fromCluster(settings, prefix, write))
       const { exportFromBackup } = await import('@coppice/server/internal/backup/operations')

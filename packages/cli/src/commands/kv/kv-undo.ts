@@ -1,12 +1,12 @@
 // coppice kv undo: reverts keys to their state at a past point, after showing the plan.
 import { ExitError, EXIT, confirm } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { note, print, printJson } from '../../base/output.js'
-import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
-import { jsonField, shownName } from '../../kv/show.js'
-import { undo } from '../../kv/undo.js'
-import { isLeftAlone, stepFor, type LeftAlone, type UndoStep } from '../../kv/undo-plan.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { note, print, printJson } from '../../base/output.ts'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.ts'
+import { jsonField, shownName } from '../../kv/show.ts'
+import { undo } from '../../kv/undo.ts'
+import { isLeftAlone, stepFor, type LeftAlone, type UndoStep } from '../../kv/undo-plan.ts'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 /** The maximum number of keys that the plan lists individually. */

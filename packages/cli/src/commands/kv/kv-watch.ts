@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import { EXIT } from '@coppice/server/internal/base'
 import type { Db, WatchEvent } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { interruptible } from '../../base/interruption.js'
-import { countOption } from '../../base/options.js'
-import { endWithReader, jsonText, print } from '../../base/output.js'
-import { jsonField, shownName } from '../../kv/show.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { interruptible } from '../../base/interruption.ts'
+import { countOption } from '../../base/options.ts'
+import { endWithReader, jsonText, print } from '../../base/output.ts'
+import { jsonField, shownName } from '../../kv/show.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

@@ -2,10 +2,10 @@
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, JobInfo, QueueInfo } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
-import { onOneLine, print, printJson, table } from '../../base/output.js'
-import { agoText } from '../../kv/show.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { countOption } from '../../base/options.ts'
+import { onOneLine, print, printJson, table } from '../../base/output.ts'
+import { agoText } from '../../kv/show.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const RETRIES_AT_ONCE = 500

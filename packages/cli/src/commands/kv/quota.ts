@@ -3,9 +3,9 @@ import { parseSize } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Quota } from '@coppice/vkv'
 import { InvalidArgumentError, type Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { bytesText, onOneLine, print, printJson, table } from '../../base/output.js'
-import { warn } from '../../base/warnings.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { bytesText, onOneLine, print, printJson, table } from '../../base/output.ts'
+import { warn } from '../../base/warnings.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 

@@ -3,11 +3,11 @@ import { definedOptions } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import type { Db, KvEntry, Written } from '@coppice/vkv'
-import { settingsFor, withDb } from '../../base/context.js'
-import { onOneLine, print, printJson } from '../../base/output.js'
-import { fileName, readText } from '../../base/text-file.js'
-import { jsonField } from '../../kv/show.js'
-import { bytesOfValue, parseTxnScript, type TxnScript, type TxnStep } from '../../txn/script.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { onOneLine, print, printJson } from '../../base/output.ts'
+import { fileName, readText } from '../../base/text-file.ts'
+import { jsonField } from '../../kv/show.ts'
+import { bytesOfValue, parseTxnScript, type TxnScript, type TxnStep } from '../../txn/script.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

@@ -4,12 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { durationOption } from '../../base/options.js'
-import { endWithReader, onOneLine, printJson, print } from '../../base/output.js'
-import { noteAside } from '../../hold/note-aside.js'
-import { runUnder, type Ended } from '../../hold/run-under.js'
-import { asHolder, giveBack, graceOption, UNDER_HELP } from './lock.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { durationOption } from '../../base/options.ts'
+import { endWithReader, onOneLine, printJson, print } from '../../base/output.ts'
+import { noteAside } from '../../hold/note-aside.ts'
+import { runUnder, type Ended } from '../../hold/run-under.ts'
+import { asHolder, giveBack, graceOption, UNDER_HELP } from './lock.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000

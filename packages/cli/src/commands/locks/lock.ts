@@ -2,10 +2,10 @@
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, Lock } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { interruptible } from '../../base/interruption.js'
-import { delayOption, durationOption } from '../../base/options.js'
-import { runUnder, type Ended } from '../../hold/run-under.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { interruptible } from '../../base/interruption.ts'
+import { delayOption, durationOption } from '../../base/options.ts'
+import { runUnder, type Ended } from '../../hold/run-under.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000

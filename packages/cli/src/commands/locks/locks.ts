@@ -3,10 +3,10 @@ import { definedOptions } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, LockInfo } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { commandLike, shellWord } from '../../base/command-line.js'
-import { settingsFor, withDb } from '../../base/context.js'
-import { settingsOf } from '../../base/settings.js'
-import { endWithReader, onOneLine, print, printJson } from '../../base/output.js'
+import { commandLike, shellWord } from '../../base/command-line.ts'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { settingsOf } from '../../base/settings.ts'
+import { endWithReader, onOneLine, print, printJson } from '../../base/output.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 /** The maximum number of a semaphore's holders for which an error prints a command. */

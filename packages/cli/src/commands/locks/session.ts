@@ -3,10 +3,10 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { leaseOfSession } from '@coppice/vkv/internal'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
-import { print, printJson } from '../../base/output.js'
-import { shownName } from '../../kv/show.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { countOption } from '../../base/options.ts'
+import { print, printJson } from '../../base/output.ts'
+import { shownName } from '../../kv/show.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

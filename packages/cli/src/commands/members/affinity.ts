@@ -4,11 +4,11 @@ import { DEFAULT_AFFINITY } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { Argument } from 'commander'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
-import { AFFINITY_MODES } from '../../base/options.js'
-import type { AffinityMode } from '../../base/options.js'
-import { print, printJson } from '../../base/output.js'
-import { advising } from '../../change/unknown-outcome.js'
+import { settingsFor, withAdmin } from '../../base/context.ts'
+import { AFFINITY_MODES } from '../../base/options.ts'
+import type { AffinityMode } from '../../base/options.ts'
+import { print, printJson } from '../../base/output.ts'
+import { advising } from '../../change/unknown-outcome.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const { windowMs, pauseMs, operatorMs } = DEFAULT_AFFINITY

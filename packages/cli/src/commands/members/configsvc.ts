@@ -5,10 +5,10 @@ import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigServerChange, ConfigState } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
-import { idOption, namedAddress } from '../../base/options.js'
-import { print, printJson, table } from '../../base/output.js'
-import { advising } from '../../change/unknown-outcome.js'
+import { settingsFor, withAdmin } from '../../base/context.ts'
+import { idOption, namedAddress } from '../../base/options.ts'
+import { print, printJson, table } from '../../base/output.ts'
+import { advising } from '../../change/unknown-outcome.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const ADVICE =

@@ -2,14 +2,14 @@
 import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import type { ConfigState } from '@coppice/protocol'
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { countOption, idOption } from '../../base/options.js'
-import { note, print, printJson } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { groupsNow, uploadPiece } from '../../groups/ask-groups.js'
-import { groupsTable } from '../../groups/groups-table.js'
-import { createGroup, extendGroup } from '../../groups/create-group.js'
-import { removeGroup } from '../../groups/remove-group.js'
+import { settingsFor } from '../../base/context.ts'
+import { countOption, idOption } from '../../base/options.ts'
+import { note, print, printJson } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { groupsNow, uploadPiece } from '../../groups/ask-groups.ts'
+import { groupsTable } from '../../groups/groups-table.ts'
+import { createGroup, extendGroup } from '../../groups/create-group.ts'
+import { removeGroup } from '../../groups/remove-group.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 /** The timeout of a restore. It is long, because every member copies the whole state before a restored group starts. */

@@ -2,9 +2,9 @@
 import { randomBytes } from 'node:crypto'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withAdmin } from '../../base/context.js'
-import { print, printJson } from '../../base/output.js'
-import { advising, SEE_EPOCHS } from '../../change/unknown-outcome.js'
+import { settingsFor, withAdmin } from '../../base/context.ts'
+import { print, printJson } from '../../base/output.ts'
+import { advising, SEE_EPOCHS } from '../../change/unknown-outcome.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 

@@ -1,7 +1,7 @@
 // coppice host: removes a lost host with all of its roles, promotes a standby, or demotes a host to a standby.
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { note, print, printJson } from '../../base/output.js'
+import { settingsFor } from '../../base/context.ts'
+import { note, print, printJson } from '../../base/output.ts'
 
 const NAME_HELP = 'the id of one of its servers, or its host name or IP address'
 
@@ -24,7 +24,7 @@ Examples:
   coppice host remove r3 --data /var/lib/coppice`,
     )
     .action(async (names: string[], { dryRun = false }: { dryRun?: boolean }, command: Command) => {
-      const { planHostRemoval, removeHosts } = await import('../../groups/remove-host.js')
+      const { planHostRemoval, removeHosts } = await import('../../groups/remove-host.ts')
       const settings = settingsFor(command)
       const removal = await planHostRemoval(settings, names)
       if (!dryRun) await removeHosts(settings, removal, note)
@@ -63,7 +63,7 @@ Examples:
 }
 
 async function changeRolesOf(names: readonly string[], mayVote: boolean, command: Command): Promise<void> {
-  const { changeRoles } = await import('../../change/host-roles.js')
+  const { changeRoles } = await import('../../change/host-roles.ts')
   const settings = settingsFor(command)
   const roles = await changeRoles(settings, names, mayVote, note)
   if (settings.output === 'json') return printJson(roles)

@@ -1,7 +1,7 @@
 // coppice reconfigure: moves the group to other members.
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { CHANGE_HELP, changeMembers } from '../../change/change-members.js'
+import { settingsFor } from '../../base/context.ts'
+import { CHANGE_HELP, changeMembers } from '../../change/change-members.ts'
 
 export function addReconfigure(program: Command): void {
   program

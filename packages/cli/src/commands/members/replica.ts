@@ -1,9 +1,9 @@
 // coppice replica: adds, removes or replaces members of the group.
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { idOption } from '../../base/options.js'
-import { CHANGE_HELP, changeMembers } from '../../change/change-members.js'
-import type { Change } from '../../change/member-list.js'
+import { settingsFor } from '../../base/context.ts'
+import { idOption } from '../../base/options.ts'
+import { CHANGE_HELP, changeMembers } from '../../change/change-members.ts'
+import type { Change } from '../../change/member-list.ts'
 
 const collect = (id: string, before: readonly string[] = []): readonly string[] => [...before, idOption(id)]
 

@@ -1,10 +1,10 @@
 // coppice size: shows or sets the number of hosts that vote and hold the data (PROTOCOL P9).
 import type { ClusterSize } from '@coppice/protocol'
 import type { Command } from 'commander'
-import { clusterOptionsOf } from '../../base/command-line.js'
-import { settingsFor } from '../../base/context.js'
-import { sizeOption } from '../../base/options.js'
-import { note, print, printJson, table } from '../../base/output.js'
+import { clusterOptionsOf } from '../../base/command-line.ts'
+import { settingsFor } from '../../base/context.ts'
+import { sizeOption } from '../../base/options.ts'
+import { note, print, printJson, table } from '../../base/output.ts'
 
 export function addSize(program: Command): void {
   program
@@ -28,7 +28,7 @@ Examples:
   coppice size 5 --group orders`,
     )
     .action(async (asked: ClusterSize | undefined, _flags, command: Command) => {
-      const { readSize, resize } = await import('../../change/resize.js')
+      const { readSize, resize } = await import('../../change/resize.ts')
       const settings = settingsFor(command)
       const { main, groups } =
         asked === undefined ? await readSize(settings) : await resize(settings, asked, clusterOptionsOf(command), note)

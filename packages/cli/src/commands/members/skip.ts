@@ -1,8 +1,8 @@
 // coppice skip: lets a group continue past a log entry whose command never finishes.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { print, printJson } from '../../base/output.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { print, printJson } from '../../base/output.ts'
 
 /**
  * The default timeout. It is long, because every member first runs the entry until its time limit, which is 10 seconds

@@ -3,8 +3,8 @@ import { inspect } from 'node:util'
 import type { PendingWork, WorkFilter } from '@coppice/machine'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
-import { note, onOneLine, print, printJson, table } from '../../base/output.js'
+import { settingsFor, withDb } from '../../base/context.ts'
+import { note, onOneLine, print, printJson, table } from '../../base/output.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 

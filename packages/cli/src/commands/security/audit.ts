@@ -2,10 +2,10 @@
 import type { AuditEntry } from '@coppice/protocol/internal/routes'
 import type { Command } from 'commander'
 import { readAudit } from '@coppice/server/internal/security'
-import { settingsFor } from '../../base/context.js'
-import { operatorOf } from '../../base/operator.js'
-import { countOption, durationOption } from '../../base/options.js'
-import { endWithReader, jsonText, note, print, table } from '../../base/output.js'
+import { settingsFor } from '../../base/context.ts'
+import { operatorOf } from '../../base/operator.ts'
+import { countOption, durationOption } from '../../base/options.ts'
+import { endWithReader, jsonText, note, print, table } from '../../base/output.ts'
 
 export function addAudit(program: Command): void {
   program

@@ -11,12 +11,12 @@ import {
   type RotateFlags,
 } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { operatorOf } from '../../base/operator.js'
-import { idOption, namesOption } from '../../base/options.js'
-import { note, print, printJson, table } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { addClientCa } from './client-ca.js'
+import { settingsFor } from '../../base/context.ts'
+import { operatorOf } from '../../base/operator.ts'
+import { idOption, namesOption } from '../../base/options.ts'
+import { note, print, printJson, table } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { addClientCa } from './client-ca.ts'
 
 export function addCerts(program: Command): void {
   const certs = program.command('certs').description('manage the server certificates and the CA of a secured cluster')

@@ -2,11 +2,11 @@
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { changeUserCas, type ClientCaFlags } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { operatorOf } from '../../base/operator.js'
-import { note, print, printJson, table } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { readClientCa } from '../../settings/client-ca.js'
+import { settingsFor } from '../../base/context.ts'
+import { operatorOf } from '../../base/operator.ts'
+import { note, print, printJson, table } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { readClientCa } from '../../settings/client-ca.ts'
 
 export function addClientCa(certs: Command): void {
   certs

@@ -14,11 +14,11 @@ import {
   type CertificateToken,
 } from '@coppice/server/internal/security'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { operatorOf } from '../../base/operator.js'
-import { durationOption, idOption } from '../../base/options.js'
-import { bytesText, note, print, printJson, table } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
+import { settingsFor } from '../../base/context.ts'
+import { operatorOf } from '../../base/operator.ts'
+import { durationOption, idOption } from '../../base/options.ts'
+import { bytesText, note, print, printJson, table } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
 
 /** The scopes that users can request. Only `init` and `invite` create tokens with the scope `join`. */
 const OF_PROGRAMS = SCOPES.filter((scope) => scope !== 'join')

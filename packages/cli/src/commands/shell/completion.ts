@@ -1,7 +1,7 @@
 // coppice completion: prints the completion script for a shell.
 import { Argument, type Command } from 'commander'
-import { completionScript, SHELLS, type Shell } from '../../completion/shells.js'
-import { completionsOf } from '../../completion/words.js'
+import { completionScript, SHELLS, type Shell } from '../../completion/shells.ts'
+import { completionsOf } from '../../completion/words.ts'
 
 export function addCompletion(program: Command): void {
   program

@@ -1,8 +1,8 @@
 // coppice ids: a hidden command that gives completion scripts the ids of servers and sessions. The command prints
 // nothing if the cluster does not respond quickly.
 import { Argument, type Command } from 'commander'
-import { settingsFor, withAdmin, withDb } from '../../base/context.js'
-import { LIVE_IDS, type LiveIds } from '../../completion/live-ids.js'
+import { settingsFor, withAdmin, withDb } from '../../base/context.ts'
+import { LIVE_IDS, type LiveIds } from '../../completion/live-ids.ts'
 
 /** The timeout is short because a user is waiting at a prompt. */
 const TIMEOUT_MS = 1_000

@@ -1,6 +1,6 @@
 // coppice version: prints the version of this program.
 import type { Command } from 'commander'
-import { isJsonWanted, print, printJson } from '../../base/output.js'
+import { isJsonWanted, print, printJson } from '../../base/output.ts'
 
 export function addVersion(program: Command): void {
   program

@@ -3,22 +3,22 @@
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { InvalidArgumentError } from 'commander'
-import { configAddresses, settingsFor, wayTo } from '../../base/context.js'
-import { countOption, delayOption } from '../../base/options.js'
-import { note, print, printJson, Progress } from '../../base/output.js'
-import type { Settings } from '../../base/settings.js'
-import { localProcesses } from '../../bench/cluster-processes.js'
-import type { CoppiceOptions } from '../../bench/coppice-store.js'
-import { DISTRIBUTIONS } from '../../bench/key-chooser.js'
-import type { Distribution } from '../../bench/key-chooser.js'
-import { MIX_NAMES, MIXES, reads, sharesText } from '../../bench/mixes.js'
-import type { MixName } from '../../bench/mixes.js'
-import { resultJson, resultText, specText } from '../../bench/report.js'
-import { runBench } from '../../bench/run.js'
-import type { BenchResult } from '../../bench/run.js'
-import type { BenchSpec } from '../../bench/spec.js'
+import { configAddresses, settingsFor, wayTo } from '../../base/context.ts'
+import { countOption, delayOption } from '../../base/options.ts'
+import { note, print, printJson, Progress } from '../../base/output.ts'
+import type { Settings } from '../../base/settings.ts'
+import { localProcesses } from '../../bench/cluster-processes.ts'
+import type { CoppiceOptions } from '../../bench/coppice-store.ts'
+import { DISTRIBUTIONS } from '../../bench/key-chooser.ts'
+import type { Distribution } from '../../bench/key-chooser.ts'
+import { MIX_NAMES, MIXES, reads, sharesText } from '../../bench/mixes.ts'
+import type { MixName } from '../../bench/mixes.ts'
+import { resultJson, resultText, specText } from '../../bench/report.ts'
+import { runBench } from '../../bench/run.ts'
+import type { BenchResult } from '../../bench/run.ts'
+import type { BenchSpec } from '../../bench/spec.ts'
 
-const STORE = new URL('../../bench/coppice-store.js', import.meta.url).href
+const STORE = new URL('../../bench/coppice-store.ts', import.meta.url).href
 const SEED = 1
 
 interface BenchFlags {

@@ -2,10 +2,10 @@
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { ClusterProcess } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
-import { devCluster, settingsFor, withAdmin } from '../../base/context.js'
-import { print, printJson } from '../../base/output.js'
-import { killProcess, letGoOn, pauseProcess, processNamed } from '../../dev/breaking.js'
-import type { Settings } from '../../base/settings.js'
+import { devCluster, settingsFor, withAdmin } from '../../base/context.ts'
+import { print, printJson } from '../../base/output.ts'
+import { killProcess, letGoOn, pauseProcess, processNamed } from '../../dev/breaking.ts'
+import type { Settings } from '../../base/settings.ts'
 
 export function addChaos(program: Command): void {
   const chaos = program.command('chaos').description('inject faults into the processes of a dev cluster')

@@ -1,9 +1,9 @@
 // coppice check-history: checks whether a recorded history is linearizable.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor } from '../../base/context.js'
-import { note, paint, print, printJson } from '../../base/output.js'
-import { fileName, jsonProblem, readText } from '../../base/text-file.js'
+import { settingsFor } from '../../base/context.ts'
+import { note, paint, print, printJson } from '../../base/output.ts'
+import { fileName, jsonProblem, readText } from '../../base/text-file.ts'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 

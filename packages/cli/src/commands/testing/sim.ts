@@ -3,11 +3,11 @@ import { pathToFileURL } from 'node:url'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { RunResult } from '@coppice/sim'
 import type { Command } from 'commander'
-import { fileOfCheckout } from '../../base/checkout.js'
-import { settingsFor } from '../../base/context.js'
-import { countOption, durationOption } from '../../base/options.js'
-import { note, print, printJson, Progress } from '../../base/output.js'
-import { runSeeds } from '../../sim/run-seeds.js'
+import { fileOfCheckout } from '../../base/checkout.ts'
+import { settingsFor } from '../../base/context.ts'
+import { countOption, durationOption } from '../../base/options.ts'
+import { note, print, printJson, Progress } from '../../base/output.ts'
+import { runSeeds } from '../../sim/run-seeds.ts'
 
 const DEFAULT_RUNS = 100
 /** This many seeds are expected to cover every kind of event. */

@@ -1,6 +1,6 @@
 // ANNOUNCE (PROTOCOL 2.2) makes its recipient dial the members of the next epoch.
 import type { ConfigToReplica, NodeId } from '@coppice/protocol'
-import type { AttemptEnv } from './attempt.js'
+import type { AttemptEnv } from './attempt.ts'
 
 type Announce = Extract<ConfigToReplica, { kind: 'announce' }>
 

@@ -12,13 +12,13 @@ import type {
   ServerEntry,
 } from '@coppice/protocol'
 import { assert } from '@coppice/protocol'
-import type { Placement } from '../group/preference.js'
-import type { Fault } from '../group/probation.js'
-import type { Detector } from '../liveness/detector.js'
-import type { Leases } from '../liveness/leases.js'
-import type { Pauses } from '../liveness/pauses.js'
-import type { Outbox } from '../outbox.js'
-import type { Mutate } from '../register/proposer.js'
+import type { Placement } from '../group/preference.ts'
+import type { Fault } from '../group/probation.ts'
+import type { Detector } from '../liveness/detector.ts'
+import type { Leases } from '../liveness/leases.ts'
+import type { Pauses } from '../liveness/pauses.ts'
+import type { Outbox } from '../outbox.ts'
+import type { Mutate } from '../register/proposer.ts'
 
 export interface AttemptPlan {
   readonly cause: Cause

@@ -2,10 +2,10 @@
 // admitting writes, commits the entries in flight and seals itself, so that ENTER has nothing to transfer. The drain
 // has a timeout. Safety does not depend on the drain, because SEAL also ends an epoch that was not drained.
 import type { ConfigState, ConfigToReplica, Epoch, Millis, NodeId } from '@coppice/protocol'
-import { REPEAT_MS, TARGET_PART, DRAIN_PART } from '../tuning.js'
-import { abandoned, entryOf, repeatUntil } from './attempt.js'
-import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
-import type { SealReply } from './seal.js'
+import { REPEAT_MS, TARGET_PART, DRAIN_PART } from '../tuning.ts'
+import { abandoned, entryOf, repeatUntil } from './attempt.ts'
+import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.ts'
+import type { SealReply } from './seal.ts'
 
 /** The result of a drain, with the time at which writes paused. */
 export interface Drained {

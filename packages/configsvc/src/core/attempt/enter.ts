@@ -3,10 +3,10 @@
 // names that target, and the next attempt leaves it out.
 import { LOADED_BYTES_PER_MS, timeoutsOf } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
-import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, MAX_ENTER_STRETCH, REPEAT_MS } from '../tuning.js'
-import { toUndialable } from './announce.js'
-import { abandoned, repeatUntil } from './attempt.js'
-import type { AttemptEnv, AttemptResult, Step } from './attempt.js'
+import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, MAX_ENTER_STRETCH, REPEAT_MS } from '../tuning.ts'
+import { toUndialable } from './announce.ts'
+import { abandoned, repeatUntil } from './attempt.ts'
+import type { AttemptEnv, AttemptResult, Step } from './attempt.ts'
 
 export type EnterReply = Extract<ReplicaToConfig, { kind: 'enterReply' }>
 export type EnterMessage = Extract<ConfigToReplica, { kind: 'enter' }>

@@ -1,7 +1,7 @@
 // Gives each attempt an epoch number of its own, even if the register was rolled back (PROTOCOL 2.1). Logs are compared
 // by their epochs, so two histories with the same numbers could be mistaken for one.
 import type { Ballot, ConfigState, Epoch } from '@coppice/protocol'
-import type { AttemptEnv } from './attempt.js'
+import type { AttemptEnv } from './attempt.ts'
 
 /** Fewer than this many numbers are skipped at once. */
 const SKIPPED_EPOCHS = 1_000

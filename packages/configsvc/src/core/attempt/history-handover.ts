@@ -2,8 +2,8 @@
 // may delete that server as soon as the change is done. Other changes do not wait: a server that they remove is dead,
 // or supplies its history as a spare, also while it shuts down (H4).
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { LEARN_TIMEOUT_MS } from '../tuning.js'
-import type { AttemptEnv, AttemptPlan } from './attempt.js'
+import { LEARN_TIMEOUT_MS } from '../tuning.ts'
+import type { AttemptEnv, AttemptPlan } from './attempt.ts'
 
 export class HistoryHandover {
   readonly #env: AttemptEnv

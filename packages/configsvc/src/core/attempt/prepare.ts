@@ -12,12 +12,12 @@ import {
   LEARN_REPEAT_MS,
   LONGER_ROUNDS,
   MAX_ROUND_FACTOR,
-} from '../tuning.js'
-import { holdsState, machineMismatch, spaceShortage } from '../liveness/detector.js'
-import { toUndialable } from './announce.js'
-import { abandoned, entryOf, repeatUntil } from './attempt.js'
-import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
-import { HistoryHandover } from './history-handover.js'
+} from '../tuning.ts'
+import { holdsState, machineMismatch, spaceShortage } from '../liveness/detector.ts'
+import { toUndialable } from './announce.ts'
+import { abandoned, entryOf, repeatUntil } from './attempt.ts'
+import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.ts'
+import { HistoryHandover } from './history-handover.ts'
 
 /** The data that a new member received before writes were paused. */
 export interface Learned {

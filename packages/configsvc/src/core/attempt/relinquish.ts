@@ -1,9 +1,9 @@
 // RELINQUISH (PROTOCOL 2.5): the members of the old epoch give up their leases. For a dead member, the leader must wait
 // until the lease has expired (L4).
 import type { ConfigState, Epoch, Millis, NodeId } from '@coppice/protocol'
-import { ENTER_MS, REPEAT_MS } from '../tuning.js'
-import { repeatUntil } from './attempt.js'
-import type { AttemptEnv, Step } from './attempt.js'
+import { ENTER_MS, REPEAT_MS } from '../tuning.ts'
+import { repeatUntil } from './attempt.ts'
+import type { AttemptEnv, Step } from './attempt.ts'
 
 /** PROTOCOL 2.5 and L4: returns when no member can hold a lease of the previous epoch any more. */
 export function* relinquish(env: AttemptEnv, prev: ConfigState, r: Epoch, done: readonly NodeId[]): Step<void> {

@@ -3,12 +3,12 @@
 // start from the longest log. The member with that log is called the source.
 import type { ConfigState, Epoch, Index, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import { lastOf } from '@coppice/protocol'
-import { REPEAT_MS } from '../tuning.js'
-import type { EnterMessage } from './enter.js'
-import { vouchedTime } from './vouched-time.js'
-import type { TimedReply } from './vouched-time.js'
-import { abandoned, repeatUntil } from './attempt.js'
-import type { AttemptEnv, AttemptResult, Step } from './attempt.js'
+import { REPEAT_MS } from '../tuning.ts'
+import type { EnterMessage } from './enter.ts'
+import { vouchedTime } from './vouched-time.ts'
+import type { TimedReply } from './vouched-time.ts'
+import { abandoned, repeatUntil } from './attempt.ts'
+import type { AttemptEnv, AttemptResult, Step } from './attempt.ts'
 
 export type SealReply = Extract<ReplicaToConfig, { kind: 'sealReply' }>
 

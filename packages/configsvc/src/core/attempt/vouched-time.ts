@@ -4,8 +4,8 @@
 // majority agrees.
 import { epochAt } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import type { EnterMessage } from './enter.js'
-import type { SealReply } from './seal.js'
+import type { EnterMessage } from './enter.ts'
+import type { SealReply } from './seal.ts'
 
 /** An answer to SEAL, with its arrival time. */
 export interface TimedReply {

@@ -3,9 +3,9 @@
 // The delay is longer if an operator chose the primary. None of this state is stored, so a new leader waits as if the
 // last change had just happened.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
-import { AFFINITY_FACTOR, AFFINITY_MIN_WRITES, AFFINITY_PARTS } from '../tuning.js'
-import type { Detector } from '../liveness/detector.js'
-import { dialable, unwell } from './triggers.js'
+import { AFFINITY_FACTOR, AFFINITY_MIN_WRITES, AFFINITY_PARTS } from '../tuning.ts'
+import type { Detector } from '../liveness/detector.ts'
+import { dialable, unwell } from './triggers.ts'
 
 type Counts = ReadonlyMap<string, number>
 

@@ -2,8 +2,8 @@
 // group until a message arrives for the group, or until a process that hosts one of the group's replicas stops
 // reporting.
 import type { GroupName, Millis, StoreId } from '@coppice/protocol'
-import type { GroupController } from './controller.js'
-import type { Processes, Voucher } from '../liveness/processes.js'
+import type { GroupController } from './controller.ts'
+import type { Processes, Voucher } from '../liveness/processes.ts'
 
 export class AlarmClock {
   readonly #controllerByGroup: ReadonlyMap<GroupName, GroupController>

@@ -5,10 +5,10 @@
 // need space are rejected. These functions are pure.
 import { roomOf } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { spaceShortage, type Detector } from '../liveness/detector.js'
-import { minReplicas } from '../liveness/verdict.js'
-import { fullFormerMembers, membersWithout } from './triggers.js'
-import { COPY_MARGIN_FACTOR, ROOMY_FACTOR, ENDING_PART, RETURNING_PART } from '../tuning.js'
+import { spaceShortage, type Detector } from '../liveness/detector.ts'
+import { minReplicas } from '../liveness/verdict.ts'
+import { fullFormerMembers, membersWithout } from './triggers.ts'
+import { COPY_MARGIN_FACTOR, ROOMY_FACTOR, ENDING_PART, RETURNING_PART } from '../tuning.ts'
 
 export interface Cure {
   /** Members of the next epoch, primary first. */

@@ -1,8 +1,8 @@
 // The removal of a group (PROTOCOL P7). The group's register is kept so that its name is never reused. Otherwise,
 // clients and servers of the removed group would mistake a new group with the same name for their own.
 import { firstStoreOf, type ConfigState, type NodeId } from '@coppice/protocol'
-import { withoutServers } from './layout.js'
-import { withPlacement } from './preference.js'
+import { withoutServers } from './layout.ts'
+import { withPlacement } from './preference.ts'
 
 /**
  * Returns the register value of a removed group. It resembles the value of a group that has not started, except that no
@@ -18,7 +18,6 @@ export function ended(s: ConfigState): ConfigState {
 /**
  * Whether this is the register of a removed group. Such a register has a reserved epoch but no servers, which never
  * happens otherwise, because an epoch is reserved only after servers have registered.
- * @internal
  */
 export function hasEnded({ epoch, reservedEpoch, servers }: ConfigState): boolean {
   return epoch === 0 && reservedEpoch > 0 && servers.length === 0

@@ -1,7 +1,7 @@
 // Tracks members that shut down cleanly. These members are not replaced for a while, because they usually return soon
 // and need only the entries that they missed.
 import type { Millis, NodeId } from '@coppice/protocol'
-import { RETURN_MS } from '../tuning.js'
+import { RETURN_MS } from '../tuning.ts'
 
 export class ExpectedBack {
   readonly #untilById = new Map<NodeId, Millis>()

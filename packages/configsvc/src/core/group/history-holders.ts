@@ -1,6 +1,6 @@
 // Tells from the members' reports which of them lack history (PROTOCOL 7 H4).
 import { SAFE_HISTORY_HOLDERS, type NodeId } from '@coppice/protocol'
-import type { Detector } from '../liveness/detector.js'
+import type { Detector } from '../liveness/detector.ts'
 
 /** The running members that are still copying history. */
 export function missingHistoryOf(detector: Detector): { id: NodeId; bytes: number }[] {

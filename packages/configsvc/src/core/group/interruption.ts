@@ -1,10 +1,10 @@
 // Decides whether events have overtaken a running attempt (PROTOCOL 2), so that another plan is better.
 import { timeoutsOf } from '@coppice/protocol'
-import type { AttemptEnv, AttemptPlan } from '../attempt/attempt.js'
-import { delayOf } from '../liveness/lag.js'
-import type { Situation } from './plan.js'
-import { moreUrgent } from './planner.js'
-import { failoverTrigger, fewestAfterFailover, leavers, membersLeft, membersWithout, type Trigger } from './triggers.js'
+import type { AttemptEnv, AttemptPlan } from '../attempt/attempt.ts'
+import { delayOf } from '../liveness/lag.ts'
+import type { Situation } from './plan.ts'
+import { moreUrgent } from './planner.ts'
+import { failoverTrigger, fewestAfterFailover, leavers, membersLeft, membersWithout, type Trigger } from './triggers.ts'
 
 /** Must be called when the attempt begins. */
 export function interruptionOf(plan: AttemptPlan, situation: () => Situation): AttemptEnv['interrupted'] {

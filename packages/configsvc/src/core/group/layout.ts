@@ -2,7 +2,7 @@
 // (PROTOCOL P10), and the roles that an operator has set in `main` apply to all groups (F8). These functions are pure.
 import { demotedVoters, isClusterSize, sharesHost } from '@coppice/protocol/internal/helpers'
 import type { ConfigState, NodeId } from '@coppice/protocol'
-import { hasServer, isPreferred, placementOf, withListed, withPlacement } from './preference.js'
+import { hasServer, isPreferred, placementOf, withListed, withPlacement } from './preference.ts'
 
 /** The register without these replicas. */
 export function withoutServers(s: ConfigState, ids: readonly NodeId[]): ConfigState {

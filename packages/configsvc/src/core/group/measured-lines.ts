@@ -1,8 +1,8 @@
 // Adds an epoch's measured write and read pauses to the epoch's summary in the register. Servers and disks are busy
 // right after a reconfiguration, so the update is delayed briefly in the hope of combining it with another update.
 import type { ConfigState, Millis } from '@coppice/protocol'
-import { MEASURED_AFTER_MS } from '../tuning.js'
-import type { MeasuredPauses } from '../liveness/pauses.js'
+import { MEASURED_AFTER_MS } from '../tuning.ts'
+import type { MeasuredPauses } from '../liveness/pauses.ts'
 
 export class MeasuredLines {
   #waiting: MeasuredPauses[] = []

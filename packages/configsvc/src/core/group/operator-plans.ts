@@ -2,13 +2,13 @@
 // functions are pure.
 import { DEFAULT_GROUP, timeoutsProblem, withTimeouts } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { holdsState, spaceShortage } from '../liveness/detector.js'
-import { startedFor } from './ended.js'
-import { adminProblem } from './operators.js'
-import type { PendingAdmin } from './pending-admin.js'
-import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { placementFor } from './placement.js'
-import { unable, unwell } from './triggers.js'
+import { holdsState, spaceShortage } from '../liveness/detector.ts'
+import { startedFor } from './ended.ts'
+import { adminProblem } from './operators.ts'
+import type { PendingAdmin } from './pending-admin.ts'
+import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.ts'
+import { placementFor } from './placement.ts'
+import { unable, unwell } from './triggers.ts'
 
 /**
  * A new leader does not have reports from all servers yet. Returns the earliest time at which a server in `ids` that

@@ -2,11 +2,11 @@
 // cluster, and otherwise on the replicas that an operator has named. These functions are pure.
 import { demotedVoters, sizeFor } from '@coppice/protocol/internal/helpers'
 import type { ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
-import { machineMismatch } from '../liveness/detector.js'
-import { hasFreeSpace } from './cures.js'
-import { NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { candidatesOf, isOnVotingHost, isPreferred, preferredOf, type Placement } from './preference.js'
-import { dialable, healthyServers, unable } from './triggers.js'
+import { machineMismatch } from '../liveness/detector.ts'
+import { hasFreeSpace } from './cures.ts'
+import { NOTHING, planOf, type Planned, type Situation } from './plan.ts'
+import { candidatesOf, isOnVotingHost, isPreferred, preferredOf, type Placement } from './preference.ts'
+import { dialable, healthyServers, unable } from './triggers.ts'
 
 /** Plans to grow or shrink the group to the size, or to return to its preferred members. */
 export function followPreference(at: Situation): Planned {

@@ -1,11 +1,11 @@
 // The input and the result of planning a group's next change (PROTOCOL 2).
 import type { AdminResult, ClusterSize, ConfigState, Millis, NodeId } from '@coppice/protocol'
-import type { AttemptPlan } from '../attempt/attempt.js'
-import type { Detector } from '../liveness/detector.js'
-import type { PrimaryAffinity } from './affinity.js'
-import type { PendingAdmin } from './pending-admin.js'
-import type { Probation } from './probation.js'
-import type { SlowServers } from './slow-servers.js'
+import type { AttemptPlan } from '../attempt/attempt.ts'
+import type { Detector } from '../liveness/detector.ts'
+import type { PrimaryAffinity } from './affinity.ts'
+import type { PendingAdmin } from './pending-admin.ts'
+import type { Probation } from './probation.ts'
+import type { SlowServers } from './slow-servers.ts'
 
 export interface Situation {
   readonly now: Millis

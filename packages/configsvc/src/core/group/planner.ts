@@ -2,18 +2,18 @@
 // that are shutting down or slow, more members, or a primary closer to its writers. These functions are pure, and the
 // controller acts on their result.
 import type { NodeId } from '@coppice/protocol'
-import type { AttemptPlan } from '../attempt/attempt.js'
-import { fullMembers, handOverFromFull, leaveOutFull, replaceFull, returningFull } from './cures.js'
-import type { Cure } from './cures.js'
-import { LAG_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.js'
-import { holdsState, machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
-import { backupsBySpeed, delayOf, hostOf } from '../liveness/lag.js'
-import { hasEnded } from './ended.js'
-import { operator } from './operator-plans.js'
-import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { followPreference, preferredFirst, preferredSpares, standbysFirst } from './placement.js'
-import { candidatesOf } from './preference.js'
-import { copyNote, tooFewNote, tooOldNote } from './stopped-notes.js'
+import type { AttemptPlan } from '../attempt/attempt.ts'
+import { fullMembers, handOverFromFull, leaveOutFull, replaceFull, returningFull } from './cures.ts'
+import type { Cure } from './cures.ts'
+import { LAG_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.ts'
+import { holdsState, machineMismatch, spaceShortage, type Detector } from '../liveness/detector.ts'
+import { backupsBySpeed, delayOf, hostOf } from '../liveness/lag.ts'
+import { hasEnded } from './ended.ts'
+import { operator } from './operator-plans.ts'
+import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.ts'
+import { followPreference, preferredFirst, preferredSpares, standbysFirst } from './placement.ts'
+import { candidatesOf } from './preference.ts'
+import { copyNote, tooFewNote, tooOldNote } from './stopped-notes.ts'
 import {
   bootstrapServers,
   dialable,
@@ -26,9 +26,9 @@ import {
   membersWithout,
   restoredServers,
   unwell,
-} from './triggers.js'
-import { awaitsRestoredState } from '../register/restored-start.js'
-import type { Trigger } from './triggers.js'
+} from './triggers.ts'
+import { awaitsRestoredState } from '../register/restored-start.ts'
+import type { Trigger } from './triggers.ts'
 
 export function nextPlan(at: Situation): Planned {
   const planned = mostUrgent(at)

@@ -2,7 +2,7 @@
 // broken server would be added and removed indefinitely. Like all of the leader's observations, it is not stored.
 import { assert, backoffMs, CURRENT_MS } from '@coppice/protocol'
 import type { Millis, NodeId } from '@coppice/protocol'
-import { DISPLACING_PROBATION, MARGIN, PROBATION, SLOW_PROBATION } from '../tuning.js'
+import { DISPLACING_PROBATION, MARGIN, PROBATION, SLOW_PROBATION } from '../tuning.ts'
 
 /** A server that `failed` to join only has to wait. One that was removed must keep pace for its whole period. */
 export type Fault = 'failed' | 'silent' | 'stuck' | 'slow'

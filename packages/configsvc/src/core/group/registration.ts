@@ -2,11 +2,11 @@
 // reports a known id with a different store counts as a different server. That replica cannot take over the id while
 // the original server is still a member.
 import type { ConfigState, Epoch, GroupName, NodeId, Report, ServerEntry } from '@coppice/protocol'
-import { MAX_SERVERS } from '../tuning.js'
-import type { Outbox } from '../outbox.js'
-import { hasEnded } from './ended.js'
-import { withListed } from './preference.js'
-import { forkIndexOf, hasOtherHistory } from '../register/forks.js'
+import { MAX_SERVERS } from '../tuning.ts'
+import type { Outbox } from '../outbox.ts'
+import { hasEnded } from './ended.ts'
+import { withListed } from './preference.ts'
+import { forkIndexOf, hasOtherHistory } from '../register/forks.ts'
 
 type Registering = Pick<Report, 'server' | 'wanted' | 'nonVoting'>
 

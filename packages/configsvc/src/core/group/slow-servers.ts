@@ -2,13 +2,13 @@
 // on probation returns after a clean period. A healthy group sends nothing extra.
 import { MAX_PROBED, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
-import { entryOf } from '../attempt/attempt.js'
-import type { Detector } from '../liveness/detector.js'
-import { answerMs, describeLag, fillsLink, lags } from '../liveness/lag.js'
-import { isInterrupted } from '../liveness/timeouts.js'
-import type { Outbox } from '../outbox.js'
-import { LAG_BUDGET_MS, LEARN_REPEAT_MS, SLOW_PROBATION } from '../tuning.js'
-import { Probation, type Fault } from './probation.js'
+import { entryOf } from '../attempt/attempt.ts'
+import type { Detector } from '../liveness/detector.ts'
+import { answerMs, describeLag, fillsLink, lags } from '../liveness/lag.ts'
+import { isInterrupted } from '../liveness/timeouts.ts'
+import type { Outbox } from '../outbox.ts'
+import { LAG_BUDGET_MS, LEARN_REPEAT_MS, SLOW_PROBATION } from '../tuning.ts'
+import { Probation, type Fault } from './probation.ts'
 
 export class SlowServers {
   readonly probation = new Probation()

@@ -1,9 +1,9 @@
 // Notices for the operator of a group that cannot continue automatically. Each gives the reason and a remedy.
 import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
-import type { AttemptPlan } from '../attempt/attempt.js'
-import { machineMismatch, type Detector } from '../liveness/detector.js'
-import type { Planned } from './plan.js'
-import type { Trigger } from './triggers.js'
+import type { AttemptPlan } from '../attempt/attempt.ts'
+import { machineMismatch, type Detector } from '../liveness/detector.ts'
+import type { Planned } from './plan.ts'
+import type { Trigger } from './triggers.ts'
 
 /**
  * Returns the operator notice for a group in which every member's data is older than the current epoch. This happens

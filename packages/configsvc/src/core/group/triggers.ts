@@ -2,10 +2,10 @@
 // chosen value and the failure detector's state.
 import { GENESIS_NEXT } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { holdsState, spaceShortage, type Detector } from '../liveness/detector.js'
-import { deathOf, minReplicas } from '../liveness/verdict.js'
-import { candidatesOf } from './preference.js'
-import type { Fault } from './probation.js'
+import { holdsState, spaceShortage, type Detector } from '../liveness/detector.ts'
+import { deathOf, minReplicas } from '../liveness/verdict.ts'
+import { candidatesOf } from './preference.ts'
+import type { Fault } from './probation.ts'
 
 export interface Trigger {
   /** A message for the history of epochs. */

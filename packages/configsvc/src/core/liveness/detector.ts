@@ -1,11 +1,11 @@
 // Records what the config leader hears from the servers of one group (PROTOCOL 2). `deathOf` and `lags` judge it.
 import { firstStoreOf, shortageOf, Recent, TYPICAL_MS } from '@coppice/protocol'
 import type { ConfigState, Epoch, Index, Millis, NodeId, Report } from '@coppice/protocol'
-import { ASKED_PER_FAIL_MS } from '../tuning.js'
-import type { Evidence, Judge } from './evidence.js'
-import { FailTimeout } from './fail-timeout.js'
-import { Processes, type Voucher } from './processes.js'
-import { deadlineOf, timeoutOf } from './timeouts.js'
+import { ASKED_PER_FAIL_MS } from '../tuning.ts'
+import type { Evidence, Judge } from './evidence.ts'
+import { FailTimeout } from './fail-timeout.ts'
+import { Processes, type Voucher } from './processes.ts'
+import { deadlineOf, timeoutOf } from './timeouts.ts'
 
 class Known {
   firstReportAt: Millis = Infinity

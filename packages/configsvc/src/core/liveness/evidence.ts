@@ -1,6 +1,6 @@
 // The facts from which the verdict on a server is computed (PROTOCOL 2.8). Only the detector records them.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
-import type { OwnHealth } from './own-health.js'
+import type { OwnHealth } from './own-health.ts'
 
 /** The config leader, as the judge of one group's servers. */
 export interface Judge {

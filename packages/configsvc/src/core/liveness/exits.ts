@@ -1,7 +1,7 @@
 // Remembers which servers' ports have just refused connections (PROTOCOL P5). A config server that is elected because a
 // whole host has exited then need not wait for the failure timeout of that host's replica.
 import type { Millis, NodeId, ServerStore } from '@coppice/protocol'
-import { EXIT_MEMORY_MS } from '../tuning.js'
+import { EXIT_MEMORY_MS } from '../tuning.ts'
 
 interface Exit {
   readonly server: ServerStore

@@ -3,8 +3,8 @@
 // replica replies with its next report, so one timer wakes the whole cluster.
 import { IDLE_REPORTS_PER_FAIL_MS } from '@coppice/protocol'
 import type { ElectionParams, GroupName, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
-import type { Outbox } from '../outbox.js'
-import { HEARTBEATS_PER_TIMEOUT } from '../tuning.js'
+import type { Outbox } from '../outbox.ts'
+import { HEARTBEATS_PER_TIMEOUT } from '../tuning.ts'
 
 export class IdlePace {
   /** The time that an idle leader adds to the interval between two heartbeats. */

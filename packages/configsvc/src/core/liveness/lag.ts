@@ -2,9 +2,9 @@
 // which could commit without it. Slowness that those members share cancels out. These functions are pure.
 import { timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
-import { ALLOWANCE_FACTOR, LAG_FACTOR, MARGIN } from '../tuning.js'
-import type { Evidence } from './evidence.js'
-import { minReplicas } from './verdict.js'
+import { ALLOWANCE_FACTOR, LAG_FACTOR, MARGIN } from '../tuning.ts'
+import type { Evidence } from './evidence.ts'
+import { minReplicas } from './verdict.ts'
 
 /** The measurements of a wait (see `Recent.typical`). */
 type Measure = 'lowMs' | 'ms' | 'highMs'

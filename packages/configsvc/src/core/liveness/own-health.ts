@@ -2,7 +2,7 @@
 // stalling while the replicas are prompt hands over (S6).
 import { OVERLOAD_STALL_MS, Recent, Stalls } from '@coppice/protocol'
 import type { Millis } from '@coppice/protocol'
-import { HANDOVER_PAUSE_MS, MAX_PAUSES, MAX_TIMEOUT_FACTOR, PROMPT_MS, WRITE_WEIGHT } from '../tuning.js'
+import { HANDOVER_PAUSE_MS, MAX_PAUSES, MAX_TIMEOUT_FACTOR, PROMPT_MS, WRITE_WEIGHT } from '../tuning.ts'
 
 export class OwnHealth {
   readonly stalls = new Stalls()
@@ -45,7 +45,7 @@ export class OwnHealth {
   }
 }
 
-/** @internal The input for a health check that was `lateMs` late. A prompt check is not worth a step of the core. */
+/** The input for a health check that was `lateMs` late. A prompt check is not worth a step of the core. */
 export function delayReport(
   sleptMs: Millis,
   lateMs: Millis,

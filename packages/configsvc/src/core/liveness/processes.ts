@@ -1,7 +1,7 @@
 // Tracks when each server process last sent a message for any of its groups. A quiescent group sends nothing, so its
 // replicas count as alive while their processes are alive.
 import { firstStoreOf, type Millis, type StoreId } from '@coppice/protocol'
-import { MAX_PROCESSES, MAX_REST_MS } from '../tuning.js'
+import { MAX_PROCESSES, MAX_REST_MS } from '../tuning.ts'
 
 /** A process whose heartbeats prove that a quiescent member in that process is alive. */
 export interface Voucher {

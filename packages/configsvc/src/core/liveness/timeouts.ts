@@ -1,9 +1,9 @@
 // How long a server may be silent (PROTOCOL 2.8, S1 and S3). These functions are pure.
 import { CURRENT_MS, IDLE_REPORTS_PER_FAIL_MS, RECENT_MS, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, Report } from '@coppice/protocol'
-import { ALLOWANCE_FACTOR, MARGIN, PROMPT_MS } from '../tuning.js'
-import { candidatesOf } from '../group/preference.js'
-import type { Evidence } from './evidence.js'
+import { ALLOWANCE_FACTOR, MARGIN, PROMPT_MS } from '../tuning.ts'
+import { candidatesOf } from '../group/preference.ts'
+import type { Evidence } from './evidence.ts'
 
 /** The time at which `id` will count as dead unless it sends a message. */
 export function deadlineOf(e: Evidence, id: NodeId): Millis {

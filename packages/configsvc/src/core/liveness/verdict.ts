@@ -1,8 +1,8 @@
 // Decides whether a server counts as dead, and why (PROTOCOL 2.8). It is a pure function of the evidence.
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { MAX_EXCUSED_MS } from '../tuning.js'
-import type { Evidence } from './evidence.js'
-import { deadlineOf, timeoutOf } from './timeouts.js'
+import { MAX_EXCUSED_MS } from '../tuning.ts'
+import type { Evidence } from './evidence.ts'
+import { deadlineOf, timeoutOf } from './timeouts.ts'
 
 interface Dead {
   /** A server that is `stuck` responds, but its disk or its acknowledgements make no progress. */

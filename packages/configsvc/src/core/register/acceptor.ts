@@ -2,8 +2,8 @@
 // each group. Each result lists disk writes and a reply. The caller sends the reply only after those writes are
 // durable.
 import type { Accepted, Ballot, ConfigState, ConfigToConfig, GroupName } from '@coppice/protocol'
-import { compareBallots, sameBallot } from './ballot.js'
-import type { RecoveredRegister, RegisterWrite } from '../io.js'
+import { compareBallots, sameBallot } from './ballot.ts'
+import type { RecoveredRegister, RegisterWrite } from '../io.ts'
 
 /** `reply` is sent only when `writes`, and all earlier writes, are durable. */
 export interface AcceptorAnswer {

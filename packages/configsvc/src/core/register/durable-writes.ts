@@ -1,7 +1,7 @@
 // Holds back an acceptor's answer until its write, and every write before it, is durable.
 import { assert } from '@coppice/protocol'
 import type { Millis } from '@coppice/protocol'
-import type { RegisterWrite } from '../io.js'
+import type { RegisterWrite } from '../io.ts'
 
 interface Pending {
   readonly token: number

@@ -12,12 +12,12 @@ import type {
   ServerStore,
   LatestVoters,
 } from '@coppice/protocol'
-import { MAX_TIMEOUT_FACTOR, SUCCESSION_MS } from '../tuning.js'
-import { roundAbove, sameBallot } from './ballot.js'
-import { isVoter, majorityOf, tally } from './formation.js'
-import type { Promised, Voters, Won } from './formation.js'
-import type { OwnHealth } from '../liveness/own-health.js'
-import type { Outbox } from '../outbox.js'
+import { MAX_TIMEOUT_FACTOR, SUCCESSION_MS } from '../tuning.ts'
+import { roundAbove, sameBallot } from './ballot.ts'
+import { isVoter, majorityOf, tally } from './formation.ts'
+import type { Promised, Voters, Won } from './formation.ts'
+import type { OwnHealth } from '../liveness/own-health.ts'
+import type { Outbox } from '../outbox.ts'
 
 export interface ElectionHost {
   readonly self: ServerStore

@@ -1,8 +1,8 @@
 // Counts quorums while a server is the leader (PROTOCOL P6). For all groups, the voters are those in the newest value
 // of `main` that this leader has proposed.
 import type { ConfigServerEntry, NodeId, Sender, ServerStore, StoreId } from '@coppice/protocol'
-import { isVoter, majorityOf } from './formation.js'
-import type { Voters } from './formation.js'
+import { isVoter, majorityOf } from './formation.ts'
+import type { Voters } from './formation.ts'
 
 /**
  * A new config server that is catching up before it becomes a voter. It receives all messages, but its answers do not

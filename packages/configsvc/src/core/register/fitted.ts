@@ -1,7 +1,7 @@
 // Limits the history in a register. A new leader receives all registers in one message, so the size of each register is
 // limited when there are many groups.
 import type { ConfigState } from '@coppice/protocol'
-import { UNBOUNDED_GROUPS, MAX_VALUE_CHARS } from '../tuning.js'
+import { UNBOUNDED_GROUPS, MAX_VALUE_CHARS } from '../tuning.ts'
 
 /** Drops the oldest history entries and results until the value fits the limit for a cluster with `groups` groups. */
 export function fitted(value: ConfigState, groups: number): ConfigState {

@@ -1,7 +1,7 @@
 // Recognizes two histories of one group (PROTOCOL M6). They arise only if an outdated copy of a store took part while
 // no server that knew better could be reached.
 import type { Accepted, ConfigState, EpochSummary, Index, NodeId, Report } from '@coppice/protocol'
-import { compareAccepted } from './ballot.js'
+import { compareAccepted } from './ballot.ts'
 
 /** Whether `value` cannot have been derived from `earlier`, because one lacks an active epoch of the other. */
 export function lacksEpochOf(value: ConfigState, earlier: ConfigState): boolean {

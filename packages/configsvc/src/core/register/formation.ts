@@ -13,8 +13,8 @@ import type {
   LatestVoters,
   StoreId,
 } from '@coppice/protocol'
-import { compareAccepted, compareBallots } from './ballot.js'
-import { areForked, hasDiverged, isBehind } from './forks.js'
+import { compareAccepted, compareBallots } from './ballot.ts'
+import { areForked, hasDiverged, isBehind } from './forks.ts'
 
 /**
  * The servers whose answers count. Before the cluster is formed, their stores are not known, and the store id ''

@@ -4,14 +4,11 @@
 import { sizeFor } from '@coppice/protocol/internal/helpers'
 import type { ClusterId, ClusterSize, ConfigServerEntry, ConfigState, Epoch, GroupName, Index } from '@coppice/protocol'
 import type { NodeId, Params, ServerEntry } from '@coppice/protocol'
-import { ended } from '../group/ended.js'
-import type { RecoveredRegister } from '../io.js'
-import { genesisState } from './formation.js'
+import { ended } from '../group/ended.ts'
+import type { RecoveredRegister } from '../io.ts'
+import { genesisState } from './formation.ts'
 
-/**
- * A group whose state is on the first replica of a rebuilt cluster.
- * @internal
- */
+/** A group whose state is on the first replica of a rebuilt cluster. */
 export interface FoundedGroup {
   readonly group: GroupName
   readonly replica: ServerEntry
@@ -27,10 +24,7 @@ export interface FoundedGroup {
   readonly detail: string
 }
 
-/**
- * Everything that the first config server of a rebuilt cluster knows.
- * @internal
- */
+/** Everything that the first config server of a rebuilt cluster knows. */
 export interface Founding {
   readonly clusterId: ClusterId
   readonly configServer: ConfigServerEntry
@@ -44,10 +38,7 @@ export interface Founding {
   readonly removedGroups: readonly GroupName[]
 }
 
-/**
- * The durable content of the only config server of a rebuilt cluster.
- * @internal
- */
+/** The durable content of the only config server of a rebuilt cluster. */
 export function foundingRegister(founding: Founding): RecoveredRegister {
   const { clusterId, configServer, groups, removedGroups, size } = founding
   const main = groups[0]!

@@ -2,7 +2,7 @@
 // with an unknown store) asks the other config servers for these values (PROTOCOL P6).
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ClusterId, ConfigState, ConfigToConfig, GroupName, NodeId } from '@coppice/protocol'
-import { lacksEpochOf } from './forks.js'
+import { lacksEpochOf } from './forks.ts'
 
 type Question = Extract<ConfigToConfig, { kind: 'askChosen' }>
 type Answer = Extract<ConfigToConfig, { kind: 'chosen' }>

@@ -3,10 +3,10 @@
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { Accepted, ConfigToConfig, ElectionParams, GroupName, Millis } from '@coppice/protocol'
 import type { NodeId, ServerStore, StoreId } from '@coppice/protocol'
-import type { Outbox } from '../outbox.js'
-import type { Acceptor } from './acceptor.js'
-import { compareAccepted } from './ballot.js'
-import { areForked } from './forks.js'
+import type { Outbox } from '../outbox.ts'
+import type { Acceptor } from './acceptor.ts'
+import { compareAccepted } from './ballot.ts'
+import { areForked } from './forks.ts'
 
 type Held = NonNullable<Extract<ConfigToConfig, { kind: 'preVote' }>['held']>
 

@@ -1,7 +1,7 @@
 // Removes the former addresses from the register of a relocated cluster (PROTOCOL M4).
 import { isRelocation, UNKNOWN_ADDRESS } from '@coppice/protocol'
 import type { ClusterFacts, ConfigState, ServerAddress, ServerStore } from '@coppice/protocol'
-import type { ConfigOptions } from '../io.js'
+import type { ConfigOptions } from '../io.ts'
 
 export type Given = Pick<ConfigOptions, 'id' | 'address' | 'peers' | 'confirmed'>
 
@@ -31,7 +31,6 @@ export function usable(value: ConfigState, given: Given, main: ConfigState | und
 /**
  * The arguments of `StoreGuard.confirm` at a config server. An entry counts once it is both durable and chosen, because
  * until then a crash or another leader can bring the former addresses back.
- * @internal
  */
 export function listsToConfirm(
   durable: ConfigState | undefined,
@@ -43,7 +42,7 @@ export function listsToConfirm(
   return [durable?.configServers.filter(isChosen) ?? [], listOf(given)]
 }
 
-/** @internal The facts for the `StoreGuard` of a config server with this value of `main`. */
+/** The facts for the `StoreGuard` of a config server with this value of `main`. */
 export function clusterFactsOf(main: ConfigState | undefined, given: Given, isLeader: boolean): ClusterFacts {
   const value = main && usable(main, given, main)
   const voters = value?.configServers ?? []
@@ -51,7 +50,7 @@ export function clusterFactsOf(main: ConfigState | undefined, given: Given, isLe
   return { configServers, voters, isFormed: main !== undefined, isLeader, isRelocated: value !== main }
 }
 
-/** @internal The address of a store according to `main`, or undefined if it is not known. */
+/** The address of a store according to `main`, or undefined if it is not known. */
 export function registeredAddress(main: ConfigState | undefined, { storeId }: ServerStore): string | undefined {
   const entry = main && [...main.configServers, ...main.servers].find((s) => s.storeId === storeId)
   return entry?.address === UNKNOWN_ADDRESS ? undefined : entry?.address

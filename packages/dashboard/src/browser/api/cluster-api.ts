@@ -31,7 +31,7 @@ export interface SeenEvent {
   readonly words: string
 }
 
-/** @internal The part of an update that is the same for all viewers of a group. */
+/** The part of an update that is the same for all viewers of a group. */
 export interface ClusterLook {
   readonly atMs: number
   readonly clusterId: string | null
@@ -54,7 +54,7 @@ export interface ClusterLook {
   readonly epochs: readonly SeenEpoch[]
 }
 
-/** @internal One message of `/page/look`. */
+/** One message of `/page/look`. */
 export interface ClusterUpdate extends ClusterLook {
   /** The sender, and whether it injects faults on request. */
   readonly from: { readonly id: NodeId; readonly canBreak: boolean }

@@ -11,7 +11,7 @@ interface KeySession {
   readonly lease: string | undefined
 }
 
-/** @internal The queries of the key browser, each with its answer. */
+/** The queries of the key browser, each with its answer. */
 export interface KeyAnswers {
   /** The viewer's rights, from which the page chooses the actions that it offers. */
   rights: Rights
@@ -30,7 +30,7 @@ export interface KeyAnswers {
   history: { more: boolean; versions: { version: number; agoMs: number | undefined; value: string | undefined }[] }
 }
 
-/** @internal A change that the key browser requests. It applies only at this version of the key, or token of the lock. */
+/** A change that the key browser requests. It applies only at this version of the key, or token of the lock. */
 export type KeyAction = { key: string; ifVersion: number } & (
   { action: 'put'; value: string } | { action: 'restore'; version: number } | { action: 'delete' | 'revoke' }
 )

@@ -1,6 +1,6 @@
 // The lists of locks, semaphores and sessions that a replica sends to the page.
 
-/** @internal The start of a list. */
+/** The start of a list. */
 export interface Listing<Entry> {
   readonly entries: readonly Entry[]
   readonly more: boolean

@@ -1,6 +1,6 @@
 // The lists of queues and dead jobs that a replica sends to the page.
 
-/** @internal A queue, with the number of its jobs in each state. */
+/** A queue, with the number of its jobs in each state. */
 export interface QueueEntry {
   readonly name: string
   readonly ready: number
@@ -11,7 +11,7 @@ export interface QueueEntry {
   readonly oldestReadyMs: number
 }
 
-/** @internal A job that has used all its attempts. */
+/** A job that has used all its attempts. */
 export interface DeadJobEntry {
   readonly id: string
   readonly attempts: number

@@ -1,5 +1,5 @@
 // The buttons that inject faults into a development cluster or move its primary, and those that change pending work.
-import { button, enable } from './dom.js'
+import { button, enable } from './dom.ts'
 
 const LABELS = {
   kill: 'Kill',

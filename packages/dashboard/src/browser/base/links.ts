@@ -1,6 +1,6 @@
 // The page's addresses, such as #/key/app/config. They are fragments, so they work below any path of a proxy, and the
 // browser's history needs no help.
-import { hexOf } from './value-text.js'
+import { hexOf } from './value-text.ts'
 
 const VIEWS = ['cluster', 'keys', 'key', 'new-key', 'locks', 'queues', 'work', 'events'] as const
 

@@ -1,6 +1,6 @@
 // The page's requests. The browser adds the viewer's token, and the group decides what that token may do.
-import { report } from './dom.js'
-import type { KeyAction, KeyAnswers } from '../api/keys-api.js'
+import { report } from './dom.ts'
+import type { KeyAction, KeyAnswers } from '../api/keys-api.ts'
 
 type Query = Record<string, string>
 

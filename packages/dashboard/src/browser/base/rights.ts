@@ -1,8 +1,8 @@
 // What the viewer's token allows. The page neither offers nor requests anything else, so it causes no refusals.
 import type { Rights } from '@coppice/protocol/internal/helpers'
-import { ask, RequestError } from './requests.js'
-import { names } from './text.js'
-import { hexOf } from './value-text.js'
+import { ask, RequestError } from './requests.ts'
+import { names } from './text.ts'
+import { hexOf } from './value-text.ts'
 
 let rights: Rights = { scopes: [], prefixes: [] }
 

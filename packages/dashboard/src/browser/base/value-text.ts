@@ -1,5 +1,5 @@
 // Converts between bytes, given in hexadecimal, and the text in which a person reads and edits them.
-import { withLineEndsOf } from './line-ends.js'
+import { withLineEndsOf } from './line-ends.ts'
 
 export type Format = 'text' | 'json' | 'bytes'
 

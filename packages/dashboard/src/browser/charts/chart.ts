@@ -1,9 +1,9 @@
 // A time series chart, with a vertical line at the start of each epoch.
 import UPlot from '../uplot.js'
-import type { SeenEpoch } from '../api/cluster-api.js'
-import { make, say } from '../base/dom.js'
-import { isolatedPoints, type Series } from './past.js'
-import { figure, moment, timeOfDay } from '../base/text.js'
+import type { SeenEpoch } from '../api/cluster-api.ts'
+import { make, say } from '../base/dom.ts'
+import { isolatedPoints, type Series } from './past.ts'
+import { figure, moment, timeOfDay } from '../base/text.ts'
 
 const HEIGHT = 150
 /** The least distance between two time labels, in pixels. The widest label, 00:00:00, takes about 55. */

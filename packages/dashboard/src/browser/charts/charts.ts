@@ -1,11 +1,11 @@
 // Defines the charts and their time ranges.
-import { Chart } from './chart.js'
-import type { ClusterLook } from '../api/cluster-api.js'
-import { byId, make } from '../base/dom.js'
-import { linkTo, type Address } from '../base/links.js'
-import { growth, Past, rate, SPANS, type Line, type Recorded, type Span } from './past.js'
-import { get, poller } from '../base/requests.js'
-import { hexOf } from '../base/value-text.js'
+import { Chart } from './chart.ts'
+import type { ClusterLook } from '../api/cluster-api.ts'
+import { byId, make } from '../base/dom.ts'
+import { linkTo, type Address } from '../base/links.ts'
+import { growth, Past, rate, SPANS, type Line, type Recorded, type Span } from './past.ts'
+import { get, poller } from '../base/requests.ts'
+import { hexOf } from '../base/value-text.ts'
 
 const past = new Past()
 const box = byId('charts')

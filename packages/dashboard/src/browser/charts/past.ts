@@ -1,5 +1,5 @@
 // The history of the replicas, which is loaded once and then extended with the newest row of each update.
-import type { SeenServer } from '../api/cluster-api.js'
+import type { SeenServer } from '../api/cluster-api.ts'
 
 /** One sample of a server's statistics. Its first column is the time in ms. */
 type Row = readonly number[]

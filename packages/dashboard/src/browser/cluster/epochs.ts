@@ -1,7 +1,7 @@
 // The list of epochs, each with its write pause.
-import type { ClusterLook } from '../api/cluster-api.js'
-import { byId, list, make, say } from '../base/dom.js'
-import { duration, moment, names } from '../base/text.js'
+import type { ClusterLook } from '../api/cluster-api.ts'
+import { byId, list, make, say } from '../base/dom.ts'
+import { duration, moment, names } from '../base/text.ts'
 
 const box = byId('epochs')
 /** Users do not notice a shorter pause. */

@@ -1,9 +1,9 @@
 // The recent events of all servers, newest first.
-import type { ClusterUpdate, SeenEvent } from '../api/cluster-api.js'
-import { byId, list, make } from '../base/dom.js'
-import { linkTo, type Address } from '../base/links.js'
-import { moment } from '../base/text.js'
-import { hexOf, textOf } from '../base/value-text.js'
+import type { ClusterUpdate, SeenEvent } from '../api/cluster-api.ts'
+import { byId, list, make } from '../base/dom.ts'
+import { linkTo, type Address } from '../base/links.ts'
+import { moment } from '../base/text.ts'
+import { hexOf, textOf } from '../base/value-text.ts'
 
 const MAX_ENTRIES = 500
 const filter = byId<HTMLInputElement>('event-filter')

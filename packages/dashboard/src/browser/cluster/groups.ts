@@ -1,7 +1,7 @@
 // The switch between the groups of the cluster, and one row for each of them.
-import type { ClusterLook } from '../api/cluster-api.js'
-import { byId, list, make, say } from '../base/dom.js'
-import { names } from '../base/text.js'
+import type { ClusterLook } from '../api/cluster-api.ts'
+import { byId, list, make, say } from '../base/dom.ts'
+import { names } from '../base/text.ts'
 
 const table = byId<HTMLTableElement>('groups')
 const groupSwitch = byId<HTMLDetailsElement>('group-switch')

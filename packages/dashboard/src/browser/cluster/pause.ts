@@ -1,5 +1,5 @@
 // Chooses the write pause that the dashboard's summary shows.
-import type { SeenEpoch } from '../api/cluster-api.js'
+import type { SeenEpoch } from '../api/cluster-api.ts'
 
 /**
  * The epoch with the longest write pause in the most recent incident; undefined when no pause is known. `epochs` are

@@ -1,5 +1,5 @@
 // Decides for how long the outcome of a button in the table of servers is true.
-import type { ClusterLook, SeenServer } from '../api/cluster-api.js'
+import type { ClusterLook, SeenServer } from '../api/cluster-api.ts'
 
 /** The updates may take this long to show the effect of an action, in ms. */
 const SETTLE_MS = 3_000

@@ -1,10 +1,10 @@
 // One row for each server, with its role and its replication lag.
-import type { ClusterLook, ClusterUpdate, SeenServer } from '../api/cluster-api.js'
-import { byId, list, make, report, say } from '../base/dom.js'
-import { bytes, count, duration } from '../base/text.js'
-import { offer, type Action } from '../base/actions.js'
-import { post, shownIn, urlOf } from '../base/requests.js'
-import { isStillTrue, type ServerAction } from './server-notice.js'
+import type { ClusterLook, ClusterUpdate, SeenServer } from '../api/cluster-api.ts'
+import { byId, list, make, report, say } from '../base/dom.ts'
+import { bytes, count, duration } from '../base/text.ts'
+import { offer, type Action } from '../base/actions.ts'
+import { post, shownIn, urlOf } from '../base/requests.ts'
+import { isStillTrue, type ServerAction } from './server-notice.ts'
 
 const table = byId<HTMLTableElement>('servers')
 /** The columns between a server's name and its actions, each with its class. */

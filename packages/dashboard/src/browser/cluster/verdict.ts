@@ -1,8 +1,8 @@
 // The summary at the top of the dashboard: overall health, the primary, and the last write pause.
-import type { ClusterLook, SeenServer } from '../api/cluster-api.js'
-import { byId, list, make, say, showFacts } from '../base/dom.js'
-import { longestRecentPause } from './pause.js'
-import { count, duration, figure, moment, names } from '../base/text.js'
+import type { ClusterLook, SeenServer } from '../api/cluster-api.ts'
+import { byId, list, make, say, showFacts } from '../base/dom.ts'
+import { longestRecentPause } from './pause.ts'
+import { count, duration, figure, moment, names } from '../base/text.ts'
 
 const box = byId('verdict')
 const MARKS = { good: '✓', warn: '▲', bad: '✕' }

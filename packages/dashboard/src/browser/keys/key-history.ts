@@ -1,10 +1,10 @@
 // The table of a key's versions.
-import type { KeyAnswers } from '../api/keys-api.js'
-import { button, byId, list, make, say } from '../base/dom.js'
-import { may } from '../base/rights.js'
-import { duration } from '../base/text.js'
-import { hexOf, isText, labelOf, textOf } from '../base/value-text.js'
-import type { OpenKey } from './open-key.js'
+import type { KeyAnswers } from '../api/keys-api.ts'
+import { button, byId, list, make, say } from '../base/dom.ts'
+import { may } from '../base/rights.ts'
+import { duration } from '../base/text.ts'
+import { hexOf, isText, labelOf, textOf } from '../base/value-text.ts'
+import type { OpenKey } from './open-key.ts'
 
 type Actions = Readonly<Record<'view' | 'restore', (version: number) => void>>
 

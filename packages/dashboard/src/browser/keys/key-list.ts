@@ -1,11 +1,11 @@
 // The keys and folders under a prefix, one page at a time.
-import { byId, enable, list, make, onClick, say } from '../base/dom.js'
-import type { KeyAnswers } from '../api/keys-api.js'
-import { foldersOf, linkTo, type Address } from '../base/links.js'
-import { ask, poller } from '../base/requests.js'
-import { coveredWithin, may, whyUnreadable } from '../base/rights.js'
-import { bytes } from '../base/text.js'
-import { labelOf, nameIn } from '../base/value-text.js'
+import { byId, enable, list, make, onClick, say } from '../base/dom.ts'
+import type { KeyAnswers } from '../api/keys-api.ts'
+import { foldersOf, linkTo, type Address } from '../base/links.ts'
+import { ask, poller } from '../base/requests.ts'
+import { coveredWithin, may, whyUnreadable } from '../base/rights.ts'
+import { bytes } from '../base/text.ts'
+import { labelOf, nameIn } from '../base/value-text.ts'
 
 type Quota = NonNullable<KeyAnswers['list']['quotas']>[number]
 

@@ -1,15 +1,15 @@
 // The view of one key: its live value, its lifetime and its history. Every change names the version that the viewer has
 // seen, so it never overwrites a write that the viewer has not seen.
-import { byId, enable, onClick, report, say, showFacts } from '../base/dom.js'
-import type { KeyAction } from '../api/keys-api.js'
-import { linkTo, type Address } from '../base/links.js'
-import { ask, change, poller, RequestError } from '../base/requests.js'
-import { may, whyUnreadable } from '../base/rights.js'
-import { bytes } from '../base/text.js'
-import { showHistory } from './key-history.js'
-import { factsOf, isWhole, noteOf, type OpenKey } from './open-key.js'
-import { draftOf, ValueEditor } from './value-editor.js'
-import { bestFormat, labelOf, nameIn, render } from '../base/value-text.js'
+import { byId, enable, onClick, report, say, showFacts } from '../base/dom.ts'
+import type { KeyAction } from '../api/keys-api.ts'
+import { linkTo, type Address } from '../base/links.ts'
+import { ask, change, poller, RequestError } from '../base/requests.ts'
+import { may, whyUnreadable } from '../base/rights.ts'
+import { bytes } from '../base/text.ts'
+import { showHistory } from './key-history.ts'
+import { factsOf, isWhole, noteOf, type OpenKey } from './open-key.ts'
+import { draftOf, ValueEditor } from './value-editor.ts'
+import { bestFormat, labelOf, nameIn, render } from '../base/value-text.ts'
 
 const HISTORY_PAGE = 10
 /** A purge or a compaction removes versions without changing the key, so the history is read again after this many ms. */

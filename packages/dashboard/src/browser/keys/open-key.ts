@@ -1,9 +1,9 @@
 // The page's state for a key that the viewer has opened, and the texts that describe it.
-import type { KeyAnswers } from '../api/keys-api.js'
-import { may } from '../base/rights.js'
-import { bytes, duration } from '../base/text.js'
-import { hexOf, labelOf } from '../base/value-text.js'
-import type { Draft } from './value-editor.js'
+import type { KeyAnswers } from '../api/keys-api.ts'
+import { may } from '../base/rights.ts'
+import { bytes, duration } from '../base/text.ts'
+import { hexOf, labelOf } from '../base/value-text.ts'
+import type { Draft } from './value-editor.ts'
 
 export interface OpenKey {
   /** For a key that is being created, the folder in which the viewer began. */

@@ -1,6 +1,6 @@
 // The text field in which a value is read and edited. It shows the stored text as it is, and checks JSON and bytes.
-import { byId, enable, onClick, report } from '../base/dom.js'
-import { bestFormat, indented, isText, parse, problemOf, render, type Format } from '../base/value-text.js'
+import { byId, enable, onClick, report } from '../base/dom.ts'
+import { bestFormat, indented, isText, parse, problemOf, render, type Format } from '../base/value-text.ts'
 
 /** The state of the editor for one key. */
 export interface Draft {

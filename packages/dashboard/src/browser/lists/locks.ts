@@ -1,12 +1,12 @@
 // The view of locks, semaphores and sessions.
-import { button, byId, list, make, report, say } from '../base/dom.js'
-import { linkTo, type Address } from '../base/links.js'
-import type { Listing, LockEntry, SessionEntry } from '../api/locks-api.js'
-import { change, get, poller, shownIn } from '../base/requests.js'
-import { coveredWithin, covers, may } from '../base/rights.js'
-import { table, TABLE_POLL_MS } from './table.js'
-import { count, duration } from '../base/text.js'
-import { hexOf, labelOf, textOf } from '../base/value-text.js'
+import { button, byId, list, make, report, say } from '../base/dom.ts'
+import { linkTo, type Address } from '../base/links.ts'
+import type { Listing, LockEntry, SessionEntry } from '../api/locks-api.ts'
+import { change, get, poller, shownIn } from '../base/requests.ts'
+import { coveredWithin, covers, may } from '../base/rights.ts'
+import { table, TABLE_POLL_MS } from './table.ts'
+import { count, duration } from '../base/text.ts'
+import { hexOf, labelOf, textOf } from '../base/value-text.ts'
 
 const input = byId<HTMLInputElement>('prefix')
 const done = byId('lock-done')

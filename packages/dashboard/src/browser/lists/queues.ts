@@ -1,13 +1,13 @@
 // The view of job queues: their counts, and the dead jobs of the chosen one.
-import type { Listing } from '../api/locks-api.js'
-import type { DeadJobEntry, QueueEntry } from '../api/queues-api.js'
-import { byId, make, say } from '../base/dom.js'
-import { linkTo, type Address } from '../base/links.js'
-import { get, poller, RequestError } from '../base/requests.js'
-import { coveredWithin, may } from '../base/rights.js'
-import { count, duration } from '../base/text.js'
-import { hexOf, labelOf, textOf } from '../base/value-text.js'
-import { table, TABLE_POLL_MS } from './table.js'
+import type { Listing } from '../api/locks-api.ts'
+import type { DeadJobEntry, QueueEntry } from '../api/queues-api.ts'
+import { byId, make, say } from '../base/dom.ts'
+import { linkTo, type Address } from '../base/links.ts'
+import { get, poller, RequestError } from '../base/requests.ts'
+import { coveredWithin, may } from '../base/rights.ts'
+import { count, duration } from '../base/text.ts'
+import { hexOf, labelOf, textOf } from '../base/value-text.ts'
+import { table, TABLE_POLL_MS } from './table.ts'
 
 const NONE = { entries: [], more: false }
 const labelOfText = (text: string): string => labelOf(hexOf(text))

@@ -1,6 +1,6 @@
 // A table that shows a list from a replica, and keeps its rows across updates.
-import { byId, list, make, say } from '../base/dom.js'
-import type { Listing } from '../api/locks-api.js'
+import { byId, list, make, say } from '../base/dom.ts'
+import type { Listing } from '../api/locks-api.ts'
 
 /** The tables are refreshed at this interval, in ms. */
 export const TABLE_POLL_MS = 2_000

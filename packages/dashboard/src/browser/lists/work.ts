@@ -1,10 +1,10 @@
 // The view of a user-defined machine's pending timers, calls and effects.
-import { offer } from '../base/actions.js'
-import { byId } from '../base/dom.js'
-import type { Listing } from '../api/locks-api.js'
-import { get, poller, post, shownIn, urlOf } from '../base/requests.js'
-import { table, TABLE_POLL_MS } from './table.js'
-import { count } from '../base/text.js'
+import { offer } from '../base/actions.ts'
+import { byId } from '../base/dom.ts'
+import type { Listing } from '../api/locks-api.ts'
+import { get, poller, post, shownIn, urlOf } from '../base/requests.ts'
+import { table, TABLE_POLL_MS } from './table.ts'
+import { count } from '../base/text.ts'
 
 interface Work {
   readonly id: string

@@ -1,5 +1,5 @@
 // Makes deep copies of data, and validates the data while copying.
-import { copyBytes } from './bytes.js'
+import { copyBytes } from './bytes.ts'
 import {
   circular,
   illFormed,
@@ -14,8 +14,8 @@ import {
   tooDeep,
   type Atom,
   type Data,
-} from './data.js'
-import { dateOf, isDate } from './dates.js'
+} from './data.ts'
+import { dateOf, isDate } from './dates.ts'
 
 /** Returns the object to read in place of a wrapper, or the object itself. */
 export type Unwrap = (value: object) => object

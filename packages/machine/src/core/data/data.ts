@@ -1,6 +1,6 @@
 // The types that states, inputs and results consist of, and the errors for values outside these types.
 import { problemOfText, recognizeAllCopies } from '@coppice/protocol'
-import { formerly, LEGACY } from '../replay/legacy-messages.js'
+import { formerly, LEGACY } from '../replay/legacy-messages.ts'
 
 /** A value that can be a Map key or a Set element. Atoms are compared by value. */
 export type Atom = null | boolean | number | bigint | string

@@ -1,9 +1,9 @@
 // Decodes the binary encoding of data (see encode.ts).
 import { DecodeError, type BytesPort, type Reader } from '@coppice/protocol'
-import { isAtom, putOwn, type Atom, type Data } from './data.js'
-import { dateOf } from './dates.js'
-import { TAG } from './encode.js'
-import { nameFrom } from './names.js'
+import { isAtom, putOwn, type Atom, type Data } from './data.ts'
+import { dateOf } from './dates.ts'
+import { TAG } from './encode.ts'
+import { nameFrom } from './names.ts'
 
 const MAX_DECODED_DEPTH = 250
 const double = new Float64Array(1)

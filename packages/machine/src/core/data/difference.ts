@@ -1,7 +1,7 @@
 // Finds the first difference between two values.
 import { sameBytes } from '@coppice/protocol'
-import { isDate } from './dates.js'
-import { describe, isAtom } from './data.js'
+import { isDate } from './dates.ts'
+import { describe, isAtom } from './data.ts'
 
 /** Marks a key that one of the two values lacks. */
 export const ABSENT = Symbol('absent')

@@ -11,9 +11,9 @@ import {
   pathOf,
   stateError,
   tooDeep,
-} from './data.js'
-import { isDate } from './dates.js'
-import { pooled } from './pooled.js'
+} from './data.ts'
+import { isDate } from './dates.ts'
+import { pooled } from './pooled.ts'
 
 export const TAG = {
   undefined: 0,

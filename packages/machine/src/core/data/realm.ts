@@ -1,7 +1,7 @@
 // A sandbox such as Jest's has its own `Object`, `Array` and so on. Node's functions, such as `structuredClone` and
 // `Response.json`, still return instances of the outer realm's classes, which would not count as data.
-import { isObject, putOwn } from './data.js'
-import { dateOf } from './dates.js'
+import { isObject, putOwn } from './data.ts'
+import { dateOf } from './dates.ts'
 
 declare const structuredClone: (<T>(value: T) => T) | undefined
 

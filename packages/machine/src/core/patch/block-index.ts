@@ -1,6 +1,6 @@
 // A hash table of the blocks of some strings and byte arrays. A rolling hash finds those blocks at any offset of a value.
-import type { Sequence } from '../state/reads.js'
-import { unitAt } from './sketch.js'
+import type { Sequence } from '../state/reads.ts'
+import { unitAt } from './sketch.ts'
 
 export const BLOCK = 32
 /** Bounds the table at 96 MiB. Further blocks are not indexed. */

@@ -1,12 +1,12 @@
 // Deep copies of stored values: the primary recognizes them, and the other replicas make them.
 import { sameBytes } from '@coppice/protocol'
-import { copyBytes, isBuffer } from '../data/bytes.js'
-import { isObject } from '../data/data.js'
-import { isDate } from '../data/dates.js'
-import { TAG } from '../data/encode.js'
-import { elementsOf, Mark, newStoredMap, newStoredSet, ObjectBuilder } from '../state/stored.js'
-import { propertiesOf, putEntry, storedArray, storedDate } from '../state/stored.js'
-import { childOf, containerTagOf, keysOf } from './format.js'
+import { copyBytes, isBuffer } from '../data/bytes.ts'
+import { isObject } from '../data/data.ts'
+import { isDate } from '../data/dates.ts'
+import { TAG } from '../data/encode.ts'
+import { elementsOf, Mark, newStoredMap, newStoredSet, ObjectBuilder } from '../state/stored.ts'
+import { propertiesOf, putEntry, storedArray, storedDate } from '../state/stored.ts'
+import { childOf, containerTagOf, keysOf } from './format.ts'
 
 const sizeIfLarge = (container: object): number | undefined =>
   (container instanceof Map || container instanceof Set ? container : propertiesOf(container))?.size

@@ -1,10 +1,10 @@
 // Finds the container from which a command has made a new one, as with a spread, `slice` or `structuredClone`.
-import { isObject } from '../data/data.js'
-import type { Place } from '../state/reads.js'
-import { Backlog } from './backlog.js'
-import { childOf, containerTagOf } from './format.js'
-import { Positions } from './positions.js'
-import { mix, sampleOf, sketchOf, type Sample } from './sketch.js'
+import { isObject } from '../data/data.ts'
+import type { Place } from '../state/reads.ts'
+import { Backlog } from './backlog.ts'
+import { childOf, containerTagOf } from './format.ts'
+import { Positions } from './positions.ts'
+import { mix, sampleOf, sketchOf, type Sample } from './sketch.ts'
 
 const SAMPLED_ENTRIES = 32
 /** The estimated size of a path, which is also the estimate for an entry that is an object. */

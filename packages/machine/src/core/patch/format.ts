@@ -29,10 +29,10 @@
 //
 // Sizes, counts and positions are unsigned LEB128.
 import type { Reader, Writer } from '@coppice/protocol'
-import { isObject } from '../data/data.js'
-import { isDate } from '../data/dates.js'
-import { TAG } from '../data/encode.js'
-import { inPropertyOrder, keyOf } from '../state/properties.js'
+import { isObject } from '../data/data.ts'
+import { isDate } from '../data/dates.ts'
+import { TAG } from '../data/encode.ts'
+import { inPropertyOrder, keyOf } from '../state/properties.ts'
 import {
   contentsOfObject,
   elementsOf,
@@ -41,7 +41,7 @@ import {
   propertiesOf,
   storedValueAt,
   storedValuesOf,
-} from '../state/stored.js'
+} from '../state/stored.ts'
 
 /** These tags extend those of data. */
 export const PATCH = {

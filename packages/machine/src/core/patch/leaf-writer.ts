@@ -1,13 +1,13 @@
 // Encodes the parts of a patch (format.ts) that are not containers: primitives, dates, byte arrays, keys and paths.
 import type { BytesPort, Writer } from '@coppice/protocol'
-import { writeSplice } from '../replay/splice.js'
-import { isBuffer } from '../data/bytes.js'
-import { Encoder, TAG } from '../data/encode.js'
-import { isLong, type Place, type Reads, type Sequence } from '../state/reads.js'
-import { PATCH, STEP, writeCount, writePair } from './format.js'
-import type { Locator } from './positions.js'
-import type { Run } from './runs.js'
-import { SequenceSources, type Source } from './sequence-sources.js'
+import { writeSplice } from '../replay/splice.ts'
+import { isBuffer } from '../data/bytes.ts'
+import { Encoder, TAG } from '../data/encode.ts'
+import { isLong, type Place, type Reads, type Sequence } from '../state/reads.ts'
+import { PATCH, STEP, writeCount, writePair } from './format.ts'
+import type { Locator } from './positions.ts'
+import type { Run } from './runs.ts'
+import { SequenceSources, type Source } from './sequence-sources.ts'
 
 const tagOf = (value: Sequence): number =>
   typeof value === 'string' ? TAG.text : isBuffer(value) ? TAG.buffer : TAG.bytes

@@ -1,7 +1,7 @@
 // Finds where values are in the lists and arrays of the previous state.
-import type { Place } from '../state/reads.js'
-import { elementsOf } from '../state/stored.js'
-import { childOf } from './format.js'
+import type { Place } from '../state/reads.ts'
+import { elementsOf } from '../state/stored.ts'
+import { childOf } from './format.ts'
 
 /** A list is scanned this often before it is indexed. */
 const MAX_SCANS = 16

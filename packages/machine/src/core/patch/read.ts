@@ -1,16 +1,16 @@
 // Decodes a patch (format.ts) into the change that it describes. This runs no user code and modifies nothing.
 import { DecodeError, Reader, type BytesPort } from '@coppice/protocol'
-import { asBuffer } from '../data/bytes.js'
-import { isObject } from '../data/data.js'
-import { isDate } from '../data/dates.js'
-import { decodeData, decodeName } from '../data/decode.js'
-import { TAG } from '../data/encode.js'
-import { EDIT, type Change, type Edit } from '../state/edit.js'
-import { elementsOf, Mark, newStoredMap, newStoredSet, ObjectBuilder } from '../state/stored.js'
-import { putEntry, storedArray, storedDate } from '../state/stored.js'
-import type { Sequence } from '../state/reads.js'
-import { cloneOf } from './clone.js'
-import { childOf, containerTagOf, keysOf, PATCH, readCount, STEP, valuesOf } from './format.js'
+import { asBuffer } from '../data/bytes.ts'
+import { isObject } from '../data/data.ts'
+import { isDate } from '../data/dates.ts'
+import { decodeData, decodeName } from '../data/decode.ts'
+import { TAG } from '../data/encode.ts'
+import { EDIT, type Change, type Edit } from '../state/edit.ts'
+import { elementsOf, Mark, newStoredMap, newStoredSet, ObjectBuilder } from '../state/stored.ts'
+import { putEntry, storedArray, storedDate } from '../state/stored.ts'
+import type { Sequence } from '../state/reads.ts'
+import { cloneOf } from './clone.ts'
+import { childOf, containerTagOf, keysOf, PATCH, readCount, STEP, valuesOf } from './format.ts'
 
 /** Throws a DecodeError if the patch refers to something that the state lacks. */
 export const changeOf = (patch: Uint8Array, root: object, port: BytesPort): Change =>

@@ -1,7 +1,7 @@
 // Finds the runs that a string or a byte array shares with older ones, in linear time.
-import type { Sequence } from '../state/reads.js'
-import { BLOCK, type BlockIndex } from './block-index.js'
-import { unitAt } from './sketch.js'
+import type { Sequence } from '../state/reads.ts'
+import { BLOCK, type BlockIndex } from './block-index.ts'
+import { unitAt } from './sketch.ts'
 
 /** A shorter run takes more space than its content. */
 const MIN_RUN = 16

@@ -1,10 +1,10 @@
 // Finds the content of a long string or byte array among those that a command has read, or that its patch already holds.
-import type { Place, Sequence } from '../state/reads.js'
-import { Backlog } from './backlog.js'
-import { BLOCK, BlockIndex } from './block-index.js'
-import type { Locator } from './positions.js'
-import { runsOf, sharedAfter, type Run } from './runs.js'
-import { sketchOf } from './sketch.js'
+import type { Place, Sequence } from '../state/reads.ts'
+import { Backlog } from './backlog.ts'
+import { BLOCK, BlockIndex } from './block-index.ts'
+import type { Locator } from './positions.ts'
+import { runsOf, sharedAfter, type Run } from './runs.ts'
+import { sketchOf } from './sketch.ts'
 
 /** Writing this many units pays for the sketch of one value that was read. */
 const UNITS_PER_SKETCH = 4

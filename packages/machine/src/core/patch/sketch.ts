@@ -1,9 +1,9 @@
 // Cheap hashes of samples of stored values. Equal values have equal sketches, and values with equal sketches are
 // probably similar. Sketches only guide the search for a base, and are not part of the format.
-import { isObject } from '../data/data.js'
-import { isDate } from '../data/dates.js'
-import type { Sequence } from '../state/reads.js'
-import { elementsOf, fieldsOf, propertiesOf } from '../state/stored.js'
+import { isObject } from '../data/data.ts'
+import { isDate } from '../data/dates.ts'
+import type { Sequence } from '../state/reads.ts'
+import { elementsOf, fieldsOf, propertiesOf } from '../state/stored.ts'
 
 /** A sequence is sampled at this many units from its start, from its end, and from its whole length. */
 const SAMPLED_UNITS = 32

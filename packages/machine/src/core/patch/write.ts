@@ -2,19 +2,19 @@
 // entries that a new container shares with an old one are named by their positions, and moved objects by their paths.
 // From log format 8 on, the same holds for copies of what the command has read.
 import type { BytesPort, Writer } from '@coppice/protocol'
-import { isObject, stateError } from '../data/data.js'
-import { TAG } from '../data/encode.js'
-import { pooled } from '../data/pooled.js'
-import type { Commit } from '../state/commit.js'
-import type { Draft } from '../state/draft.js'
-import { EDIT } from '../state/edit.js'
-import type { Reads } from '../state/reads.js'
-import { elementsOf, MAX_SMALL_OBJECT, propertiesOf } from '../state/stored.js'
-import { isCloneOf } from './clone.js'
-import { ContainerSources, MAX_SHRINKAGE, mayHaveOtherBase } from './container-sources.js'
-import { childOf, containerTagOf, keysOf, PATCH, valuesOf, writeCount, writePair } from './format.js'
-import { LeafWriter } from './leaf-writer.js'
-import { Locator, Positions } from './positions.js'
+import { isObject, stateError } from '../data/data.ts'
+import { TAG } from '../data/encode.ts'
+import { pooled } from '../data/pooled.ts'
+import type { Commit } from '../state/commit.ts'
+import type { Draft } from '../state/draft.ts'
+import { EDIT } from '../state/edit.ts'
+import type { Reads } from '../state/reads.ts'
+import { elementsOf, MAX_SMALL_OBJECT, propertiesOf } from '../state/stored.ts'
+import { isCloneOf } from './clone.ts'
+import { ContainerSources, MAX_SHRINKAGE, mayHaveOtherBase } from './container-sources.ts'
+import { childOf, containerTagOf, keysOf, PATCH, valuesOf, writeCount, writePair } from './format.ts'
+import { LeafWriter } from './leaf-writer.ts'
+import { Locator, Positions } from './positions.ts'
 
 /** An array element is first looked for within this distance of the position at which it is expected. */
 const NEARBY = 8

@@ -2,8 +2,8 @@
 // the primary notes each abort and its reply in the log record, and the other replicas do not run that command.
 import { Reader, Writer, type Index } from '@coppice/protocol'
 import type { Abort } from '@coppice/replica'
-import type { Watchdog } from '../ports.js'
-import type { Outcome, Task, TaskScope } from '../task.js'
+import type { Watchdog } from '../ports.ts'
+import type { Outcome, Task, TaskScope } from '../task.ts'
 
 /**
  * Dummy arguments that fill a tenth of the primary's stack while it runs commands. A command that fits into the

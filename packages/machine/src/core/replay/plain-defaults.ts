@@ -1,7 +1,7 @@
 // How log formats 5 and 6 add defaults to an input: only in objects and arrays, whose elements are paired by position.
-import { copyOf } from '../data/copy.js'
-import { isObject, isPlain, putOwn } from '../data/data.js'
-import { parseInput, type InputSchema } from '../definition.js'
+import { copyOf } from '../data/copy.ts'
+import { isObject, isPlain, putOwn } from '../data/data.ts'
+import { parseInput, type InputSchema } from '../definition.ts'
 
 export function withPlainDefaults(schema: InputSchema | undefined, input: unknown): unknown {
   if (schema === undefined || (input !== undefined && !isObject(input))) return input

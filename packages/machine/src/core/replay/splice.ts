@@ -1,8 +1,8 @@
 // How log format 7 encodes a changed string or byte array: as one replaced range of its base.
 import type { Writer } from '@coppice/protocol'
-import { PATCH, writePair } from '../patch/format.js'
-import { sharedAfter, sharedBefore, splitsPair } from '../patch/runs.js'
-import type { Sequence } from '../state/reads.js'
+import { PATCH, writePair } from '../patch/format.ts'
+import { sharedAfter, sharedBefore, splitsPair } from '../patch/runs.ts'
+import type { Sequence } from '../state/reads.ts'
 
 /** A shorter string or byte array is written in full. */
 const MIN_SPLICED_LENGTH = 256

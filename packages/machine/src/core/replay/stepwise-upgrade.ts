@@ -1,5 +1,5 @@
 // The upgrade of log formats before 7, which every replica runs with all the versions that it has stored.
-import type { AnyDefinition } from '../definition.js'
+import type { AnyDefinition } from '../definition.ts'
 
 /**
  * Upgrades one version at a time. The state stays at the last version that it reaches. A later version can repair a

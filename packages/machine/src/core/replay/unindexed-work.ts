@@ -1,9 +1,9 @@
 // Pending work as log formats before 7 handled it, by scanning the state. Their entries must replay with these results.
 import type { Millis } from '@coppice/protocol'
-import type { Data } from '../data/data.js'
-import type { AnyCommand } from '../definition.js'
-import type { Take, Taken } from '../work/leases.js'
-import type { Outbox, Root } from '../root.js'
+import type { Data } from '../data/data.ts'
+import type { AnyCommand } from '../definition.ts'
+import type { Take, Taken } from '../work/leases.ts'
+import type { Outbox, Root } from '../root.ts'
 
 /** A new key pays for the removal of this many expired ones, so that the table shrinks after a burst. */
 const REMOVED_PER_KEY = 8

@@ -1,13 +1,13 @@
 // One run of user code in a transaction. The run either yields a commit or fails; it never changes the state itself.
-import type { AnyDefinition } from '../definition.js'
-import { failureOf, legacyFailureOf, textOf } from '../failure.js'
-import { LegacyDraft } from '../replay/drafts/draft.js'
-import type { MachinePorts } from '../ports.js'
-import type { Root } from '../root.js'
-import { Commit, type AliasRule } from '../state/commit.js'
-import type { Transaction } from '../state/transaction.js'
-import type { Outcome, Task, TaskScope } from '../task.js'
-import { failedReply } from '../wire.js'
+import type { AnyDefinition } from '../definition.ts'
+import { failureOf, legacyFailureOf, textOf } from '../failure.ts'
+import { LegacyDraft } from '../replay/drafts/draft.ts'
+import type { MachinePorts } from '../ports.ts'
+import type { Root } from '../root.ts'
+import { Commit, type AliasRule } from '../state/commit.ts'
+import type { Transaction } from '../state/transaction.ts'
+import type { Outcome, Task, TaskScope } from '../task.ts'
+import { failedReply } from '../wire.ts'
 
 /** Errors with these names are programming errors, and are logged with their stack traces. */
 const MISTAKES: ReadonlySet<string> = new Set(['ForbiddenError', 'NoDataError'])

@@ -4,11 +4,11 @@
 // schema's transformations twice. The replica therefore takes from that result only the missing properties, such as the
 // default of a new field. A client whose own schema would add to its result marks those entries as absent
 // (marked-input.ts).
-import type { LogRules } from '../replay/log-rules.js'
-import { withPlainDefaults } from '../replay/plain-defaults.js'
-import { copyOf } from '../data/copy.js'
-import { isAtom, isObject, isPlain, putOwn } from '../data/data.js'
-import { parseInput, type AnyDefinition, type InputSchema } from '../definition.js'
+import type { LogRules } from '../replay/log-rules.ts'
+import { withPlainDefaults } from '../replay/plain-defaults.ts'
+import { copyOf } from '../data/copy.ts'
+import { isAtom, isObject, isPlain, putOwn } from '../data/data.ts'
+import { parseInput, type AnyDefinition, type InputSchema } from '../definition.ts'
 
 /** The keys and indexes that lead to a part of an input. */
 export type Path = readonly unknown[]

@@ -1,9 +1,9 @@
 // A client's parsed input, with marks at the parts that a replica must not treat as usual. A replica adds its defaults to
 // a parsed input (defaults.ts), and validates it, which is impossible for a part that the schema does not accept again.
-import { isObject, isPlain, putOwn, stateError } from '../data/data.js'
-import { parseInput, type InputSchema } from '../definition.js'
-import type { Guard } from '../ports.js'
-import { addDefaults, parsable, partAt, type Path } from './defaults.js'
+import { isObject, isPlain, putOwn, stateError } from '../data/data.ts'
+import { parseInput, type InputSchema } from '../definition.ts'
+import type { Guard } from '../ports.ts'
+import { addDefaults, parsable, partAt, type Path } from './defaults.ts'
 
 /**
  * `absent` has the entries that the client's schema has left without a value, which get no default. `unparsed` has the

@@ -1,8 +1,8 @@
 // Rejects asynchronous user code. Work that continues after a command has returned would be neither atomic nor the
 // same on every replica.
-import { noDataError } from '../data/data.js'
-import { LEGACY } from '../replay/legacy-messages.js'
-import type { GuardScope } from '../ports.js'
+import { noDataError } from '../data/data.ts'
+import { LEGACY } from '../replay/legacy-messages.ts'
+import type { GuardScope } from '../ports.ts'
 
 /** An async function is rejected before it starts, because the part after its first `await` would escape the limits. */
 export function checkSynchronous(name: string, run: unknown): void {

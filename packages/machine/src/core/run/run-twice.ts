@@ -1,13 +1,13 @@
 // Runs a command twice on the same state and compares the outcomes. A command that depends on anything but its state,
 // input and context makes a simulation unrepeatable, and makes replicas diverge before log format 7.
 import { EMPTY_BYTES, Reader, sameBytes, type BytesPort } from '@coppice/protocol'
-import { copyOf } from '../data/copy.js'
-import { pathOf } from '../data/data.js'
-import { decodeData } from '../data/decode.js'
-import { brief, differenceIn, type Difference } from '../data/difference.js'
-import { Transaction } from '../state/transaction.js'
-import type { Outcome } from '../task.js'
-import { decodeReply, failedReply } from '../wire.js'
+import { copyOf } from '../data/copy.ts'
+import { pathOf } from '../data/data.ts'
+import { decodeData } from '../data/decode.ts'
+import { brief, differenceIn, type Difference } from '../data/difference.ts'
+import { Transaction } from '../state/transaction.ts'
+import type { Outcome } from '../task.ts'
+import { decodeReply, failedReply } from '../wire.ts'
 
 interface Run {
   readonly transaction: Transaction

@@ -1,12 +1,12 @@
 // Runs commands, queries and upgrade steps under time and memory limits, and commits their changes.
 import type { Millis } from '@coppice/protocol'
 import { setNewest } from '@coppice/protocol'
-import { NotedAborts, withStackReserve } from '../replay/aborts.js'
-import { NEWEST_RULES } from '../replay/log-rules.js'
-import type { MachinePorts, Overrun, Watchdog } from '../ports.js'
-import type { Commit } from '../state/commit.js'
-import type { Outcome, Task, TaskScope } from '../task.js'
-import { failedReply, isDone } from '../wire.js'
+import { NotedAborts, withStackReserve } from '../replay/aborts.ts'
+import { NEWEST_RULES } from '../replay/log-rules.ts'
+import type { MachinePorts, Overrun, Watchdog } from '../ports.ts'
+import type { Commit } from '../state/commit.ts'
+import type { Outcome, Task, TaskScope } from '../task.ts'
+import { failedReply, isDone } from '../wire.ts'
 
 /**
  * How long further tasks are added to a batch. The tasks of a batch share one start of the watchdog, which costs as

@@ -1,6 +1,6 @@
 // Drafts (copy-on-write views) of arrays. For a large array, the draft records `push`, `pop`, `shift` and element
 // assignments without copying the array. Any other write, and every write to a small array, works on a private copy.
-import { StateError } from '../data/data.js'
+import { StateError } from '../data/data.ts'
 import {
   ARRAY_TARGET,
   describeProperty,
@@ -10,12 +10,12 @@ import {
   READING_METHODS,
   shortcut,
   type Elements,
-} from './array-reads.js'
-import { DELETED, DRAFT, ProxyDraft, type Draft, type DraftOwner, type Settlement } from './draft.js'
-import { EDIT } from './edit.js'
-import { keyOf } from './properties.js'
-import { isTinyArray } from './reads.js'
-import { elementsOf, MAX_SMALL_ARRAY, storedArray } from './stored.js'
+} from './array-reads.ts'
+import { DELETED, DRAFT, ProxyDraft, type Draft, type DraftOwner, type Settlement } from './draft.ts'
+import { EDIT } from './edit.ts'
+import { keyOf } from './properties.ts'
+import { isTinyArray } from './reads.ts'
+import { elementsOf, MAX_SMALL_ARRAY, storedArray } from './stored.ts'
 
 /** A large array is replaced if more than this share of its elements was assigned, as by `sort`. */
 const MAX_EDITED_SHARE = 1 / 64

@@ -1,7 +1,7 @@
 // The reading side of a proxy that stands for an array: a draft, or a stored array that cannot simply be frozen.
 // Through a proxy, every index is converted to a string and back, so the common methods read the elements directly.
-import { dataProperty, keyOf } from './properties.js'
-import { iterate } from './iterate.js'
+import { dataProperty, keyOf } from './properties.ts'
+import { iterate } from './iterate.ts'
 
 /** The contents of the array that the proxy `view` stands for. */
 export interface Elements {

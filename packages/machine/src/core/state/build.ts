@@ -1,10 +1,10 @@
 // Rebuilds the committed state from the pieces of a snapshot, which a StateWalk has serialized.
 import { DecodeError, Reader, type BytesPort } from '@coppice/protocol'
-import { asBuffer } from '../data/bytes.js'
-import { isDate } from '../data/dates.js'
-import { decodeAtom, decodeData, decodeName } from '../data/decode.js'
-import { TAG } from '../data/encode.js'
-import { Mark, newStoredMap, newStoredSet, ObjectBuilder, putEntry, storedArray, storedDate } from './stored.js'
+import { asBuffer } from '../data/bytes.ts'
+import { isDate } from '../data/dates.ts'
+import { decodeAtom, decodeData, decodeName } from '../data/decode.ts'
+import { TAG } from '../data/encode.ts'
+import { Mark, newStoredMap, newStoredSet, ObjectBuilder, putEntry, storedArray, storedDate } from './stored.ts'
 
 /** A container that is being filled. */
 interface Open {

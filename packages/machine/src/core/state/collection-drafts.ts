@@ -1,9 +1,9 @@
 // Drafts (copy-on-write views) of Maps and Sets. The objects that commands see extend Map and Set, because libraries
 // test for those classes, but they read and write their entries through an Overlay.
-import { NO_PROPERTIES, StateError } from '../data/data.js'
-import { Draft, DRAFT, INSPECT, type DraftOwner, type Settlement } from './draft.js'
-import { iterate } from './iterate.js'
-import { Overlay, type Collection } from './overlay.js'
+import { NO_PROPERTIES, StateError } from '../data/data.ts'
+import { Draft, DRAFT, INSPECT, type DraftOwner, type Settlement } from './draft.ts'
+import { iterate } from './iterate.ts'
+import { Overlay, type Collection } from './overlay.ts'
 
 export class CollectionDraft extends Draft<Collection> {
   readonly overlay: Overlay

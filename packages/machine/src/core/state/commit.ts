@@ -1,6 +1,6 @@
 // Turns the pending writes of a finished command into a `Change`. This validates everything and modifies nothing, so it
 // may throw or be interrupted.
-import { copyBytes, isBuffer } from '../data/bytes.js'
+import { copyBytes, isBuffer } from '../data/bytes.ts'
 import {
   circular,
   illFormed,
@@ -16,10 +16,10 @@ import {
   notData,
   pathOf,
   tooDeep,
-} from '../data/data.js'
-import { isDate, NativeDate } from '../data/dates.js'
-import type { Draft, Settlement } from './draft.js'
-import type { Change, Edit } from './edit.js'
+} from '../data/data.ts'
+import { isDate, NativeDate } from '../data/dates.ts'
+import type { Draft, Settlement } from './draft.ts'
+import type { Change, Edit } from './edit.ts'
 import {
   isStored,
   Mark,
@@ -31,10 +31,10 @@ import {
   storedArray,
   storedDate,
   VALUE_BYTES,
-} from './stored.js'
-import { keyOf } from './properties.js'
-import type { Reads } from './reads.js'
-import type { Transaction } from './transaction.js'
+} from './stored.ts'
+import { keyOf } from './properties.ts'
+import type { Reads } from './reads.ts'
+import type { Transaction } from './transaction.ts'
 
 /** How to handle an object that the new state would contain twice: copy it, or throw. */
 export type AliasRule = 'copy' | 'reject'

@@ -1,8 +1,8 @@
 // A draft is a copy-on-write view of one object of the committed state. It collects a command's writes and never
 // modifies the committed object, so the command can be abandoned at any instruction without a rollback.
-import { isObject, StateError } from '../data/data.js'
-import type { Reads } from './reads.js'
-import { isStored, Mark, sizeOf } from './stored.js'
+import { isObject, StateError } from '../data/data.ts'
+import type { Reads } from './reads.ts'
+import { isStored, Mark, sizeOf } from './stored.ts'
 
 /** The property through which a view (the object that a command sees) exposes its Draft. */
 export const DRAFT = Symbol('draft')

@@ -1,5 +1,5 @@
 // The change from one committed state to the next: a new root, and edits of the containers that are updated in place.
-import { elementsOf, propertiesOf, putEntry } from './stored.js'
+import { elementsOf, propertiesOf, putEntry } from './stored.ts'
 
 /** These numbers are part of the log format. */
 export const EDIT = {

@@ -1,9 +1,9 @@
 // Drafts of dates and byte arrays. The command gets a real copy instead of a proxy. When the command ends, the copy is
 // compared with the original to detect writes.
 import { sameBytes } from '@coppice/protocol'
-import { copyBytes } from '../data/bytes.js'
-import { dateOf, isDate } from '../data/dates.js'
-import { Draft, type DraftOwner, type Settlement } from './draft.js'
+import { copyBytes } from '../data/bytes.ts'
+import { dateOf, isDate } from '../data/dates.ts'
+import { Draft, type DraftOwner, type Settlement } from './draft.ts'
 
 export class LeafDraft extends Draft<Date | Uint8Array> {
   constructor(transaction: DraftOwner, base: Date | Uint8Array, parent: Draft | undefined, key: unknown) {

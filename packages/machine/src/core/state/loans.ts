@@ -1,7 +1,7 @@
 // A byte array cannot be frozen, so user code that reads the committed state directly gets a copy of it, called a loan.
 // Only the containers that hold byte arrays make loans (see stored.ts), so the rest of the state is read at full speed.
 import { sameBytes } from '@coppice/protocol'
-import { copyBytes } from '../data/bytes.js'
+import { copyBytes } from '../data/bytes.ts'
 
 /** The loans of the running query, by the stored byte arrays. Outside a query, every read makes a new copy. */
 let loans: Map<Uint8Array, Uint8Array> | undefined

@@ -1,11 +1,11 @@
 // Drafts (copy-on-write views) of plain objects. A small object is copied on the first write. Writes to a large object
 // are collected in an Overlay.
-import { putOwn } from '../data/data.js'
-import { DELETED, DRAFT, INSPECT, ProxyDraft, type Draft, type DraftOwner, type Settlement } from './draft.js'
-import { iterate } from './iterate.js'
-import { Overlay } from './overlay.js'
-import { dataProperty, inPropertyOrder, keyOf } from './properties.js'
-import { fieldsOf, MAX_SMALL_OBJECT, ObjectBuilder } from './stored.js'
+import { putOwn } from '../data/data.ts'
+import { DELETED, DRAFT, INSPECT, ProxyDraft, type Draft, type DraftOwner, type Settlement } from './draft.ts'
+import { iterate } from './iterate.ts'
+import { Overlay } from './overlay.ts'
+import { dataProperty, inPropertyOrder, keyOf } from './properties.ts'
+import { fieldsOf, MAX_SMALL_OBJECT, ObjectBuilder } from './stored.ts'
 
 type Properties = Record<string, unknown>
 

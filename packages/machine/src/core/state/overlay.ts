@@ -1,8 +1,8 @@
 // Pending changes to a Map, a Set or a large object. Every operation takes constant time and keeps JavaScript's
 // insertion order, including for iterators that are in use while entries are added and deleted.
-import { DELETED, type Draft, type Settlement } from './draft.js'
-import { EDIT } from './edit.js'
-import { storedValueAt, storedValuesOf } from './stored.js'
+import { DELETED, type Draft, type Settlement } from './draft.ts'
+import { EDIT } from './edit.ts'
+import { storedValueAt, storedValuesOf } from './stored.ts'
 
 export type Collection = Map<unknown, unknown> | Set<unknown>
 

@@ -1,5 +1,5 @@
 // The parts of the committed state that a command has read, and may therefore have copied. Its patch can refer to them.
-import { isObject } from '../data/data.js'
+import { isObject } from '../data/data.ts'
 
 /** A shorter string or byte array takes about as much space as a reference to it. */
 const MIN_LONG_LENGTH = 65

@@ -7,8 +7,8 @@
 // - The state is a tree: no object is reachable by two paths.
 //
 // The representation depends only on the data, so a replica that loads a snapshot has the same one as its peers.
-import { putOwn, StateError } from '../data/data.js'
-import { NativeDate } from '../data/dates.js'
+import { putOwn, StateError } from '../data/data.ts'
+import { NativeDate } from '../data/dates.ts'
 import {
   ARRAY_TARGET,
   describeProperty,
@@ -17,10 +17,10 @@ import {
   propertyNames,
   READING_METHODS,
   type Elements,
-} from './array-reads.js'
-import { iterate } from './iterate.js'
-import { isBytes, lend } from './loans.js'
-import { dataProperty, inPropertyOrder, keyOf } from './properties.js'
+} from './array-reads.ts'
+import { iterate } from './iterate.ts'
+import { isBytes, lend } from './loans.ts'
+import { dataProperty, inPropertyOrder, keyOf } from './properties.ts'
 
 /**
  * The size limits of small containers, which are replaced on every write. Replacing a larger container would make

@@ -1,8 +1,8 @@
 // Copies the committed state into ordinary, mutable JavaScript data.
-import { copyBytes } from '../data/bytes.js'
-import { isObject, putOwn } from '../data/data.js'
-import { dateOf, isDate } from '../data/dates.js'
-import { elementsOf } from './stored.js'
+import { copyBytes } from '../data/bytes.ts'
+import { isObject, putOwn } from '../data/data.ts'
+import { dateOf, isDate } from '../data/dates.ts'
+import { elementsOf } from './stored.ts'
 
 export function thaw(stored: unknown): unknown {
   if (!isObject(stored)) return stored

@@ -1,14 +1,14 @@
 // A transaction is one run of a command on the state. It holds the drafts (copy-on-write views) of the objects that the
 // command has accessed.
-import { isPlain, StateError } from '../data/data.js'
-import { isDate } from '../data/dates.js'
-import { ArrayDraft } from './array-draft.js'
-import { CollectionDraft } from './collection-drafts.js'
-import { draftOf, type Draft } from './draft.js'
-import { LeafDraft } from './leaf-draft.js'
-import { LargeObjectDraft, SmallObjectDraft } from './object-draft.js'
-import { Reads } from './reads.js'
-import { contentsOfObject, Mark } from './stored.js'
+import { isPlain, StateError } from '../data/data.ts'
+import { isDate } from '../data/dates.ts'
+import { ArrayDraft } from './array-draft.ts'
+import { CollectionDraft } from './collection-drafts.ts'
+import { draftOf, type Draft } from './draft.ts'
+import { LeafDraft } from './leaf-draft.ts'
+import { LargeObjectDraft, SmallObjectDraft } from './object-draft.ts'
+import { Reads } from './reads.ts'
+import { contentsOfObject, Mark } from './stored.ts'
 
 /**
  * A counter that gives each transaction its own marker for the drafts that it drops. If the counter wraps around and

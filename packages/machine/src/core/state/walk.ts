@@ -2,12 +2,12 @@
 // protection, because they never change. Before a command first modifies a mutable container, the container's contents
 // are saved as flat arrays, which takes a few milliseconds per million entries.
 import { Writer, type BytesPort } from '@coppice/protocol'
-import { isBuffer } from '../data/bytes.js'
-import { isObject } from '../data/data.js'
-import { isDate } from '../data/dates.js'
-import { Encoder, TAG } from '../data/encode.js'
-import { isInPropertyOrder } from './properties.js'
-import { contentsOfObject, elementsOf, storedValuesOf } from './stored.js'
+import { isBuffer } from '../data/bytes.ts'
+import { isObject } from '../data/data.ts'
+import { isDate } from '../data/dates.ts'
+import { Encoder, TAG } from '../data/encode.ts'
+import { isInPropertyOrder } from './properties.ts'
+import { contentsOfObject, elementsOf, storedValuesOf } from './stored.ts'
 
 /** The contents of a container. An array has no keys, and a Set has no values. */
 interface Contents {

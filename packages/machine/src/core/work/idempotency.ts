@@ -1,8 +1,8 @@
 // Idempotency keys. The state remembers the reply of a successful command under the caller's key, so that any process
 // can repeat the call without running the command again.
 import type { Millis } from '@coppice/protocol'
-import type { Data } from '../data/data.js'
-import type { RememberedReply, Root } from '../root.js'
+import type { Data } from '../data/data.ts'
+import type { RememberedReply, Root } from '../root.ts'
 
 /** The built-in command that wraps a call with an idempotency key. */
 export const ONCE = '$once'

@@ -5,10 +5,10 @@
 // if it ran alone. One process at a time does this, for a limited time that doubles with each loss, and the others go on
 // with the other effects. An effect that reports a result gets its lost attempts back.
 import { MAX_OPERATION_BYTES, type Millis } from '@coppice/protocol'
-import type { WorkContext } from '../context.js'
-import type { Data } from '../data/data.js'
-import type { Effect, Outbox } from '../root.js'
-import type { Due } from './work-index.js'
+import type { WorkContext } from '../context.ts'
+import type { Data } from '../data/data.ts'
+import type { Effect, Outbox } from '../root.ts'
+import type { Due } from './work-index.ts'
 
 export const TAKE = '$take'
 /** The limits of one batch. A larger effect is leased alone. */

@@ -1,13 +1,13 @@
 // The transactional outbox. An effect stays in the state until a worker reports that it is complete. A worker leases an
 // effect for a limited time; if the lease expires, another worker gets the effect under the same id.
 import type { BytesPort, Millis } from '@coppice/protocol'
-import type { WorkContext } from '../context.js'
-import { encodedSize } from '../data/encode.js'
-import type { AnyCommand, AnyQuery } from '../definition.js'
-import { TAKE, takeEffects, withoutLease } from './leases.js'
-import { CANCEL, cancelWork, listWork, PENDING, RETRY, retryWork, reviveDead, type WorkFilter } from './pending-work.js'
-import type { Outbox, Root } from '../root.js'
-import { ACKNOWLEDGMENT, nextCalls, type Settled } from './sent-calls.js'
+import type { WorkContext } from '../context.ts'
+import { encodedSize } from '../data/encode.ts'
+import type { AnyCommand, AnyQuery } from '../definition.ts'
+import { TAKE, takeEffects, withoutLease } from './leases.ts'
+import { CANCEL, cancelWork, listWork, PENDING, RETRY, retryWork, reviveDead, type WorkFilter } from './pending-work.ts'
+import type { Outbox, Root } from '../root.ts'
+import { ACKNOWLEDGMENT, nextCalls, type Settled } from './sent-calls.ts'
 
 export const newOutbox = (): Outbox => ({ waiting: new Map(), dead: new Map() })
 

@@ -1,11 +1,11 @@
 // The built-in query and commands that list, cancel and retry a group's timers, calls and effects.
 import type { BytesPort, Millis } from '@coppice/protocol'
-import type { WorkContext } from '../context.js'
-import type { Data } from '../data/data.js'
-import { afterLease, withoutLease } from './leases.js'
-import type { Effect, GroupCall, Outbox, Root } from '../root.js'
-import { DEAD_CALL, DELIVER } from './sent-calls.js'
-import { decodeCall } from '../wire.js'
+import type { WorkContext } from '../context.ts'
+import type { Data } from '../data/data.ts'
+import { afterLease, withoutLease } from './leases.ts'
+import type { Effect, GroupCall, Outbox, Root } from '../root.ts'
+import { DEAD_CALL, DELIVER } from './sent-calls.ts'
+import { decodeCall } from '../wire.ts'
 
 /** A timer, a call to another group or an effect that has not finished. */
 export interface PendingWork {

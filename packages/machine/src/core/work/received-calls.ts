@@ -1,9 +1,9 @@
 // Runs calls from other groups exactly once and in order. Calls arrive in batches. The replies to a batch are kept
 // until the next batch confirms that the calling group has received those replies.
 import { MAX_VALUE_BYTES, type BytesPort, type Index, type Millis } from '@coppice/protocol'
-import type { Caller } from '../root.js'
-import { isNumbered, OWN_GROUP, type Numbered } from './sent-calls.js'
-import { failedReply } from '../wire.js'
+import type { Caller } from '../root.ts'
+import { isNumbered, OWN_GROUP, type Numbered } from './sent-calls.ts'
+import { failedReply } from '../wire.ts'
 
 /** The built-in command that delivers a batch of calls. */
 export const RECEIVE = '$receive'

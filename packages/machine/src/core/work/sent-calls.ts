@@ -1,9 +1,9 @@
 // Calls to other groups. Each call waits in the outbox, in the queue for its target group. A courier, which runs in the
 // primary's process, delivers the oldest calls of a queue as a batch and brings the replies back as a batch.
 import { INDEXES_OF_A_LIFE, type Index, type Millis } from '@coppice/protocol'
-import type { WorkContext } from '../context.js'
-import type { Data } from '../data/data.js'
-import type { Effect, GroupCall, Outbox, SentCall, SentCalls } from '../root.js'
+import type { WorkContext } from '../context.ts'
+import type { Data } from '../data/data.ts'
+import type { Effect, GroupCall, Outbox, SentCall, SentCalls } from '../root.ts'
 
 /** Calls or replies with their call numbers, in ascending order. */
 export type Numbered = readonly (readonly [number: number, bytes: Uint8Array])[]

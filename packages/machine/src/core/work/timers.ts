@@ -1,11 +1,11 @@
 // Commands that run later. Timers are part of the state.
 import { backoffMs, parseDuration, parseStoredDuration, type Duration, type Millis } from '@coppice/protocol'
-import type { LogRules } from '../replay/log-rules.js'
-import { copyOf } from '../data/copy.js'
-import { StateError, type Data } from '../data/data.js'
-import { formerly, LEGACY } from '../replay/legacy-messages.js'
-import { parseInput, type AnyDefinition } from '../definition.js'
-import type { Timer } from '../root.js'
+import type { LogRules } from '../replay/log-rules.ts'
+import { copyOf } from '../data/copy.ts'
+import { StateError, type Data } from '../data/data.ts'
+import { formerly, LEGACY } from '../replay/legacy-messages.ts'
+import { parseInput, type AnyDefinition } from '../definition.ts'
+import type { Timer } from '../root.ts'
 
 /** A timer that runs once is dead after this many failures, which takes about half an hour. */
 const MAX_TRIES = 12

@@ -1,8 +1,8 @@
 // The index of pending work: timers, effects and idempotency keys by kind, due time and order of creation. It is not
 // part of the state. It is built from the state at its first use, and then follows the edits of the state.
 import type { Millis } from '@coppice/protocol'
-import type { Effect, RememberedReply, Root, Timer } from '../root.js'
-import { EDIT, type Edit } from '../state/edit.js'
+import type { Effect, RememberedReply, Root, Timer } from '../root.ts'
+import { EDIT, type Edit } from '../state/edit.ts'
 
 export interface Due {
   readonly id: string

@@ -1,6 +1,6 @@
 // The program that loads a user's module for a server, and reports its machine. It imports little, to start quickly.
-import { definitionIn } from '../definition-in.js'
-import { Channel, CHANNEL_FD, NO_BODY } from './frames.js'
+import { definitionIn } from '../definition-in.ts'
+import { Channel, CHANNEL_FD, NO_BODY } from './frames.ts'
 
 void definitionIn(process.argv[2]!)
   .then(

@@ -2,35 +2,28 @@
 import type { StateMachine } from '@coppice/replica'
 import type { MakeMachine } from '@coppice/replica/server'
 import { nodeBytes, randomSeed } from '@coppice/runtime'
-import { sendCalls } from '../send-calls.js'
-import type { StoredCode } from '../stored-code.js'
-import { commonWatchdog } from '../watchdog.js'
-import type { Program } from './frames.js'
-import { describeIn, MachineProcess, startAhead } from './machine-process.js'
-import { machinesIn } from './remote-machine.js'
+import { sendCalls } from '../send-calls.ts'
+import type { StoredCode } from '../stored-code.ts'
+import { commonWatchdog } from '../watchdog.ts'
+import type { Program } from './frames.ts'
+import { describeIn, MachineProcess, startAhead } from './machine-process.ts'
+import { machinesIn } from './remote-machine.ts'
 
 const nodeFlags = (): string[] => process.execArgv.filter((flag) => /^--(max[-_].+|stack[-_]size)=/.test(flag))
 
-/**
- * Whether this host can run machines in processes of their own, which needs Node's blocking sockets.
- * @internal
- */
+/** Whether this host can run machines in processes of their own, which needs Node's blocking sockets. */
 export function canIsolate(): boolean {
   const { platform, versions, permission } = process as typeof process & { permission?: unknown }
   return platform !== 'win32' && !('bun' in versions) && !('deno' in versions) && permission === undefined
 }
 
-/**
- * Returns the name and the version of the machine that a module exports, without loading it into this process.
- * @internal
- */
+/** Returns the name and the version of the machine that a module exports, without loading it into this process. */
 export const describeIsolated = (file: string): Promise<{ name: string; version: number }> =>
   describeIn(file, nodeFlags())
 
 /**
  * Returns a factory of state machines that have the versions in these compiled modules, oldest first. With
  * `isShared`, the server runs them in the one process that it has for all such machines.
- * @internal
  */
 export function hostIsolated(
   files: readonly string[],
@@ -48,7 +41,7 @@ export function hostIsolated(
     nodeFlags: nodeFlags(),
     hostZone: process.env['TZ'],
   }
-  const thread = { module: new URL('thread-main.js', import.meta.url).href, data: program, isShared }
+  const thread = { module: new URL('./thread-main.ts', import.meta.url).href, data: program, isShared }
   const makerIn = (process: MachineProcess): MakeMachine => machinesIn(process, program, (_pid, wait) => wait())
   const make: MakeMachine = (bytes, report) => makerIn(new MachineProcess())(bytes, report)
   const prepareOne = async (): Promise<StateMachine> =>

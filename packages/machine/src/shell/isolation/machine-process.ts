@@ -7,8 +7,8 @@ import { buffer } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { AwaitProcess } from '@coppice/replica/server'
 import { clearTimeout, setTimeout } from '@coppice/runtime'
-import { Channel, CHANNEL_FD, encodeFrame, isWholeFrame, NO_BODY } from './frames.js'
-import type { Addressed, Culprit, Frame, OpenFailure, Program, Request, Response } from './frames.js'
+import { Channel, CHANNEL_FD, encodeFrame, isWholeFrame, NO_BODY } from './frames.ts'
+import type { Addressed, Culprit, Frame, OpenFailure, Program, Request, Response } from './frames.ts'
 
 /** The number of processes that may end without a task being at fault, before the replica gives up. */
 const MAX_UNEXPLAINED_ENDS = 3
@@ -28,7 +28,7 @@ function start(script: string, nodeFlags: readonly string[], ...args: string[]):
 
 /** Starts a process for a MachineProcess, and resolves once its first machine will not have to wait for it to load. */
 export async function startAhead(program: Program): Promise<ChildProcess> {
-  const child = start('main.js', program.nodeFlags)
+  const child = start('./main.ts', program.nodeFlags)
   if (child.pid === undefined) return child
   const socket = child.stdio[CHANNEL_FD] as Duplex
   socket.write(encodeFrame({ machine: 1, method: { name: 'open', program } } satisfies Addressed, NO_BODY))
@@ -53,7 +53,7 @@ export async function describeIn(
   file: string,
   nodeFlags: readonly string[],
 ): Promise<{ name: string; version: number }> {
-  const child = start('describe-main.js', nodeFlags, file)
+  const child = start('./describe-main.ts', nodeFlags, file)
   const kill = (): void => void child.kill('SIGKILL')
   const timer = setTimeout(kill, DESCRIBE_TIMEOUT_MS)
   if (describing.add(kill).size === 1) process.on('exit', killDescribing)
@@ -166,7 +166,7 @@ export class MachineProcess {
   }
 
   #start({ nodeFlags }: Program): Running | undefined {
-    const child = this.#ahead ?? start('main.js', nodeFlags)
+    const child = this.#ahead ?? start('./main.ts', nodeFlags)
     this.#ahead = undefined
     if (child.pid === undefined) return undefined
     const socket = child.stdio[CHANNEL_FD] as Socket

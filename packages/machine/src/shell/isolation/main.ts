@@ -1,15 +1,15 @@
 // The program of a machine's process. It loads the user's modules and answers one server until that server is gone.
 // The process returns to the event loop only to load a module, so nothing else delays or interrupts its requests.
 import { existsSync } from 'node:fs'
-import type { AnyDefinition } from '../../core/definition.js'
-import { textOf } from '../../core/failure.js'
-import { definitionsIn } from '../definition-in.js'
-import { showInDev } from '../dev-output.js'
-import { guardCapturedFunctions } from '../guard.js'
-import { Channel, CHANNEL_FD, NO_BODY, type Addressed, type OpenFailure, type Program } from './frames.js'
-import { writeOutputSynchronously } from './output.js'
-import { MachineServer, useTimeZone } from './serve.js'
-import { TaskLimits } from './task-limits.js'
+import type { AnyDefinition } from '../../core/definition.ts'
+import { textOf } from '../../core/failure.ts'
+import { definitionsIn } from '../definition-in.ts'
+import { showInDev } from '../dev-output.ts'
+import { guardCapturedFunctions } from '../guard.ts'
+import { Channel, CHANNEL_FD, NO_BODY, type Addressed, type OpenFailure, type Program } from './frames.ts'
+import { writeOutputSynchronously } from './output.ts'
+import { MachineServer, useTimeZone } from './serve.ts'
+import { TaskLimits } from './task-limits.ts'
 
 /** The CPU time for loading the modules and building the initial state. */
 const OPEN_LIMIT_MS = 120_000

@@ -2,7 +2,7 @@
 // replica's own snapshot and log would not do, because replaying them can take minutes, and because they lack the
 // record that the primary is still filling.
 import type { Millis } from '@coppice/protocol'
-import { NO_BODY, type Frame, type Method, type Request } from './frames.js'
+import { NO_BODY, type Frame, type Method, type Request } from './frames.ts'
 
 /** A checkpoint is due once the changes have taken this long, or are this large, unless checkpoints cost more. */
 const MAX_REDO_MS = 1_000

@@ -4,10 +4,10 @@
 import { getHeapStatistics } from 'node:v8'
 import { Worker } from 'node:worker_threads'
 import type { Index, Millis } from '@coppice/protocol'
-import type { Overrun, Watchdog } from '../../core/ports.js'
-import { commonWatchdog } from '../watchdog.js'
-import type { FatalCalls } from './fatal-calls.js'
-import { CHANNEL_FD, NO_BODY, type Channel, type Request } from './frames.js'
+import type { Overrun, Watchdog } from '../../core/ports.ts'
+import { commonWatchdog } from '../watchdog.ts'
+import type { FatalCalls } from './fatal-calls.ts'
+import { CHANNEL_FD, NO_BODY, type Channel, type Request } from './frames.ts'
 
 /** The memory that one task may add to the process. V8's own limit misses buffers and single large objects. */
 const MAX_TASK_BYTES = Math.min(768 * 1024 * 1024, getHeapStatistics().heap_size_limit)

@@ -1,9 +1,9 @@
 // The entry point of a thread that runs the cores of groups whose machines are in another process.
 import { freeMemory, runCoreThread } from '@coppice/replica/internal/thread'
 import { monotonicMs } from '@coppice/runtime'
-import type { Program } from './frames.js'
-import { MachineProcess } from './machine-process.js'
-import { machinesIn } from './remote-machine.js'
+import type { Program } from './frames.ts'
+import { MachineProcess } from './machine-process.ts'
+import { machinesIn } from './remote-machine.ts'
 
 const MEASURE_EVERY_MS = 250
 let memory = { at: -Infinity, freeBytes: undefined as number | undefined }

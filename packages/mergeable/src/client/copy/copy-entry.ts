@@ -1,11 +1,11 @@
 // The mutable record of one working copy in memory.
-import type { MergeType } from '../../merge-type.js'
-import type { Migrate, Schema } from '../../migration/migration.js'
-import type { StoredType } from '../../operation.js'
-import { parseType } from '../../parse.js'
-import type { Contradiction } from '../../structure/reconcile.js'
-import { traitsOf } from '../../structure/traits.js'
-import type { Base, CopyState } from './copy-state.js'
+import type { MergeType } from '../../merge-type.ts'
+import type { Migrate, Schema } from '../../migration/migration.ts'
+import type { StoredType } from '../../operation.ts'
+import { parseType } from '../../parse.ts'
+import type { Contradiction } from '../../structure/reconcile.ts'
+import { traitsOf } from '../../structure/traits.ts'
+import type { Base, CopyState } from './copy-state.ts'
 
 /**
  * The key, type and acceptance rule of a working copy. They are saved with the copy, so that its edits can be sent even

@@ -1,12 +1,12 @@
 // The state of a working copy as an immutable value: the last known value of the store, and the edits
 // that were made on top of it, oldest first. Successive values share their unchanged parts.
-import { type MergeType, storedText } from '../../merge-type.js'
-import type { Revision, StoredType } from '../../operation.js'
-import { applyPatch, diff, measure } from '../../structure/patch.js'
-import type { Superseded } from '../../structure/reconcile.js'
-import { keyedContainerOf, type Step, traitsOf } from '../../structure/traits.js'
-import { CopiesError } from '../copies-error.js'
-import { MAX_UNDO_STEPS, MAX_UNSENT_CHARS, MAX_VALUE_CHARS } from '../limits.js'
+import { type MergeType, storedText } from '../../merge-type.ts'
+import type { Revision, StoredType } from '../../operation.ts'
+import { applyPatch, diff, measure } from '../../structure/patch.ts'
+import type { Superseded } from '../../structure/reconcile.ts'
+import { keyedContainerOf, type Step, traitsOf } from '../../structure/traits.ts'
+import { CopiesError } from '../copies-error.ts'
+import { MAX_UNDO_STEPS, MAX_UNSENT_CHARS, MAX_VALUE_CHARS } from '../limits.ts'
 
 export interface Sized {
   readonly value: unknown

@@ -1,11 +1,11 @@
 // Runs the application's edit function on a draft (the object through which it changes the value). Rejects every use
 // that would silently lose an edit: assigning to the draft, calling the draft after the function has returned, and
 // starting another edit of the same copy inside the function.
-import { edit, type MergeType, type Stamps } from '../../merge-type.js'
-import type { Migrate } from '../../migration/migration.js'
-import { isBuiltIn, traitsOf } from '../../structure/traits.js'
-import { CopiesError } from '../copies-error.js'
-import type { CopyEntry } from './copy-entry.js'
+import { edit, type MergeType, type Stamps } from '../../merge-type.ts'
+import type { Migrate } from '../../migration/migration.ts'
+import { isBuiltIn, traitsOf } from '../../structure/traits.ts'
+import { CopiesError } from '../copies-error.ts'
+import type { CopyEntry } from './copy-entry.ts'
 
 type Draft = Record<string | symbol, unknown>
 

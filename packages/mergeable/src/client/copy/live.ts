@@ -1,13 +1,13 @@
 // Reports the views of a copy, and keeps the copy up to date with the store through network failures and restores.
-import type { Connection } from '../store/connection.js'
-import { codeOf } from '../copies-error.js'
-import type { CopyEntry } from './copy-entry.js'
-import { latestOf } from './copy-state.js'
-import { checkedSignal, Deadline, onAbort } from '../store/deadline.js'
-import type { CallOptions, CallSignal } from '../store/merge-store.js'
-import type { SyncOutcome } from '../sync/outcomes.js'
-import type { CopyPorts } from '../ports.js'
-import type { WorkspaceState } from '../storage/workspace-state.js'
+import type { Connection } from '../store/connection.ts'
+import { codeOf } from '../copies-error.ts'
+import type { CopyEntry } from './copy-entry.ts'
+import { latestOf } from './copy-state.ts'
+import { checkedSignal, Deadline, onAbort } from '../store/deadline.ts'
+import type { CallOptions, CallSignal } from '../store/merge-store.ts'
+import type { SyncOutcome } from '../sync/outcomes.ts'
+import type { CopyPorts } from '../ports.ts'
+import type { WorkspaceState } from '../storage/workspace-state.ts'
 
 /** The delay before the store is tried again after a failure. */
 const RETRY_MS = 1_000

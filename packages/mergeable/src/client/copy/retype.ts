@@ -1,13 +1,13 @@
 // Converts the state of a working copy when its type gains fields or is migrated to a new type version.
-import type { Stamps } from '../../merge-type.js'
-import { asEditOf } from '../../migration/align.js'
-import { accountForEdits, editsLostByConversion } from '../../migration/dropped-edits.js'
-import type { Migrate, Migration, Schema } from '../../migration/migration.js'
-import { migrated } from '../../migration/origins.js'
-import { positionalSteps, unstableSteps } from '../../migration/unstable.js'
-import { convert } from '../../structure/evolve.js'
-import { type CopyEntry, type Remote, schemaOf } from './copy-entry.js'
-import { type Base, combined, type CopyState, detached, missing, rewritten, sized, unstableIn } from './copy-state.js'
+import type { Stamps } from '../../merge-type.ts'
+import { asEditOf } from '../../migration/align.ts'
+import { accountForEdits, editsLostByConversion } from '../../migration/dropped-edits.ts'
+import type { Migrate, Migration, Schema } from '../../migration/migration.ts'
+import { migrated } from '../../migration/origins.ts'
+import { positionalSteps, unstableSteps } from '../../migration/unstable.ts'
+import { convert } from '../../structure/evolve.ts'
+import { type CopyEntry, type Remote, schemaOf } from './copy-entry.ts'
+import { type Base, combined, type CopyState, detached, missing, rewritten, sized, unstableIn } from './copy-state.ts'
 
 /** Runs the application's migration on a base. The result has no version. */
 export function migratedBase(migration: Migration, { value, unstable = [] }: Pick<Base, 'value' | 'unstable'>) {

@@ -1,12 +1,12 @@
 // The stored form of a working copy. Each value is stored as patches: the base as patches from the empty value, and
 // each local edit as patches from the preceding value. Long patches are separate, immutable records, so saving an edit
 // or a pull writes little more than the change.
-import { applyDelta, type Delta } from '../../delta.js'
-import type { MergeType } from '../../merge-type.js'
-import { applyPatch, diff, NO_CHANGE } from '../../structure/patch.js'
-import type { Superseded } from '../../structure/reconcile.js'
-import { CopiesError } from '../copies-error.js'
-import type { CopyEntry, CopyKind } from '../copy/copy-entry.js'
+import { applyDelta, type Delta } from '../../delta.ts'
+import type { MergeType } from '../../merge-type.ts'
+import { applyPatch, diff, NO_CHANGE } from '../../structure/patch.ts'
+import type { Superseded } from '../../structure/reconcile.ts'
+import { CopiesError } from '../copies-error.ts'
+import type { CopyEntry, CopyKind } from '../copy/copy-entry.ts'
 import {
   type CopyState,
   derived,
@@ -17,9 +17,9 @@ import {
   type Sent,
   sharing,
   type Sized,
-} from '../copy/copy-state.js'
-import type { CopyStorage } from '../ports.js'
-import { readJson } from '../../structure/read-json.js'
+} from '../copy/copy-state.ts'
+import type { CopyStorage } from '../ports.ts'
+import { readJson } from '../../structure/read-json.ts'
 
 export const COPY_PREFIX = 'copy/'
 /** A patch that is longer than this is stored as a separate record, called a part. */

@@ -1,7 +1,7 @@
 // Writes changes to the storage. All changes of one turn of the event loop go into one atomic write,
 // and only one write is in flight at a time.
-import { CopiesError } from '../copies-error.js'
-import type { CopyPorts } from '../ports.js'
+import { CopiesError } from '../copies-error.ts'
+import type { CopyPorts } from '../ports.ts'
 
 /** Adds the records of one changed object to a write. */
 type Encode = (records: Map<string, string | undefined>) => void

@@ -1,18 +1,18 @@
 // The durable state of a workspace: its copies, the transactions that wait for the store, and the request in flight.
 // All changes made in one turn of the event loop are saved atomically.
-import type { Json } from '../../elements/element.js'
-import type { MergeType, Stamps } from '../../merge-type.js'
-import type { Migrate, Schema } from '../../migration/migration.js'
-import type { MergeEdit } from '../../operation.js'
-import { migratedType, unionOf } from '../../structure/evolve.js'
-import { closed, codeOf, CopiesError } from '../copies-error.js'
-import { type CopyEntry, type CopyKind, schemaOf, storedTypeOf } from '../copy/copy-entry.js'
-import { COPY_PREFIX, CopyFile, type CopyRecord } from './copy-record.js'
-import { type CopyState, missing } from '../copy/copy-state.js'
-import type { Deadline } from '../store/deadline.js'
-import type { CopyPorts, CopyStorage } from '../ports.js'
-import { carriedState } from '../copy/retype.js'
-import { Saver } from './saver.js'
+import type { Json } from '../../elements/element.ts'
+import type { MergeType, Stamps } from '../../merge-type.ts'
+import type { Migrate, Schema } from '../../migration/migration.ts'
+import type { MergeEdit } from '../../operation.ts'
+import { migratedType, unionOf } from '../../structure/evolve.ts'
+import { closed, codeOf, CopiesError } from '../copies-error.ts'
+import { type CopyEntry, type CopyKind, schemaOf, storedTypeOf } from '../copy/copy-entry.ts'
+import { COPY_PREFIX, CopyFile, type CopyRecord } from './copy-record.ts'
+import { type CopyState, missing } from '../copy/copy-state.ts'
+import type { Deadline } from '../store/deadline.ts'
+import type { CopyPorts, CopyStorage } from '../ports.ts'
+import { carriedState } from '../copy/retype.ts'
+import { Saver } from './saver.ts'
 
 /**
  * A transaction that was made offline and waits for the store. In each of its copies, one step of the edit chain

@@ -1,9 +1,9 @@
 // A workspace's connection to its store. The connection is opened on first use, so that an application can start
 // offline. It is replaced if the cluster at the same address has been restored from a backup and has a new id.
-import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions } from '../../operation.js'
-import { closed, codeOf } from '../copies-error.js'
-import type { Deadline } from './deadline.js'
-import type { ClosableStore, MergeStore, StoreEvent } from './merge-store.js'
+import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions } from '../../operation.ts'
+import { closed, codeOf } from '../copies-error.ts'
+import type { Deadline } from './deadline.ts'
+import type { ClosableStore, MergeStore, StoreEvent } from './merge-store.ts'
 
 /** A connected store, or a function that connects to one. */
 export type StoreSource = MergeStore | (() => Promise<ClosableStore>)

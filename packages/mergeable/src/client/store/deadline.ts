@@ -1,8 +1,8 @@
 // Applies the `timeout` and the `signal` of one call to all of its phases: waiting for earlier calls, connecting, saving,
 // running `onConflict`, and each request to the store. Its failures are CopiesErrors.
-import { CopiesError, refuseOptions } from '../copies-error.js'
-import type { CallOptions, CallSignal } from './merge-store.js'
-import type { CopyPorts } from '../ports.js'
+import { CopiesError, refuseOptions } from '../copies-error.ts'
+import type { CallOptions, CallSignal } from './merge-store.ts'
+import type { CopyPorts } from '../ports.ts'
 
 /** A timer with a longer delay would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1

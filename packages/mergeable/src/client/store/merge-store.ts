@@ -1,5 +1,5 @@
 // The interface that working copies need from a store. The `Db` of @coppice/vkv implements it.
-import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions } from '../../operation.js'
+import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions } from '../../operation.ts'
 
 /** Options of one call of a copy, a workspace or a store. */
 export interface CallOptions {

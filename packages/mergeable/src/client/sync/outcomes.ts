@@ -1,5 +1,5 @@
 // The outcomes of a sync or a pull.
-import type { Contradiction, OneSided, Superseded } from '../../structure/reconcile.js'
+import type { Contradiction, OneSided, Superseded } from '../../structure/reconcile.ts'
 
 /** An object with exactly one of the fields of `T`. */
 type OneOf<T> = {

@@ -1,16 +1,16 @@
 // Moves a copy to the store's present value, with the copy's edits on top of it.
-import type { Json } from '../../elements/element.js'
-import { MergeError } from '../../errors.js'
-import type { MergeAnswer } from '../../operation.js'
-import { type CopyEntry, type Remote, schemaOf } from '../copy/copy-entry.js'
-import { type Base, detached, missing } from '../copy/copy-state.js'
-import type { Deadline } from '../store/deadline.js'
-import { HELD, MERGED, ORDINARY, type SyncOutcome } from './outcomes.js'
-import type { Reader } from './reader.js'
-import { rebased } from './rebase.js'
-import { conflictsWith, deletedOutcome, restoredOutcome } from './resolution.js'
-import { baseOf } from '../copy/retype.js'
-import type { WorkspaceState } from '../storage/workspace-state.js'
+import type { Json } from '../../elements/element.ts'
+import { MergeError } from '../../errors.ts'
+import type { MergeAnswer } from '../../operation.ts'
+import { type CopyEntry, type Remote, schemaOf } from '../copy/copy-entry.ts'
+import { type Base, detached, missing } from '../copy/copy-state.ts'
+import type { Deadline } from '../store/deadline.ts'
+import { HELD, MERGED, ORDINARY, type SyncOutcome } from './outcomes.ts'
+import type { Reader } from './reader.ts'
+import { rebased } from './rebase.ts'
+import { conflictsWith, deletedOutcome, restoredOutcome } from './resolution.ts'
+import { baseOf } from '../copy/retype.ts'
+import type { WorkspaceState } from '../storage/workspace-state.ts'
 
 export class Puller {
   readonly #state: WorkspaceState

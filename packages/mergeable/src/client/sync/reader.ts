@@ -1,21 +1,21 @@
 // Reads the store's value for a working copy. Where possible, it fetches only the changes since the version that the
 // copy last saw. It also adopts record fields that other versions of the application have added, and detects a restored
 // store.
-import { MergeError } from '../../errors.js'
-import type { MergeType } from '../../merge-type.js'
-import type { ChangesSince, Revision, StoredChanges, StoredValue } from '../../operation.js'
-import { convert, hasSameFields, migratedType, unionOf, withAllFields } from '../../structure/evolve.js'
-import { applyPatch } from '../../structure/patch.js'
-import type { Connection } from '../store/connection.js'
-import { codeOf } from '../copies-error.js'
-import { type CopyEntry, type Remote, schemaOf, storedTypeOf } from '../copy/copy-entry.js'
-import { type Base, derived, missing, type Origin, sharing, sized } from '../copy/copy-state.js'
-import { MAX_STAMPS } from '../limits.js'
-import type { Deadline } from '../store/deadline.js'
-import { ORDINARY } from './outcomes.js'
-import { migratedBase } from '../copy/retype.js'
-import type { WorkspaceState } from '../storage/workspace-state.js'
-import { readJson } from '../../structure/read-json.js'
+import { MergeError } from '../../errors.ts'
+import type { MergeType } from '../../merge-type.ts'
+import type { ChangesSince, Revision, StoredChanges, StoredValue } from '../../operation.ts'
+import { convert, hasSameFields, migratedType, unionOf, withAllFields } from '../../structure/evolve.ts'
+import { applyPatch } from '../../structure/patch.ts'
+import type { Connection } from '../store/connection.ts'
+import { codeOf } from '../copies-error.ts'
+import { type CopyEntry, type Remote, schemaOf, storedTypeOf } from '../copy/copy-entry.ts'
+import { type Base, derived, missing, type Origin, sharing, sized } from '../copy/copy-state.ts'
+import { MAX_STAMPS } from '../limits.ts'
+import type { Deadline } from '../store/deadline.ts'
+import { ORDINARY } from './outcomes.ts'
+import { migratedBase } from '../copy/retype.ts'
+import type { WorkspaceState } from '../storage/workspace-state.ts'
+import { readJson } from '../../structure/read-json.ts'
 
 /** The store's value or, if the stored type is incompatible with the copy's type, the name of the stored type. */
 export type Found = Remote | string

@@ -1,11 +1,11 @@
 // Moves the local edits of a working copy from the base on which they were made to a newer value of the store.
-import { MergeError } from '../../errors.js'
-import type { MergeType, Stamps } from '../../merge-type.js'
-import { asEditOf, realigned, renamedSteps } from '../../migration/align.js'
-import { renamed } from '../../migration/element-ids.js'
-import { renamingTo } from '../../migration/pairing.js'
-import { replacedIds, withholdUnstable } from '../../migration/unstable.js'
-import { promoted, type Superseded, supersededEdits } from '../../structure/reconcile.js'
+import { MergeError } from '../../errors.ts'
+import type { MergeType, Stamps } from '../../merge-type.ts'
+import { asEditOf, realigned, renamedSteps } from '../../migration/align.ts'
+import { renamed } from '../../migration/element-ids.ts'
+import { renamingTo } from '../../migration/pairing.ts'
+import { replacedIds, withholdUnstable } from '../../migration/unstable.ts'
+import { promoted, type Superseded, supersededEdits } from '../../structure/reconcile.ts'
 import {
   type Base,
   combined,
@@ -17,7 +17,7 @@ import {
   rewritten,
   sized,
   unstableIn,
-} from '../copy/copy-state.js'
+} from '../copy/copy-state.ts'
 
 /** A three-way merge that moves the locally edited value `mine` from the old base `from` to the new base `to`. */
 type MergeLink = (from: unknown, to: unknown, mine: unknown) => unknown

@@ -1,7 +1,7 @@
 // Handles the cases in which a copy cannot simply adopt the store's value: a conflict, a deleted key and a restored
 // store. For each case, this file builds the outcome that describes it, and the state to which `resolve` moves the
 // copy.
-import type { MergeType, Stamps } from '../../merge-type.js'
+import type { MergeType, Stamps } from '../../merge-type.ts'
 import {
   type Contradiction,
   mergeWithoutAncestor,
@@ -10,8 +10,8 @@ import {
   oneSidedParts,
   type Superseded,
   supersededEdits,
-} from '../../structure/reconcile.js'
-import { type CopyEntry, type Remote } from '../copy/copy-entry.js'
+} from '../../structure/reconcile.ts'
+import { type CopyEntry, type Remote } from '../copy/copy-entry.ts'
 import {
   type Base,
   combined,
@@ -21,10 +21,10 @@ import {
   latestOf,
   plainHead,
   unstableIn,
-} from '../copy/copy-state.js'
-import type { SyncOutcome } from './outcomes.js'
-import { alignedWith, rebased } from './rebase.js'
-import { baseOf } from '../copy/retype.js'
+} from '../copy/copy-state.ts'
+import type { SyncOutcome } from './outcomes.ts'
+import { alignedWith, rebased } from './rebase.ts'
+import { baseOf } from '../copy/retype.ts'
 
 /** Lists the conflicts between the copy and the store's value, and keeps that value for `resolve`. */
 export function conflictsWith(entry: CopyEntry, remote: Remote, stamps: Stamps): readonly Contradiction[] {

@@ -1,18 +1,18 @@
 // Determines the order in which a sync sends: first the edits before a transaction, then the transaction, then the
 // edits after it. If the store cannot use the ancestor on which an edit was made, the edit is rebased and sent again.
-import type { MergeAnswer } from '../../operation.js'
-import { mergeYielding } from '../../structure/reconcile.js'
-import { CopiesError } from '../copies-error.js'
-import type { CopyEntry } from '../copy/copy-entry.js'
-import { joinedHead, plainHead, unreported } from '../copy/copy-state.js'
-import { MAX_ATTEMPTS, MAX_EDITS_PER_REQUEST } from '../limits.js'
-import type { Deadline } from '../store/deadline.js'
-import { HELD, MERGED, type SyncOutcome } from './outcomes.js'
-import type { Puller } from './puller.js'
-import { hasUnstable, rebased } from './rebase.js'
-import { baseOf } from '../copy/retype.js'
-import type { Sender } from './sender.js'
-import type { PendingTxn, WorkspaceState } from '../storage/workspace-state.js'
+import type { MergeAnswer } from '../../operation.ts'
+import { mergeYielding } from '../../structure/reconcile.ts'
+import { CopiesError } from '../copies-error.ts'
+import type { CopyEntry } from '../copy/copy-entry.ts'
+import { joinedHead, plainHead, unreported } from '../copy/copy-state.ts'
+import { MAX_ATTEMPTS, MAX_EDITS_PER_REQUEST } from '../limits.ts'
+import type { Deadline } from '../store/deadline.ts'
+import { HELD, MERGED, type SyncOutcome } from './outcomes.ts'
+import type { Puller } from './puller.ts'
+import { hasUnstable, rebased } from './rebase.ts'
+import { baseOf } from '../copy/retype.ts'
+import type { Sender } from './sender.ts'
+import type { PendingTxn, WorkspaceState } from '../storage/workspace-state.ts'
 
 export type Outcomes = ReadonlyMap<CopyEntry, SyncOutcome>
 /**

@@ -1,12 +1,12 @@
 // One shared text of a working copy, as an editor uses it.
-import type { CopyPorts } from '../ports.js'
-import { indexOfAnchor, parsePosition, positionAt } from '../../editing/positions.js'
-import type { Direction, Reversal } from '../../editing/text-history.js'
-import type { Stamps } from '../../merge-type.js'
-import { checkedSplice, withSplices } from '../../text/run-editor.js'
-import { isLowSurrogate, type RunList } from '../../text/run-list.js'
-import { refuseOptions, CopiesError } from '../copies-error.js'
-import type { OwnChange, TextChange, TextSplice, TextTracker } from './text-tracker.js'
+import type { CopyPorts } from '../ports.ts'
+import { indexOfAnchor, parsePosition, positionAt } from '../../editing/positions.ts'
+import type { Direction, Reversal } from '../../editing/text-history.ts'
+import type { Stamps } from '../../merge-type.ts'
+import { checkedSplice, withSplices } from '../../text/run-editor.ts'
+import { isLowSurrogate, type RunList } from '../../text/run-list.ts'
+import { refuseOptions, CopiesError } from '../copies-error.ts'
+import type { OwnChange, TextChange, TextSplice, TextTracker } from './text-tracker.ts'
 
 /** Options of an edit of a shared text. */
 export interface TextEditOptions {

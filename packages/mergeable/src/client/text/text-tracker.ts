@@ -1,9 +1,9 @@
 // Follows one shared text of a working copy from version to version. It keeps the text's tombstones and undo history up
 // to date, and reports each change to the listeners.
-import { editsBetween, lengthOf } from '../../editing/run-edits.js'
-import { type Direction, type Reversal, TextHistory } from '../../editing/text-history.js'
-import { Tombstones } from '../../editing/tombstones.js'
-import { RunList } from '../../text/run-list.js'
+import { editsBetween, lengthOf } from '../../editing/run-edits.ts'
+import { type Direction, type Reversal, TextHistory } from '../../editing/text-history.ts'
+import { Tombstones } from '../../editing/tombstones.ts'
+import { RunList } from '../../text/run-list.ts'
 
 /** Replaces the `length` characters at index `at` with `text`. Indexes and lengths count UTF-16 code units. */
 export interface TextSplice {

@@ -1,9 +1,9 @@
 // Finds failed config servers, and describes what the cluster can still do without them.
 import { findCondition, type ConfigState } from '@coppice/protocol'
-import { listOf, type Finding } from '../finding.js'
-import type { Assessment } from '../view/assessment.js'
-import { acceptsWrites } from '../view/group-health.js'
-import { isQuorumUnknown, isShownLost } from './evidence.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { Assessment } from '../view/assessment.ts'
+import { acceptsWrites } from '../view/group-health.ts'
+import { isQuorumUnknown, isShownLost } from './evidence.ts'
 import {
   bringBack,
   byRemedy,
@@ -15,7 +15,7 @@ import {
   together,
   type Context,
   type Remedy,
-} from '../remedies.js'
+} from '../remedies.ts'
 import {
   describeCount,
   describeMissing,
@@ -25,7 +25,7 @@ import {
   reconciled,
   type Count,
   type ServerSummary,
-} from '../view/server-summary.js'
+} from '../view/server-summary.ts'
 
 const NAME = 'config-servers'
 const WITHOUT_CONFIG_SERVICE =

@@ -1,9 +1,9 @@
 // Conclusions from a server's silence. A server that does not answer in time may be busy, or cut off from the inspecting
 // host alone. Only a refused connection or a look at its process shows that it does not run.
 import { conditionsOf } from '@coppice/protocol'
-import { diagnosisOf } from '../remedies.js'
-import type { Assessment } from '../view/assessment.js'
-import { quorumOf } from '../view/server-summary.js'
+import { diagnosisOf } from '../remedies.ts'
+import type { Assessment } from '../view/assessment.ts'
+import { quorumOf } from '../view/server-summary.ts'
 
 /** The diagnoses of a server that has no process. */
 const ENDED = new Set(['ended', 'no-directory', 'disk'])

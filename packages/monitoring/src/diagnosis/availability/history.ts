@@ -1,12 +1,11 @@
 // Members that have not yet copied the whole key history, according to the config leader.
 import { historyHolders, SAFE_HISTORY_HOLDERS, type Liveness } from '@coppice/protocol'
-import { listOf, type Finding } from '../finding.js'
+import { listOf, type Finding } from '../finding.ts'
 
 const MiB = 1024 * 1024
 
 /**
  * One finding for each group in which a member lacks history. It is only advice if the history survives the next failure.
- * @internal
  */
 export function historyFindings(groups: Liveness['groups'] = {}): Finding[] {
   return Object.entries(groups).flatMap(([group, view]) => {

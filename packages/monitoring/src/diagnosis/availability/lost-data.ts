@@ -1,10 +1,10 @@
 // Finds servers that respond but no longer have their data. These servers count as failed, because the cluster never
 // accepts an empty data directory in place of a lost one (PROTOCOL P7).
 import type { NodeId } from '@coppice/protocol'
-import { listOf, type Finding } from '../finding.js'
-import type { GroupHealth } from '../view/group-health.js'
-import { LATELY_MS, type InspectedCluster } from '../view/inspection.js'
-import { commandOf, manually, run, together, type Context } from '../remedies.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { GroupHealth } from '../view/group-health.ts'
+import { LATELY_MS, type InspectedCluster } from '../view/inspection.ts'
+import { commandOf, manually, run, together, type Context } from '../remedies.ts'
 
 const NAME = 'lost-data'
 const RESTART = manually('If its previous directory still exists, start it with that directory')

@@ -1,6 +1,6 @@
 // Finds failed members and spares of a group, and reports whether the group keeps serving without them.
-import { listOf, type Finding } from '../finding.js'
-import type { GroupHealth } from '../view/group-health.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { GroupHealth } from '../view/group-health.ts'
 import {
   bringBack,
   byRemedy,
@@ -11,8 +11,8 @@ import {
   run,
   together,
   type Context,
-} from '../remedies.js'
-import { countOf, describeCount, describeMissing, describeSilence, type ServerSummary } from '../view/server-summary.js'
+} from '../remedies.ts'
+import { countOf, describeCount, describeMissing, describeSilence, type ServerSummary } from '../view/server-summary.ts'
 
 const NAME = 'members'
 

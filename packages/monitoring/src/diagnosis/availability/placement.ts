@@ -1,10 +1,10 @@
 // Finds standbys that hold no live copy, and groups that are away from the members that an operator has named.
 import { findCondition, MAX_STANDBY_LAG_MS, type Liveness } from '@coppice/protocol'
 import { isClusterSize } from '@coppice/protocol/internal/helpers'
-import { listOf, type Finding } from '../finding.js'
-import { bringBack, commandOf, manually, removeHosts, run, together, type Context, type Remedy } from '../remedies.js'
-import type { GroupHealth } from '../view/group-health.js'
-import { describeSilence } from '../view/server-summary.js'
+import { listOf, type Finding } from '../finding.ts'
+import { bringBack, commandOf, manually, removeHosts, run, together, type Context, type Remedy } from '../remedies.ts'
+import type { GroupHealth } from '../view/group-health.ts'
+import { describeSilence } from '../view/server-summary.ts'
 
 const NAME = 'standby'
 

@@ -1,8 +1,8 @@
 // Names the servers that the config leader finds clearly slower than the other members, with the cause.
 import type { SlowServer } from '@coppice/protocol'
-import type { Finding } from '../finding.js'
-import type { GroupHealth } from '../view/group-health.js'
-import { manually } from '../remedies.js'
+import type { Finding } from '../finding.ts'
+import type { GroupHealth } from '../view/group-health.ts'
+import { manually } from '../remedies.ts'
 
 const CHECKS: Readonly<Record<SlowServer['cause'], string>> = {
   cpu: 'Check what uses the processors of its host (top), and whether the host is throttled or overcommitted',

@@ -10,11 +10,11 @@ import {
   sharesHost,
   sizeFor,
 } from '@coppice/protocol/internal/helpers'
-import { listOf, mergedAcrossGroups, type Finding } from '../finding.js'
-import { commandOf, manually, run, together, type Remedy } from '../remedies.js'
-import type { Assessment } from '../view/assessment.js'
-import type { InspectedCluster } from '../view/inspection.js'
-import { spreadOverZones } from './zones.js'
+import { listOf, mergedAcrossGroups, type Finding } from '../finding.ts'
+import { commandOf, manually, run, together, type Remedy } from '../remedies.ts'
+import type { Assessment } from '../view/assessment.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
+import { spreadOverZones } from './zones.ts'
 
 const NAME = 'failure-tolerance'
 /** The loss of a zone can be survived only with this many zones. */

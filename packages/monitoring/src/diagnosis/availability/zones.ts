@@ -1,9 +1,9 @@
 // Advises how to spread the voters and members of a cluster, so that it survives the loss of a zone.
 import type { GroupName, Liveness, NodeId } from '@coppice/protocol'
 import { areIdsOfOneHost, hostOfAddress, isClusterSize } from '@coppice/protocol/internal/helpers'
-import { listOf } from '../finding.js'
-import { commandOf, manually, run, together, type Remedy } from '../remedies.js'
-import type { Assessment } from '../view/assessment.js'
+import { listOf } from '../finding.ts'
+import { commandOf, manually, run, together, type Remedy } from '../remedies.ts'
+import type { Assessment } from '../view/assessment.ts'
 
 /** The voters come first, because the members follow them. `isOfHosts`: the servers come from `init` and `join`. */
 export function spreadOverZones(group: GroupName, assessment: Assessment, isOfHosts: boolean): Remedy {

@@ -1,8 +1,8 @@
 // Finds the replicas of a group that have different code for its user-defined state machine.
 import { codeDifference, type DeployedCode } from '@coppice/protocol'
-import { listOf, type Finding } from '../finding.js'
-import type { GroupHealth } from '../view/group-health.js'
-import type { ServerSummary } from '../view/server-summary.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { GroupHealth } from '../view/group-health.ts'
+import type { ServerSummary } from '../view/server-summary.ts'
 
 /** A deployment counts as in progress for this long after a replica of the group has started. */
 const DEPLOYMENT_MS = 5 * 60_000

@@ -1,8 +1,8 @@
 // Finds replicas that do not host an additional group, and therefore cannot replace its members or keep a copy.
-import { standbysOfCluster } from '../../metrics/standby-groups.js'
-import { listOf, type Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
-import { commandOf, manually, run, type Context } from '../remedies.js'
+import { standbysOfCluster } from '../../metrics/standby-groups.ts'
+import { listOf, type Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
+import { commandOf, manually, run, type Context } from '../remedies.ts'
 
 export function hostedGroupFindings({ servers, liveness }: InspectedCluster, context: Context): Finding[] {
   const replicas = servers.flatMap(({ id, groups }) => (groups === undefined ? [] : [{ id, groups }]))

@@ -1,6 +1,6 @@
 // Finds servers that were missed in an upgrade.
-import { listOf, type Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
 
 export function versionFindings({ servers }: InspectedCluster): Finding[] {
   const known = servers.flatMap(({ id, status }) => (status === undefined ? [] : [{ id, status }]))

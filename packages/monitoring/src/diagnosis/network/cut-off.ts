@@ -1,8 +1,8 @@
 // Finds servers that the rest of the cluster can reach but the inspecting client cannot. In that case, the fault is in
 // the client's network.
 import type { Liveness, NodeId } from '@coppice/protocol'
-import { listOf, type Finding } from '../finding.js'
-import { reasonsOf, type ServerSummary } from '../view/server-summary.js'
+import { listOf, type Finding } from '../finding.ts'
+import { reasonsOf, type ServerSummary } from '../view/server-summary.ts'
 
 export function cutOffFindings(seen: readonly ServerSummary[], liveness: Liveness | undefined): Finding[] {
   if (liveness === undefined) return []

@@ -1,7 +1,7 @@
 // Finds a group of three whose writes all wait for one member in a distant zone. That host could be a standby.
-import type { Finding } from '../finding.js'
-import { commandOf, run, type Context } from '../remedies.js'
-import type { InspectedCluster } from '../view/inspection.js'
+import type { Finding } from '../finding.ts'
+import { commandOf, run, type Context } from '../remedies.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
 
 /** A member is worth making a standby only if writes become this many times faster, and by at least MIN_GAIN_MS. */
 const FACTOR = 4

@@ -1,8 +1,8 @@
 // Finds running servers that cannot reach each other, because of a network partition or a wrong
 // advertised address.
 import type { Vitals } from '@coppice/protocol/internal/routes'
-import { listOf, type Finding } from '../finding.js'
-import type { InspectedServer, InspectedCluster } from '../view/inspection.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { InspectedServer, InspectedCluster } from '../view/inspection.ts'
 
 /**
  * A failed connection attempt is reported only if it happened within this many ms. A server immediately redials any

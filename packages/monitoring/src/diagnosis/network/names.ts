@@ -1,7 +1,7 @@
 // Finds mistaken identities: two processes with one id, or an address that leads to another server.
 import type { Liveness } from '@coppice/protocol'
-import type { Finding } from '../finding.js'
-import { LATELY_MS, type InspectedServer, type InspectedCluster } from '../view/inspection.js'
+import type { Finding } from '../finding.ts'
+import { LATELY_MS, type InspectedServer, type InspectedCluster } from '../view/inspection.ts'
 
 /**
  * This many recent registrations of one id suggest that two processes share the id. A server normally registers once,

@@ -1,8 +1,8 @@
 // Finds servers that run and can dial out, but that other hosts cannot dial.
 import { parseHostPort, type Liveness } from '@coppice/protocol'
 import { hostOfAddress, isLoopback } from '@coppice/protocol/internal/helpers'
-import { listOf, type Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
 
 /** One finding for each host, from the config leader's view. */
 export function undialableFindings(liveness: Liveness | undefined): Finding[] {

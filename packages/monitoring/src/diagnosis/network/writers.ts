@@ -1,7 +1,7 @@
 // Finds a primary that is in a different zone than most of its writers.
-import type { Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
-import { commandOf, run, together, type Context } from '../remedies.js'
+import type { Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
+import { commandOf, run, together, type Context } from '../remedies.ts'
 
 /**
  * Moving the primary is suggested only if another zone sends at least this many times as many writes as the primary's

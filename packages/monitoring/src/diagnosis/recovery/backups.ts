@@ -1,6 +1,6 @@
 // Finds scheduled backups that fail, are overdue or are not encrypted, and backups of other clusters in the same location.
-import { listOf, type Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
 
 const NAME = 'backup'
 /** A backup is overdue after two backup intervals plus this many ms, which allow time for writing it. */

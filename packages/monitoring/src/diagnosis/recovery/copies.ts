@@ -1,8 +1,8 @@
 // Finds servers that were started with a copy of another server's data directory, or that wait for the proof that
 // theirs is no copy (PROTOCOL M1, M2).
-import type { Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
-import { commandOf, type Context } from '../remedies.js'
+import type { Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
+import { commandOf, type Context } from '../remedies.ts'
 
 export function copyFindings({ servers }: InspectedCluster, context: Context): Finding[] {
   const pairs = servers

@@ -1,8 +1,8 @@
 // Finds what is left of a replaced cluster: servers that still run, and writes that only its fenced replicas hold
 // (PROTOCOL P8).
-import type { Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
-import { commandOf, type Context } from '../remedies.js'
+import type { Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
+import { commandOf, type Context } from '../remedies.ts'
 
 export function unfencedFindings({ servers }: InspectedCluster): Finding[] {
   const addresses = [...new Set(servers.flatMap(({ vitals }) => vitals?.unfenced ?? []))]

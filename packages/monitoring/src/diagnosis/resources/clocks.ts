@@ -1,6 +1,6 @@
 // Finds hosts whose clock differs from the median of all clocks.
-import { listOf, type Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
 
 /**
  * A clock is reported if it is off by more than this many ms. Hosts that use NTP are within a few milliseconds of each

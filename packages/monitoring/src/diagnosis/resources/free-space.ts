@@ -1,7 +1,7 @@
 // Finds servers that are out of disk space or memory, or will be within a few days, and disks that have lost data.
 import { findCondition, shortageOf } from '@coppice/protocol'
-import type { Finding } from '../finding.js'
-import type { ServerSummary } from '../view/server-summary.js'
+import type { Finding } from '../finding.ts'
+import type { ServerSummary } from '../view/server-summary.ts'
 
 const HOUR_MS = 3_600_000
 const SOON_MS = 7 * 24 * HOUR_MS

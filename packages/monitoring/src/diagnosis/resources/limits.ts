@@ -1,7 +1,7 @@
 // Finds groups and replicas that approach one of their limits, before calls are refused.
 import type { LargestHolder, LimitUse } from '@coppice/protocol'
-import type { Finding } from '../finding.js'
-import type { InspectedCluster, InspectedServer } from '../view/inspection.js'
+import type { Finding } from '../finding.ts'
+import type { InspectedCluster, InspectedServer } from '../view/inspection.ts'
 
 /** Stands for the name of a quota or a queue that the caller may not see. */
 export const HIDDEN = '…'

@@ -1,8 +1,8 @@
 // Finds processes that are short of CPU time, heap, file descriptors or watch slots.
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
-import type { Finding } from '../finding.js'
-import { LATELY_MS, type InspectedServer, type InspectedCluster } from '../view/inspection.js'
-import { largestHolder, limitFindings } from './limits.js'
+import type { Finding } from '../finding.ts'
+import { LATELY_MS, type InspectedServer, type InspectedCluster } from '../view/inspection.ts'
+import { largestHolder, limitFindings } from './limits.ts'
 
 const MiB = 1024 * 1024
 const NEARLY = 0.9

@@ -1,7 +1,7 @@
 // Findings about servers that do not enforce authentication. That is fine on loopback, but on a reachable address
 // anyone can use the cluster.
 import { parseHostPort } from '@coppice/protocol'
-import type { Finding } from '../finding.js'
+import type { Finding } from '../finding.ts'
 
 type FindingText = Pick<Finding, 'cause' | 'effect' | 'next'>
 

@@ -1,6 +1,6 @@
 // Findings about a cluster's certificates: those that expire soon because they were not renewed, and the progress of a
 // CA rotation.
-import type { Finding } from '../finding.js'
+import type { Finding } from '../finding.ts'
 
 /** The certificate that a server presents. */
 interface SeenCertificate {

@@ -1,6 +1,6 @@
 // Finds the certificates of etcd clients that expire soon.
 import type { ReplyOf } from '@coppice/protocol/internal/routes'
-import type { Finding } from '../finding.js'
+import type { Finding } from '../finding.ts'
 
 /** A warning is due when less than this time is left, and also less than this part of the certificate's lifetime. */
 export const CLIENT_CERTIFICATE_WARNING = { seconds: 30 * 86_400, part: 1 / 4 }

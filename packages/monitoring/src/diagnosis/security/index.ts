@@ -1,10 +1,10 @@
 // Finds problems with authentication: servers that accept unauthenticated clients, and certificates that expire soon.
-import type { Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
-import { authModeFindings } from './auth-mode.js'
-import { certificateFindings } from './certificates.js'
-import { clientCertificateFindings } from './client-certificates.js'
-import { storedTrustFindings } from './stored-trust.js'
+import type { Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
+import { authModeFindings } from './auth-mode.ts'
+import { certificateFindings } from './certificates.ts'
+import { clientCertificateFindings } from './client-certificates.ts'
+import { storedTrustFindings } from './stored-trust.ts'
 
 export function securityFindings(looked: InspectedCluster): Finding[] {
   const { servers, atMs = 0 } = looked

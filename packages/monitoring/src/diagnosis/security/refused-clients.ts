@@ -1,6 +1,6 @@
 // Finds clients and proxies that servers refuse, and that may not show the reason themselves.
-import { listOf, type Finding } from '../finding.js'
-import { LATELY_MS, type InspectedCluster } from '../view/inspection.js'
+import { listOf, type Finding } from '../finding.ts'
+import { LATELY_MS, type InspectedCluster } from '../view/inspection.ts'
 
 /** By the code of a refusal: what the client does, and the remedy. */
 const REMEDIES = {

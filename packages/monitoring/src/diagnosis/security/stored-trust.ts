@@ -1,6 +1,6 @@
 // Finds requirements for the certificates of users that are in force although no present host or command names them.
-import { listOf, type Finding } from '../finding.js'
-import type { InspectedCluster } from '../view/inspection.js'
+import { listOf, type Finding } from '../finding.ts'
+import type { InspectedCluster } from '../view/inspection.ts'
 
 export function storedTrustFindings({ state, servers, liveness, options = '' }: InspectedCluster): Finding[] {
   // Only the config leader's view has the replicas of all groups.

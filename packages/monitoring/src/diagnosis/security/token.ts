@@ -1,5 +1,5 @@
 // The finding that is reported when the cluster refuses the inspecting client.
-import type { Finding } from '../finding.js'
+import type { Finding } from '../finding.ts'
 
 /** `refusal`: the server's error message. */
 export function notAdmitted(refusal: string): Finding {

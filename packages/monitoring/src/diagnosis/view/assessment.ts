@@ -1,9 +1,9 @@
 // The condition of a cluster, from the servers' status and from the config leader's view. Pure.
 import { DEFAULT_GROUP, findCondition, type ConfigState, type Liveness, type StartedBy } from '@coppice/protocol'
-import type { Context } from '../remedies.js'
-import { healthOfGroups, type GroupHealth, type SeenGroup } from './group-health.js'
-import type { InspectedCluster, InspectedServer } from './inspection.js'
-import { countOf, quorumOf, reconciled, summarize, type Count, type ServerSummary } from './server-summary.js'
+import type { Context } from '../remedies.ts'
+import { healthOfGroups, type GroupHealth, type SeenGroup } from './group-health.ts'
+import type { InspectedCluster, InspectedServer } from './inspection.ts'
+import { countOf, quorumOf, reconciled, summarize, type Count, type ServerSummary } from './server-summary.ts'
 
 /** The condition of a cluster, from which the findings are derived. */
 export interface Assessment {

@@ -9,7 +9,7 @@ import {
   type NodeId,
   type SlowServer,
 } from '@coppice/protocol'
-import { countOf, reconciled, type Count, type ServerSummary } from './server-summary.js'
+import { countOf, reconciled, type Count, type ServerSummary } from './server-summary.ts'
 
 /** A group's state in the config service, and the group's replicas as the inspecting client saw them. */
 export interface SeenGroup {

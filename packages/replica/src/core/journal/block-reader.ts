@@ -1,11 +1,11 @@
 // Reads blocks of a journal from the disk in their original form, with the large values that they name (PROTOCOL 7 V1).
 // The callers verify the blocks.
 import { CHUNK_BYTES, setNewest, type Millis } from '@coppice/protocol'
-import { HISTORY, JOURNAL } from '../tuning.js'
-import type { Position } from './record.js'
-import type { JournalDone, JournalRequest } from './requests.js'
-import { gapAt, unpackBlock, type Gap } from './values/packing.js'
-import type { ValueStore } from './values/value-store.js'
+import { HISTORY, JOURNAL } from '../tuning.ts'
+import type { Position } from './record.ts'
+import type { JournalDone, JournalRequest } from './requests.ts'
+import { gapAt, unpackBlock, type Gap } from './values/packing.ts'
+import type { ValueStore } from './values/value-store.ts'
 
 /** Bytes of the journal. */
 export interface Extent {

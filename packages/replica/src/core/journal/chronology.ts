@@ -2,14 +2,13 @@
 // the replicated state, so only queries may use it.
 import type { Index, Millis } from '@coppice/protocol'
 
-/** @internal Bounds on the real time that has passed since an entry, but that log time has not counted. */
+/** Bounds on the real time that has passed since an entry, but that log time has not counted. */
 export interface Uncounted {
   readonly leastMs: Millis
   /** Infinity if there is no bound. */
   readonly mostMs: Millis
 }
 
-/** @internal */
 export interface Chronology {
   /** The index whose state the newest restore has installed, or 0 if there was none. */
   readonly restoredIndex: Index

@@ -2,8 +2,8 @@
 // ends with a separator. Unlike a summary, it can exclude a quiet key or directory among any number of busy neighbours.
 // A filter also holds the stream and the directories in which a change adds or removes a name, instead of overwriting one.
 import { CHANGE_HEADER_BYTES, changeEnd, changeKind, changeStream, changeTopicEnd } from '@coppice/protocol'
-import type { Block } from './mark.js'
-import { changeOf, RECORD_PREFIX_BYTES, UNDO } from './record.js'
+import type { Block } from './mark.ts'
+import { changeOf, RECORD_PREFIX_BYTES, UNDO } from './record.ts'
 
 /** With at least this many bits for each entry, a filter admits about one absent name in 100, or fewer. */
 const BITS_PER_ENTRY = 12
@@ -49,7 +49,6 @@ function filterOf({ firstIndex, length }: Block, b: Uint8Array): Int32Array {
 /**
  * Returns the hash by which a reader of one topic, or of all topics with this prefix, tests filters. Returns undefined
  * for a prefix without a separator.
- * @internal
  */
 export function probeOf(stream: number, topic: Uint8Array, exact: boolean): number | undefined {
   let hash = extended(FNV_BASIS, stream)
@@ -61,15 +60,12 @@ export function probeOf(stream: number, topic: Uint8Array, exact: boolean): numb
   return exact ? hash : ofDirectory
 }
 
-/**
- * Like `probeOf`, for the changes with an undo part that add or remove a topic with this prefix.
- * @internal
- */
+/** Like `probeOf`, for the changes with an undo part that add or remove a topic with this prefix. */
 export function probeOfNames(stream: number, prefix: Uint8Array): number {
   return (probeOf(stream, prefix, false) ?? extended(FNV_BASIS, stream)) ^ NAMES_CHANGED
 }
 
-/** @internal Returns false if the block has no change for the reader with this probe. */
+/** Returns false if the block has no change for the reader with this probe. */
 export function mayMatch({ filter, firstIndex }: Block, probe: number | undefined): boolean {
   if (filter === undefined || probe === undefined) return true
   // With the index in the hash, blocks that have the same names are wrong about different ones.

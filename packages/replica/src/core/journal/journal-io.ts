@@ -3,17 +3,17 @@
 // checksum is verified then. A block that cannot be read is fetched from another replica. If none has it, its reader
 // drops it with everything before it, unless it only lacks values.
 import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
-import { BlockReader, type LocalBlock, type LocalBlocks } from './block-reader.js'
-import type { Journal } from './journal.js'
-import { JournalWrites } from './journal-writes.js'
-import { encodeMark, type Block } from './mark.js'
-import { Outline } from './outline.js'
-import { changeOf, type Position } from './record.js'
-import type { JournalDone, JournalEffect, JournalRequest } from './requests.js'
-import { crcWithGaps } from './values/checksum.js'
-import { bytesIn, pack, type Gap } from './values/packing.js'
-import type { ValueMark } from './values/ports.js'
-import { JOURNAL } from '../tuning.js'
+import { BlockReader, type LocalBlock, type LocalBlocks } from './block-reader.ts'
+import type { Journal } from './journal.ts'
+import { JournalWrites } from './journal-writes.ts'
+import { encodeMark, type Block } from './mark.ts'
+import { Outline } from './outline.ts'
+import { changeOf, type Position } from './record.ts'
+import type { JournalDone, JournalEffect, JournalRequest } from './requests.ts'
+import { crcWithGaps } from './values/checksum.ts'
+import { bytesIn, pack, type Gap } from './values/packing.ts'
+import type { ValueMark } from './values/ports.ts'
+import { JOURNAL } from '../tuning.ts'
 
 type OnDone = (done: JournalDone) => void
 

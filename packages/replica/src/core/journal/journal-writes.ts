@@ -1,7 +1,7 @@
 // Sends the appends and syncs of a journal to the disk in order, and repeats them after the disk has refused one for
 // lack of space (PROTOCOL 7 V4). Their blocks stay in memory meanwhile, and no later sync completes.
-import type { Position } from './record.js'
-import type { BlockRequest, JournalDone } from './requests.js'
+import type { Position } from './record.ts'
+import type { BlockRequest, JournalDone } from './requests.ts'
 
 type Request = Extract<BlockRequest, { op: 'append' | 'sync' }>
 

@@ -20,11 +20,11 @@ import {
   writeU53,
 } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
-import type { Chronology } from './chronology.js'
-import { BlockFilters } from './filter.js'
-import type { Block, JournalMark } from './mark.js'
-import type { Outline } from './outline.js'
-import type { ScratchFile } from './portable.js'
+import type { Chronology } from './chronology.ts'
+import { BlockFilters } from './filter.ts'
+import type { Block, JournalMark } from './mark.ts'
+import type { Outline } from './outline.ts'
+import type { ScratchFile } from './portable.ts'
 import {
   changeOf,
   PORTABLE_UNDO_HEAD_BYTES,
@@ -34,15 +34,14 @@ import {
   type ChangeSink,
   type Position,
   type Visit,
-} from './record.js'
-import { summarize } from './summary.js'
-import { Undelivered } from './undelivered.js'
-import { crcWithGaps } from './values/checksum.js'
-import { gapAt, type Gap, type ValueRef } from './values/packing.js'
-import type { ValueStore } from './values/value-store.js'
-import { JOURNAL } from '../tuning.js'
+} from './record.ts'
+import { summarize } from './summary.ts'
+import { Undelivered } from './undelivered.ts'
+import { crcWithGaps } from './values/checksum.ts'
+import { gapAt, type Gap, type ValueRef } from './values/packing.ts'
+import type { ValueStore } from './values/value-store.ts'
+import { JOURNAL } from '../tuning.ts'
 
-/** @internal */
 export class Journal implements ChangeSink {
   /** Names the journal's files. Undefined if it has no disk. */
   id: number | undefined

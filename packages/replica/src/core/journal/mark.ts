@@ -6,13 +6,13 @@
 //   block:  u32 length · u32 CRC · u32 undo bytes · u32 portable undo bytes · u32 undo count ·
 //           u53 first index · u53 last index · u53 undo index · u53 undo time
 import { DecodeError, Reader, Writer, type Index, type Millis } from '@coppice/protocol'
-import type { Outline } from './outline.js'
-import type { Position } from './record.js'
-import type { Gap } from './values/packing.js'
+import type { Outline } from './outline.ts'
+import type { Position } from './record.ts'
+import type { Gap } from './values/packing.ts'
 
 const FORMAT = 1
 
-/** @internal Consecutive whole records: the unit in which a journal is written, checked, cached and dropped. */
+/** Consecutive whole records: the unit in which a journal is written, checked, cached and dropped. */
 export interface Block {
   readonly at: Position
   /** The block's size in bytes, which grows until the next block begins. */
@@ -54,7 +54,7 @@ export interface Block {
   filter?: Int32Array | undefined
 }
 
-/** @internal A journal as it was at one moment. */
+/** A journal as it was at one moment. */
 export interface JournalMark {
   /** Names the journal's files. */
   readonly id: number
@@ -71,7 +71,7 @@ export interface JournalMark {
   readonly open: Block | undefined
 }
 
-/** @internal Returns the position up to which the journal's files must be intact. */
+/** Returns the position up to which the journal's files must be intact. */
 export function storedEnd({ start, blocks, open }: JournalMark): Position {
   const last = blocks.at(-1)
   return open?.at ?? (last === undefined ? start : last.at + last.length)
@@ -106,7 +106,7 @@ export function encodeMark(mark: JournalMark): Uint8Array {
   return w.view()
 }
 
-/** @internal The open block refers to `bytes`. Throws a DecodeError if the mark is malformed. */
+/** The open block refers to `bytes`. Throws a DecodeError if the mark is malformed. */
 export function decodeMark(bytes: Uint8Array): JournalMark {
   const r = new Reader(bytes)
   const format = r.u8()

@@ -1,9 +1,9 @@
 // The outline of a journal block: its records without their large values (PROTOCOL 7 V1). A search of the history needs
 // only the keys and the references, so it reads no value.
 import { changeEnd, readU32, writeU32, type BytesPort } from '@coppice/protocol'
-import { RECORD_PREFIX_BYTES, scanRecords, type Visit } from './record.js'
-import { joinCrcs } from './values/checksum.js'
-import { bytesIn, gapsOfBlock, restOf, type Gap } from './values/packing.js'
+import { RECORD_PREFIX_BYTES, scanRecords, type Visit } from './record.ts'
+import { joinCrcs } from './values/checksum.ts'
+import { bytesIn, gapsOfBlock, restOf, type Gap } from './values/packing.ts'
 
 /** The memory for one reference. */
 const GAP_BYTES = 96

@@ -21,11 +21,11 @@ import {
   writeChangeHeader,
 } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import { PIECE_CHANGES, writePrelude } from './pieces.js'
-import type { Journal } from './journal.js'
-import type { Block, JournalMark } from './mark.js'
-import { PORTABLE_UNDO_HEAD_BYTES, scanRecords, UNDO, type Position } from './record.js'
-import type { Gap } from './values/packing.js'
+import { PIECE_CHANGES, writePrelude } from './pieces.ts'
+import type { Journal } from './journal.ts'
+import type { Block, JournalMark } from './mark.ts'
+import { PORTABLE_UNDO_HEAD_BYTES, scanRecords, UNDO, type Position } from './record.ts'
+import type { Gap } from './values/packing.ts'
 
 const CHUNK_BEGINS = 0
 const CHUNK_CONTINUES = 1
@@ -40,7 +40,6 @@ interface Suffix {
 /**
  * The pieces that hold the history of one mark. Each is made from one block, in any order. The last piece needs no
  * block, and states the floors.
- * @internal
  */
 export class PortableHistory {
   readonly pieces: number
@@ -150,7 +149,7 @@ function writeChunk(out: Writer, bytes: Uint8Array, block: Block, floor: Index, 
   return true
 }
 
-/** @internal A change or an undo record in the portable format: `b` from `start` up to `end`. */
+/** A change or an undo record in the portable format: `b` from `start` up to `end`. */
 export interface PortableRecord {
   readonly b: Uint8Array
   readonly start: number
@@ -158,7 +157,7 @@ export interface PortableRecord {
   readonly index: Index
 }
 
-/** @internal A temporary file, for a process that serves nobody and so may wait for the disk. */
+/** A temporary file, for a process that serves nobody and so may wait for the disk. */
 export interface ScratchFile {
   /** Returns the offset of the bytes, or undefined if they should stay in memory. */
   append(bytes: Uint8Array): number | undefined
@@ -173,7 +172,7 @@ interface Chunk {
   stored: Uint8Array | number
 }
 
-/** @internal Collects the chunks of changes or of undo records that a portable snapshot holds. */
+/** Collects the chunks of changes or of undo records that a portable snapshot holds. */
 export class PortableChunks {
   readonly #chunks: Chunk[] = []
   readonly #scratch: ScratchFile | undefined
@@ -237,7 +236,7 @@ export class PortableChunks {
   }
 }
 
-/** @internal Appends a change of a portable snapshot to a journal. */
+/** Appends a change of a portable snapshot to a journal. */
 export function appendPortable(journal: Journal, { b, start, end, index }: PortableRecord): void {
   const topicEnd = changeTopicEnd(b, start)
   journal.index = index

@@ -9,13 +9,13 @@
 // (portable.ts) has no extension.
 import { changeEnd, changeIndex, readU32, type Index, type Writer } from '@coppice/protocol'
 
-/** @internal The position of a record: the number of bytes that were appended to the journal before it. */
+/** The position of a record: the number of bytes that were appended to the journal before it. */
 export type Position = number
 
-/** @internal The offsets of the fields of an undo part. Its extension begins at `head`. */
+/** The offsets of the fields of an undo part. Its extension begins at `head`. */
 export const UNDO = { kind: 0, flags: 1, extensionLength: 2, version: 3, time: 11, head: 19 } as const
 
-/** @internal In the portable format, the version and the time of an undo part precede the key in a topic. */
+/** In the portable format, the version and the time of an undo part precede the key in a topic. */
 export const PORTABLE_UNDO_HEAD_BYTES = UNDO.head - UNDO.version
 
 /** The bytes of a record before its undo part. */
@@ -24,17 +24,15 @@ export const RECORD_PREFIX_BYTES = 4
 /**
  * Called for each record of a scan. The change is b[start, end), and the undo part is b[undoAt, start), which may be
  * empty. Returning false ends the scan before this record.
- * @internal
  */
 export type Visit = (b: Uint8Array, start: number, end: number, index: Index, undoAt: number) => boolean
 
-/** @internal Appends the record to `out` as one change of the same index. The arguments are those of `Visit`. */
+/** Appends the record to `out` as one change of the same index. The arguments are those of `Visit`. */
 export type ChangeForm = (out: Writer, b: Uint8Array, start: number, end: number, undoAt: number) => void
 
 /**
  * Returns the form in which a watcher receives the change at `start`, or undefined to leave it out. The result must be
  * the same at every member. Watchers that get the same function share the encoded change.
- * @internal
  */
 export type WatchView = (b: Uint8Array, start: number) => ChangeForm | undefined
 
@@ -43,7 +41,7 @@ export function changeOf(b: Uint8Array, at: number): number {
   return at + RECORD_PREFIX_BYTES + readU32(b, at)
 }
 
-/** @internal Visits the records that begin in b[from, to), and returns the offset at which it stopped. */
+/** Visits the records that begin in b[from, to), and returns the offset at which it stopped. */
 export function scanRecords(b: Uint8Array, from: number, to: number, visit: Visit): number {
   let at = from
   while (at < to) {

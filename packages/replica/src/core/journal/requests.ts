@@ -1,13 +1,12 @@
 // Defines the requests of a replica's core to the journal's files (PROTOCOL 7). To the host, a journal is a sequence of
 // bytes with an id. The host executes all requests except reads in order.
-import type { Position } from './record.js'
-import type { ScrubRequest } from './scrub-ports.js'
-import type { ValueRequest } from './values/ports.js'
+import type { Position } from './record.ts'
+import type { ScrubRequest } from './scrub-ports.ts'
+import type { ValueRequest } from './values/ports.ts'
 
-/** @internal */
 export type JournalRequest = BlockRequest | ValueRequest | ScrubRequest
 
-/** @internal One operation on the files of the journal `id`. */
+/** One operation on the files of the journal `id`. */
 export type BlockRequest =
   /**
    * Discards all bytes from `at` on, and writes `bytes` there. They need not survive a crash until the next `sync`. They
@@ -53,14 +52,14 @@ export type BlockRequest =
   /** Removes all other journals. */
   | { readonly op: 'keep'; readonly id: number }
 
-/** @internal The host answers with a `JournalDone` that has the same token. */
+/** The host answers with a `JournalDone` that has the same token. */
 export interface JournalEffect {
   readonly kind: 'journal'
   readonly token: number
   readonly request: JournalRequest
 }
 
-/** @internal The failure of a `BlockRequest` does not stop the replica, because its state depends on no block. */
+/** The failure of a `BlockRequest` does not stop the replica, because its state depends on no block. */
 export interface JournalDone {
   readonly kind: 'journalDone'
   readonly token: number
@@ -71,5 +70,4 @@ export interface JournalDone {
   readonly isNoSpace?: boolean
 }
 
-/** @internal */
 export type FillRequest = Extract<BlockRequest, { op: 'fill' }>

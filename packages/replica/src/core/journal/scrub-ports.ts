@@ -1,13 +1,13 @@
 // The interface of the scrub to its host (PROTOCOL 7 V6).
 import type { Index, Millis } from '@coppice/protocol'
 
-/** @internal The addresses [from, to) of the value files. */
+/** The addresses [from, to) of the value files. */
 export interface AddressRange {
   readonly from: number
   readonly to: number
 }
 
-/** @internal The next piece that a pass reads. The parts are in the order of a pass. */
+/** The next piece that a pass reads. The parts are in the order of a pass. */
 export type ScrubCursor =
   | { readonly part: 'log'; readonly from: Index }
   | { readonly part: 'snapshot'; readonly chunk: number }
@@ -15,7 +15,7 @@ export type ScrubCursor =
   | { readonly part: 'values'; readonly after?: string }
   | { readonly part: 'history'; readonly below: number }
 
-/** @internal The progress from which the scrub continues after a restart. Losing it only repeats or delays work. */
+/** The progress from which the scrub continues after a restart. Losing it only repeats or delays work. */
 export interface ScrubProgress {
   /** The wall-clock time at which the last complete pass ended. */
   readonly endedAt?: Millis | undefined
@@ -26,7 +26,7 @@ export interface ScrubProgress {
   readonly cured?: readonly number[]
 }
 
-/** @internal A check fails if it finds damage. */
+/** A check fails if it finds damage. */
 export type ScrubRequest =
   /** Verifies the metadata, and writes it again if it is damaged. */
   | { readonly op: 'checkMetadata' }
@@ -37,14 +37,13 @@ export type ScrubRequest =
   /** Replaces these fields of the saved progress. */
   | { readonly op: 'saveScrub'; readonly progress: ScrubProgress }
 
-/** @internal */
 export interface ScrubOptions {
   readonly progress: ScrubProgress
   /** The wall clock minus the core's clock. */
   readonly wallOffsetMs: Millis
 }
 
-/** @internal Files that were found deleted or truncated. */
+/** Files that were found deleted or truncated. */
 export interface FileDamage {
   readonly reason: string
   /** The values that are missing now. */

@@ -5,8 +5,8 @@
 //   summary:  in ascending order, n × (u8 bytes shared with the previous prefix · u8 m · m further bytes)
 //   stored:   n × (u53 position of the block · u32 its CRC · u32 m · summary)
 import { CHANGE_HEADER_BYTES, changeEnd, changeStream, changeTopicEnd, Reader, Writer } from '@coppice/protocol'
-import type { Block } from './mark.js'
-import { changeOf } from './record.js'
+import type { Block } from './mark.ts'
+import { changeOf } from './record.ts'
 
 const MAX_PREFIXES = 24
 const MAX_PREFIX_BYTES = 96
@@ -105,7 +105,6 @@ const decoded = new Uint8Array(MAX_PREFIX_BYTES)
 /**
  * Returns false if the block has no change that the caller wants. `isWanted` says whether it wants any name that begins
  * with prefix[0, length), which is at least a stream.
- * @internal
  */
 export function mayHold({ summary }: Block, isWanted: (prefix: Uint8Array, length: number) => boolean): boolean {
   if (summary === undefined) return true

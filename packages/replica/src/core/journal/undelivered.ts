@@ -2,10 +2,9 @@
 // before its predecessors have been delivered, and even before they are committed. Only watches read these blocks: no
 // snapshot, transfer or hash includes them.
 import { firstWhere, type Index } from '@coppice/protocol'
-import type { Block } from './mark.js'
-import type { Position } from './record.js'
+import type { Block } from './mark.ts'
+import type { Position } from './record.ts'
 
-/** @internal */
 export class Undelivered {
   /** The position of the next record for the watches that are up to date, or Infinity if no watch is open. */
   watchedFrom: Position = Infinity

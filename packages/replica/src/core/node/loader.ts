@@ -1,18 +1,17 @@
 // Recovery: builds a core from the snapshot and the log after it (PROTOCOL 0, 7).
 import { assert, CHANGE_LOG_BYTES } from '@coppice/protocol'
 import type { BytesPort, Millis } from '@coppice/protocol'
-import type { KeptTime, ReplicaOptions } from '../options.js'
-import type { Rebuilt, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../stored.js'
-import { JournalIo } from '../journal/journal-io.js'
-import type { ValueStore } from '../journal/values/value-store.js'
-import { ReplicaNode } from './replica-node.js'
-import type { StateMachine } from '../state/state-machine.js'
-import { StoredState } from '../storage/stored-state.js'
+import type { KeptTime, ReplicaOptions } from '../options.ts'
+import type { Rebuilt, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../stored.ts'
+import { JournalIo } from '../journal/journal-io.ts'
+import type { ValueStore } from '../journal/values/value-store.ts'
+import { ReplicaNode } from './replica-node.ts'
+import type { StateMachine } from '../state/state-machine.ts'
+import { StoredState } from '../storage/stored-state.ts'
 
 /**
  * Builds a core from the contents of a disk. Pass the snapshot's chunks and then the log's records, in order, and call
  * `finish`.
- * @internal
  */
 export class ReplicaLoader {
   readonly #options: ReplicaOptions

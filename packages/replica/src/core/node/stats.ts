@@ -1,9 +1,9 @@
 // A replica's statistics and current status. Reading them changes nothing.
 import { TokenCounts, type Index, type LargestHolder, type ReplicaStats, type TokenUsage } from '@coppice/protocol'
-import type { Parts } from '../parts/parts.js'
-import type { Services } from '../services/services.js'
-import type { OperationNames } from '../state/state-machine.js'
-import { REPLICATION } from '../tuning.js'
+import type { Parts } from '../parts/parts.ts'
+import type { Services } from '../services/services.ts'
+import type { OperationNames } from '../state/state-machine.ts'
+import { REPLICATION } from '../tuning.ts'
 
 type Needs = Pick<
   Services,

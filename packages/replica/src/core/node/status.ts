@@ -1,8 +1,8 @@
 // The status that a replica reports to the CLI and to tests.
 import { NEWEST_PROTOCOL, remarksOf, type ProcessStatus, type StatusCondition } from '@coppice/protocol'
-import type { Parts } from '../parts/parts.js'
-import type { Services } from '../services/services.js'
-import { lostValueMessage } from '../journal/values/value-errors.js'
+import type { Parts } from '../parts/parts.ts'
+import type { Services } from '../services/services.ts'
+import { lostValueMessage } from '../journal/values/value-errors.ts'
 
 type Needs = Pick<
   Services,

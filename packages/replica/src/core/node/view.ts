@@ -1,10 +1,10 @@
 // The view of a replica that the simulator's invariants use (PROTOCOL 8). Production code never reads it.
 import type { Epoch, Index, Millis, NodeId } from '@coppice/protocol'
-import type { ReplicaMeta } from '../stored.js'
-import type { Journal } from '../journal/journal.js'
-import type { Lease } from '../parts/lease.js'
-import type { Services } from '../services/services.js'
-import { stateHash } from '../parts/writes/state-hash.js'
+import type { ReplicaMeta } from '../stored.ts'
+import type { Journal } from '../journal/journal.ts'
+import type { Lease } from '../parts/lease.ts'
+import type { Services } from '../services/services.ts'
+import { stateHash } from '../parts/writes/state-hash.ts'
 
 type Needs = Pick<
   Services,
@@ -22,7 +22,7 @@ type Needs = Pick<
   | 'time'
 >
 
-/** @internal A read-only view of a core for the simulator and tests. Production code never reads it. */
+/** A read-only view of a core for the simulator and tests. Production code never reads it. */
 export interface ReplicaView {
   /** The durable metadata as it will be once every started write is on disk. */
   readonly meta: ReplicaMeta

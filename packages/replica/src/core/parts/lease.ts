@@ -3,8 +3,8 @@
 // member's death must wait for that member's lease to expire.
 import { CURRENT_MS, holderLeaseMs, LeaseDeadline, Recent, setNewest } from '@coppice/protocol'
 import type { Epoch, Millis } from '@coppice/protocol'
-import type { Services } from '../services/services.js'
-import { READS, REPORTS } from '../tuning.js'
+import type { Services } from '../services/services.ts'
+import { READS, REPORTS } from '../tuning.ts'
 
 type Needs = Pick<Services, 'disk' | 'options' | 'random' | 'role' | 'step'>
 

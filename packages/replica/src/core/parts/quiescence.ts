@@ -2,13 +2,13 @@
 // an additional group send a last report and then nothing at all. The replicas of a process's first group keep sending
 // a slow heartbeat, which proves liveness for all groups of the process.
 import type { Index, Millis } from '@coppice/protocol'
-import type { ReplicaInput } from '../io.js'
-import type { StatusLease } from './health/status-lease.js'
-import type { Reporter } from './health/report.js'
-import type { Task } from '../services/scheduler.js'
-import type { Services } from '../services/services.js'
-import type { Watches } from './watches/watches.js'
-import type { Replication } from './writes/replication.js'
+import type { ReplicaInput } from '../io.ts'
+import type { StatusLease } from './health/status-lease.ts'
+import type { Reporter } from './health/report.ts'
+import type { Task } from '../services/scheduler.ts'
+import type { Services } from '../services/services.ts'
+import type { Watches } from './watches/watches.ts'
+import type { Replication } from './writes/replication.ts'
 
 type Needs = Pick<
   Services,

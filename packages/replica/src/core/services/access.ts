@@ -2,13 +2,13 @@
 // code that serves or rejects a caller must first confirm that the log is current, as for a read.
 import { isMetricsOnly, NO_TOKEN, encodeUtf8 } from '@coppice/protocol'
 import type { ConnectionId, Index, Millis, Scope } from '@coppice/protocol'
-import { Callers } from './callers.js'
-import { FREE } from '../state/tokens/permit.js'
-import type { Permit, Refusal } from '../state/tokens/permit.js'
-import type { Services } from './services.js'
-import type { Allowed } from '../state/state-machine.js'
-import { hasExpired, isReplaced } from '../state/tokens/token.js'
-import type { Token } from '../state/tokens/token.js'
+import { Callers } from './callers.ts'
+import { FREE } from '../state/tokens/permit.ts'
+import type { Permit, Refusal } from '../state/tokens/permit.ts'
+import type { Services } from './services.ts'
+import type { Allowed } from '../state/state-machine.ts'
+import { hasExpired, isReplaced } from '../state/tokens/token.ts'
+import type { Token } from '../state/tokens/token.ts'
 
 type Needs = Pick<Services, 'bytes' | 'role' | 'state' | 'time'>
 

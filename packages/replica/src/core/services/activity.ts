@@ -1,6 +1,6 @@
 // Whether a replica has work. quiescence.ts decides, and the parts that send periodic messages follow.
 import { assert } from '@coppice/protocol'
-import type { ReplicaOptions } from '../options.js'
+import type { ReplicaOptions } from '../options.ts'
 
 export class Activity {
   /** Whether the group is idle and this replica has stopped renewing its lease. */

@@ -2,8 +2,8 @@
 // rises while commits are about as fast as at the minimum rate, and falls when they are slower. The delay of commits
 // shows contention for a disk, a link or a CPU alike, on any member.
 import { assert, CURRENT_MS, type Millis } from '@coppice/protocol'
-import { BULK } from '../tuning.js'
-import type { CommitTotals } from './commit-waits.js'
+import { BULK } from '../tuning.ts'
+import type { CommitTotals } from './commit-waits.ts'
 
 export class BulkPace {
   readonly #totals: () => CommitTotals

@@ -1,6 +1,6 @@
 // Describes how far a copy, a backup or a restore has come, and estimates the time left from its recent rate.
 import type { Millis } from '@coppice/protocol'
-import { BULK } from '../tuning.js'
+import { BULK } from '../tuning.ts'
 
 const MiB = 1024 * 1024
 

@@ -1,11 +1,11 @@
 // Measures how long entries wait for their commit at this member, for the pace of bulk work (PROTOCOL 5 R11). One entry
 // is timed at a time, so the waits do not overlap, and the rest of the time is what commits leave over.
 import { CURRENT_MS, type Index, type Millis } from '@coppice/protocol'
-import type { Services } from './services.js'
+import type { Services } from './services.ts'
 
 type Needs = Pick<Services, 'log' | 'role' | 'step'>
 
-/** @internal The totals since a core was loaded. */
+/** The totals since a core was loaded. */
 export interface CommitTotals {
   /** The number and the duration of the waits that have ended. */
   readonly count: number

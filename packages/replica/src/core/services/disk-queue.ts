@@ -2,9 +2,9 @@
 // one for snapshots. Each write can have callbacks that run once the write is durable.
 import { assert, Recent } from '@coppice/protocol'
 import type { Durations, Index, Millis } from '@coppice/protocol'
-import { isBulk } from '../storage/disk-lanes.js'
-import type { DiskWrite, ReplicaMeta } from '../stored.js'
-import type { Services } from './services.js'
+import { isBulk } from '../storage/disk-lanes.ts'
+import type { DiskWrite, ReplicaMeta } from '../stored.ts'
+import type { Services } from './services.ts'
 
 type Needs = Pick<Services, 'role' | 'step'>
 

@@ -4,10 +4,10 @@
 // An entry that waits for a value (V3) holds up the later ones, and `settle` cannot finish it.
 import { RECORD_HEADER_BYTES, RUN_OUTCOMES, RUN_TOKENS } from '@coppice/protocol'
 import type { ClerkId, RecordHeader } from '@coppice/protocol'
-import type { Applier } from '../state/apply.js'
-import type { Job } from '../state/slicing.js'
-import { scanRecord } from '../state/supervision.js'
-import { SLICE } from '../tuning.js'
+import type { Applier } from '../state/apply.ts'
+import type { Job } from '../state/slicing.ts'
+import { scanRecord } from '../state/supervision.ts'
+import { SLICE } from '../tuning.ts'
 
 interface Pending {
   readonly job: Job

@@ -2,8 +2,8 @@
 // named transitions below, which assert the invariants of PROTOCOL 2.
 import { assert, DEFAULT_PARAMS, epochAt } from '@coppice/protocol'
 import type { Configuration, Epoch, Index, Millis, NodeId, Params, Sender } from '@coppice/protocol'
-import type { ReplicaMeta } from '../stored.js'
-import type { Log } from '../storage/log/log.js'
+import type { ReplicaMeta } from '../stored.ts'
+import type { Log } from '../storage/log/log.ts'
 
 type Role =
   /** The replica has not learned that its epoch is active (PROTOCOL 2.7), or a newer epoch has replaced it. */

@@ -1,7 +1,7 @@
 // The two endings that involve the role, the log's time and the disk together: a primary stops leading, and a core asks
 // to be replaced (PROTOCOL 2, 7).
-import type { Rebuilt } from '../stored.js'
-import type { Services } from './services.js'
+import type { Rebuilt } from '../stored.ts'
+import type { Services } from './services.ts'
 
 type Needs = Pick<Services, 'disk' | 'log' | 'role' | 'state' | 'step' | 'time'>
 

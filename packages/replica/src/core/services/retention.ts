@@ -1,7 +1,7 @@
 // Records which snapshots and log entries other replicas need from this replica's disk (PROTOCOL 5 D6, D8). The source
 // of a transfer records them, and the snapshot schedule respects them.
 import type { Index, Millis, NodeId } from '@coppice/protocol'
-import type { Services } from './services.js'
+import type { Services } from './services.ts'
 
 type Needs = Pick<Services, 'log' | 'role' | 'versions'>
 

@@ -1,6 +1,6 @@
 // Predicts when this server's disk and memory will be full, from their growth over the last hours.
 import { fullIn, type FullIn, type Millis, type Room, type RoomSample } from '@coppice/protocol'
-import { SPACE } from '../tuning.js'
+import { SPACE } from '../tuning.ts'
 
 export class SpaceForecast {
   #disk: readonly RoomSample[] = []

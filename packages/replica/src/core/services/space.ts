@@ -3,10 +3,10 @@
 // deletes.
 import { memoryWatermark, roomOf, shortageOf } from '@coppice/protocol'
 import type { MemoryRoom, Room } from '@coppice/protocol'
-import type { Log } from '../storage/log/log.js'
-import { SpaceForecast } from './space-forecast.js'
-import type { MachineSize } from '../state/state-machine.js'
-import { SPACE } from '../tuning.js'
+import type { Log } from '../storage/log/log.ts'
+import { SpaceForecast } from './space-forecast.ts'
+import type { MachineSize } from '../state/state-machine.ts'
+import { SPACE } from '../tuning.ts'
 
 /**
  * Returns by how many bytes the history may grow until the next measurement. It stops growing well before writes are

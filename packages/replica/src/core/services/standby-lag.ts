@@ -1,7 +1,7 @@
 // How far a standby is behind its group (PROTOCOL 2.9). The part `Standby` records each time that it has caught up.
 import type { Millis } from '@coppice/protocol'
-import { STANDBY } from '../tuning.js'
-import type { Services } from './services.js'
+import { STANDBY } from '../tuning.ts'
+import type { Services } from './services.ts'
 
 type Needs = Pick<Services, 'options' | 'role' | 'step' | 'time'>
 

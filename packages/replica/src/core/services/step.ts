@@ -1,8 +1,8 @@
 // The current step of a replica's core: the time at which it began, and the effects that it has produced so far.
 import type { ConnectionId, EventName, FromReplicaServer, Millis, NodeId, ReplicaToClient } from '@coppice/protocol'
-import type { EpochState } from './epoch-state.js'
-import type { ReplicaEffect } from '../io.js'
-import { QUIET_CLERKS } from '../tuning.js'
+import type { EpochState } from './epoch-state.ts'
+import type { ReplicaEffect } from '../io.ts'
+import { QUIET_CLERKS } from '../tuning.ts'
 
 export class Step {
   /** The time at which the step began. Only `begin` changes it. */

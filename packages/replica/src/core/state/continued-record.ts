@@ -1,7 +1,7 @@
 // Outcomes that are too large for their log record continue in the records that follow it (PROTOCOL 5 R8). Such a chain
 // takes effect whole or not at all. If its epoch ends before the last piece, its entries have no effect.
 import { assert, RECORD_HEADER_BYTES, RUN_OUTCOMES, Writer, type Epoch, type RecordHeader } from '@coppice/protocol'
-import { scanRecord, type Abort } from './supervision.js'
+import { scanRecord, type Abort } from './supervision.ts'
 
 /** A record with everything that its primary has noted for it. */
 export interface CompleteRecord {
@@ -11,7 +11,6 @@ export interface CompleteRecord {
   readonly outcomes: Uint8Array
 }
 
-/** @internal */
 export class ContinuedRecord {
   #held: { readonly record: Omit<CompleteRecord, 'outcomes'>; readonly pieces: Uint8Array[] } | undefined
 

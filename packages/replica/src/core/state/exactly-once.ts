@@ -2,12 +2,9 @@
 // state: only applied entries change it, and every checkpoint carries it.
 import { NONCE_BYTES, Reader, Writer } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index, Millis } from '@coppice/protocol'
-import { ClerkSession } from './clerk-session.js'
+import { ClerkSession } from './clerk-session.ts'
 
-/**
- * The deduplication state of all clerks.
- * @internal
- */
+/** The deduplication state of all clerks. */
 export class ClerkTable {
   readonly #bytes: BytesPort
   readonly #byId = new Map<ClerkId, ClerkSession>()

@@ -1,17 +1,15 @@
 // The journal's files in memory (PROTOCOL 7), for the simulator and for tests.
-import type { SnapshotHeader } from '../stored.js'
-import { decodeMark, storedEnd } from '../journal/mark.js'
-import type { Position } from '../journal/record.js'
-import type { FillRequest, JournalRequest } from '../journal/requests.js'
-import { isScrubRequest, type ScrubProgress } from '../journal/scrub-ports.js'
-import { markNeededValues } from '../journal/values/needed-values.js'
-import { unpackBlock, unpackChunk } from '../journal/values/packing.js'
-import { ValueContent, type Extent } from './value-content.js'
+import type { SnapshotHeader } from '../stored.ts'
+import { decodeMark, storedEnd } from '../journal/mark.ts'
+import type { Position } from '../journal/record.ts'
+import type { FillRequest, JournalRequest } from '../journal/requests.ts'
+import { isScrubRequest, type ScrubProgress } from '../journal/scrub-ports.ts'
+import { markNeededValues } from '../journal/values/needed-values.ts'
+import { unpackBlock, unpackChunk } from '../journal/values/packing.ts'
+import { ValueContent, type Extent } from './value-content.ts'
 
-/** @internal */
 export type JournalExtent = Extent
 
-/** @internal */
 export class JournalContent {
   /** The extents of each journal, in ascending order. */
   readonly extentsById = new Map<number, JournalExtent[]>()

@@ -3,9 +3,9 @@
 // keep growing.
 import { GENESIS_LINEAGE, INDEXES_OF_A_LIFE, rebuildTimeOf } from '@coppice/protocol'
 import type { BytesPort, ClusterId, Epoch, Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '../stored.js'
-import type { StoredState } from './stored-state.js'
-import { StateImage } from './snapshot/state-image.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '../stored.ts'
+import type { StoredState } from './stored-state.ts'
+import { StateImage } from './snapshot/state-image.ts'
 
 /** 2026-01-01, in milliseconds since 1970. */
 const FIRST_MS = 1_767_225_600_000
@@ -32,7 +32,6 @@ export function foundingTime(clusterId: ClusterId, wallMs: number): number {
  * the wall clock, so it is above those of all earlier restores, of which a backup file knows nothing. If the clock's index
  * is not above `least`, as with a wrong clock, the log continues 2^44 indexes above it. `random` is in [0, 1),
  * and makes two simultaneous restores pick different indexes.
- * @internal
  */
 export function firstIndexAbove(least: Index, wallMs: number, random: number): Index | undefined {
   const ms = Math.max(0, Math.floor(wallMs) - FIRST_MS) + random
@@ -55,7 +54,6 @@ export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): stri
  * Returns the disk writes that put a state into an empty store as a snapshot at `index`. The snapshot has no changes
  * for watchers, so watches from older indexes fail. Once a chunk is durable, pass it to `giveBack` so that its memory
  * is reused. `marks` describe the files of the state's journal and values, if it has any.
- * @internal
  */
 export function restoredSnapshot(
   state: StoredState,
@@ -88,7 +86,6 @@ export function restoredSnapshot(
 /**
  * Returns the metadata of a store that is the only member of `epoch` in a rebuilt cluster. The store looks like that of
  * a primary that has restarted, so an ordinary failover starts the first epoch that accepts writes.
- * @internal
  */
 export function foundingMeta(fresh: ReplicaMeta, clusterId: ClusterId, epoch: Epoch, start: Index): ReplicaMeta {
   const lineage = [...GENESIS_LINEAGE, [epoch, start] as const]

@@ -3,7 +3,7 @@
 // Equal logs thus stay equal. The entries are uncommitted until the next epoch begins, and the snapshot leaves no log
 // that another replica could copy or this one could truncate, so unequal logs are replaced whole.
 import { resetTimeOf, type ClusterId, type Index } from '@coppice/protocol'
-import { firstIndexAbove } from './restored.js'
+import { firstIndexAbove } from './restored.ts'
 
 /** The prefix of the id of such a snapshot. */
 export const SKIPPED = 'skipped.'

@@ -3,16 +3,16 @@
 // record, throws an InvariantError.
 import { assert, GENESIS_NEXT } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, SnapshotOrigin, UnfinishedSnapshot } from '../stored.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, SnapshotOrigin, UnfinishedSnapshot } from '../stored.ts'
 
-/** @internal One record of the log as a store holds it. */
+/** One record of the log as a store holds it. */
 export interface StoredRecord {
   readonly firstIndex: Index
   readonly entries: number
   readonly bytes: Uint8Array
 }
 
-/** @internal The durable content of a replica's store, held in memory. */
+/** The durable content of a replica's store, held in memory. */
 export class StoreContent {
   meta: ReplicaMeta
   /** The log records, in ascending order and without gaps. */

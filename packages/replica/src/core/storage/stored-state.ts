@@ -2,19 +2,19 @@
 // data is rejected, never repaired by guessing.
 import { assert, epochAt, openRecord } from '@coppice/protocol'
 import type { BytesPort, Lineage, Millis, RecordHeader } from '@coppice/protocol'
-import { TokenTable } from '../state/tokens/token-table.js'
-import type { ReplicaOptions } from '../options.js'
-import type { Rebuilt, SnapshotHeader } from '../stored.js'
-import { Journal } from '../journal/journal.js'
-import { Log } from './log/log.js'
-import { Applier } from '../state/apply.js'
-import { ClerkTable } from '../state/exactly-once.js'
-import type { Job } from '../state/slicing.js'
-import type { StateMachine } from '../state/state-machine.js'
-import { scanRecord } from '../state/supervision.js'
-import { Versions } from '../state/versions.js'
-import { valueStoreFor } from './snapshot/chunk-packer.js'
-import { SnapshotLoader } from './snapshot/snapshot-loader.js'
+import { TokenTable } from '../state/tokens/token-table.ts'
+import type { ReplicaOptions } from '../options.ts'
+import type { Rebuilt, SnapshotHeader } from '../stored.ts'
+import { Journal } from '../journal/journal.ts'
+import { Log } from './log/log.ts'
+import { Applier } from '../state/apply.ts'
+import { ClerkTable } from '../state/exactly-once.ts'
+import type { Job } from '../state/slicing.ts'
+import type { StateMachine } from '../state/state-machine.ts'
+import { scanRecord } from '../state/supervision.ts'
+import { Versions } from '../state/versions.ts'
+import { valueStoreFor } from './snapshot/chunk-packer.ts'
+import { SnapshotLoader } from './snapshot/snapshot-loader.ts'
 
 /** The replica options that affect the state. */
 export type StateOptions = Pick<
@@ -32,7 +32,6 @@ export interface UnappliedRecord {
 /**
  * Rebuilds a state from a store. Pass the snapshot's chunks and then the log's records. If the log has no records, call
  * `begin` instead.
- * @internal
  */
 export class StoredState {
   readonly machine: StateMachine

@@ -2,12 +2,9 @@
 // `coppice recover` prints the result, and the simulator compares the result with the committed log after every durable
 // write.
 import { lastOf, type Epoch, type Millis } from '@coppice/protocol'
-import type { ReplicaMeta } from '../stored.js'
+import type { ReplicaMeta } from '../stored.ts'
 
-/**
- * Describes which acknowledged writes one surviving store is guaranteed to hold.
- * @internal
- */
+/** Describes which acknowledged writes one surviving store is guaranteed to hold. */
 export interface SurvivorClaim {
   /**
    * `member`: the store was a member of the newest epoch that its host knows. `former`: the group is known to have
@@ -25,7 +22,6 @@ export interface SurvivorClaim {
 /**
  * Determines which acknowledged writes a surviving store is guaranteed to hold. `registeredEpoch` is the group's epoch
  * according to the surviving config server, or 0 if no config server survived.
- * @internal
  */
 export function claimOf(meta: ReplicaMeta, registeredEpoch: Epoch): SurvivorClaim {
   const newestEpoch = Math.max(

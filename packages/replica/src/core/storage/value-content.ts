@@ -1,10 +1,10 @@
 // The value files in memory (PROTOCOL 7), for the simulator and for tests.
 import { assert, firstWhere } from '@coppice/protocol'
-import type { ValueRef } from '../journal/values/packing.js'
-import type { ValueDisk, ValueRequest } from '../journal/values/ports.js'
-import { Sweep, type SweptFile } from '../journal/values/sweep.js'
+import type { ValueRef } from '../journal/values/packing.ts'
+import type { ValueDisk, ValueRequest } from '../journal/values/ports.ts'
+import { Sweep, type SweptFile } from '../journal/values/sweep.ts'
 
-/** @internal The bytes of one append. */
+/** The bytes of one append. */
 export interface Extent {
   readonly at: number
   bytes: Uint8Array

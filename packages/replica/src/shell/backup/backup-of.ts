@@ -2,10 +2,10 @@
 // are committed. Every member has every acknowledged write, so the backup holds all writes that were acknowledged
 // before the request. The backup of a standby is dated at the time up to which it has them.
 import { monotonicMs, sleep, wallMs } from '@coppice/runtime'
-import type { ReplicaEnd } from '../../core/node/replica-node.js'
-import type { ReplicaStorage } from '../store/storage.js'
-import { cutHistory, type BackupHistory, type SnapshotSource } from './history-cut.js'
-import { takeBackup, type BackupPoint } from './take-backup.js'
+import type { ReplicaEnd } from '../../core/node/replica-node.ts'
+import type { ReplicaStorage } from '../store/storage.ts'
+import { cutHistory, type BackupHistory, type SnapshotSource } from './history-cut.ts'
+import { takeBackup, type BackupPoint } from './take-backup.ts'
 
 /**
  * How long a backup waits for the replica's entries to be committed, in ms. Nothing is committed without a primary, so

@@ -1,10 +1,9 @@
 // Paces the backups that a process supplies (PROTOCOL 5 R11). They yield to the commits of all its groups, which share
 // its thread, its disk and its link.
 import { monotonicMs, setImmediate, setTimeout } from '@coppice/runtime'
-import { BulkPace } from '../../core/services/bulk-pace.js'
-import type { CommitTotals } from '../../core/services/commit-waits.js'
+import { BulkPace } from '../../core/services/bulk-pace.ts'
+import type { CommitTotals } from '../../core/services/commit-waits.ts'
 
-/** @internal */
 export class BackupPace {
   /** For each group, a function that returns its totals, or undefined while the group is loading. */
   readonly groups = new Set<() => CommitTotals | undefined>()

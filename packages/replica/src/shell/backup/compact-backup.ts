@@ -2,16 +2,13 @@
 // whereas loading a snapshot needs only the last version.
 import type { BackupEnd, BackupHead } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
-import { StateImage } from '../../core/storage/snapshot/state-image.js'
-import type { MakeMachine } from '../options.js'
-import { storeBytes } from '../store/checksums.js'
-import { BLOCK_END, BLOCK_HEAD, BLOCK_SNAPSHOT, encodeBlock, firstLine, jsonBlock } from './blocks.js'
-import { closeMachine, loadBackup } from './load-backup.js'
+import { StateImage } from '../../core/storage/snapshot/state-image.ts'
+import type { MakeMachine } from '../options.ts'
+import { storeBytes } from '../store/checksums.ts'
+import { BLOCK_END, BLOCK_HEAD, BLOCK_SNAPSHOT, encodeBlock, firstLine, jsonBlock } from './blocks.ts'
+import { closeMachine, loadBackup } from './load-backup.ts'
 
-/**
- * Returns a format 1 stream with the same state as `source`. The state is held in memory meanwhile.
- * @internal
- */
+/** Returns a format 1 stream with the same state as `source`. The state is held in memory meanwhile. */
 export async function* compactBackup(
   source: AsyncIterable<Uint8Array>,
   machine: MakeMachine,

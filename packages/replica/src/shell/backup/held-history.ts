@@ -1,15 +1,15 @@
 // Adds the newest part of the journal to a held snapshot, in the portable format (PROTOCOL 7). A backup file is
 // therefore complete in itself.
 import type { Index } from '@coppice/protocol'
-import { decodeMark, markFrom, storedEnd, type Block } from '../../core/journal/mark.js'
-import { namesOf } from '../../core/journal/values/block-values.js'
-import { crcWithGaps } from '../../core/journal/values/checksum.js'
-import { unpackBlock, type Gap } from '../../core/journal/values/packing.js'
-import { portableOffer } from '../../core/parts/transfer/offer.js'
-import { storeBytes } from '../store/checksums.js'
-import type { JournalFiles } from '../store/journal/journal-files.js'
-import type { HeldStore, ValueHost } from '../store/storage.js'
-import type { ValueFiles } from '../values/value-files.js'
+import { decodeMark, markFrom, storedEnd, type Block } from '../../core/journal/mark.ts'
+import { namesOf } from '../../core/journal/values/block-values.ts'
+import { crcWithGaps } from '../../core/journal/values/checksum.ts'
+import { unpackBlock, type Gap } from '../../core/journal/values/packing.ts'
+import { portableOffer } from '../../core/parts/transfer/offer.ts'
+import { storeBytes } from '../store/checksums.ts'
+import type { JournalFiles } from '../store/journal/journal-files.ts'
+import type { HeldStore, ValueHost } from '../store/storage.ts'
+import type { ValueFiles } from '../values/value-files.ts'
 
 /**
  * Leaves out the entries below `from`. The chunks must be read in order. `held` is released if this throws. The history

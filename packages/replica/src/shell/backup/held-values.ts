@@ -1,11 +1,11 @@
 // Puts the large values back into the chunks of a held snapshot (PROTOCOL 7 V1), so that a backup does not depend on where
 // its replica keeps them. A damaged value is taken from another replica, or else reported as lost (V3).
-import { unpackChunk, type Gap } from '../../core/journal/values/packing.js'
-import type { NamedGap, ValueTable } from '../../core/journal/values/ports.js'
-import { storeBytes } from '../store/checksums.js'
-import type { HeldStore, ValueHost } from '../store/storage.js'
-import type { ValueFiles } from '../values/value-files.js'
-import type { LostValue } from './blocks.js'
+import { unpackChunk, type Gap } from '../../core/journal/values/packing.ts'
+import type { NamedGap, ValueTable } from '../../core/journal/values/ports.ts'
+import { storeBytes } from '../store/checksums.ts'
+import type { HeldStore, ValueHost } from '../store/storage.ts'
+import type { ValueFiles } from '../values/value-files.ts'
+import type { LostValue } from './blocks.ts'
 
 /** A stopped store has no `host`. */
 export function withValues(held: HeldStore, files: ValueFiles, host: ValueHost | undefined): HeldStore {

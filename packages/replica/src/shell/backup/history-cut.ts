@@ -2,10 +2,10 @@
 // so the snapshot must be newer than the history that is left out.
 import { GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, sleep } from '@coppice/runtime'
-import type { SnapshotHeader } from '../../core/stored.js'
-import type { ReplicaEnd } from '../../core/node/replica-node.js'
+import type { SnapshotHeader } from '../../core/stored.ts'
+import type { ReplicaEnd } from '../../core/node/replica-node.ts'
 
-/** @internal The key history that a backup holds. `uncompacted` is the part that etcd clients have not compacted. */
+/** The key history that a backup holds. `uncompacted` is the part that etcd clients have not compacted. */
 export type BackupHistory = 'all' | 'uncompacted' | 'none'
 
 /** How long a backup waits for a group that commits nothing, or for disk space. This outlasts a failover. */

@@ -2,7 +2,7 @@
 import { closeSync, openSync, readSync, writeSync } from 'node:fs'
 import { assert } from '@coppice/protocol'
 import { noSpaceCodeOf } from '@coppice/runtime/server'
-import type { ScratchFile } from '../../core/journal/portable.js'
+import type { ScratchFile } from '../../core/journal/portable.ts'
 
 export class HistoryScratch implements ScratchFile {
   readonly #fd: number

@@ -7,7 +7,6 @@ const STORED_FILE = /^[^/\\]+-\d+\.(mjs|json)$/
 
 /**
  * Reads the state machine's code bundles from a group's data directory. The result is empty for the key-value store.
- * @internal
  */
 export function readMachineCode(dataDir: string): MachineCode {
   const dir = join(dataDir, 'machine')

@@ -3,7 +3,7 @@
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { StartupError } from '@coppice/runtime/server'
-import { isStoreFile, STORE_FILE } from '../store/open-store.js'
+import { isStoreFile, STORE_FILE } from '../store/open-store.ts'
 
 const MARK_FILE = 'restoring'
 
@@ -13,10 +13,7 @@ export function refuseHalfRestored(dataDir: string): void {
   throw new StartupError('STORE_UNUSABLE', `a restore into ${dataDir} was interrupted: repeat "coppice restore"`)
 }
 
-/**
- * Throws if the directory holds a store, unless an interrupted restore left it there.
- * @internal
- */
+/** Throws if the directory holds a store, unless an interrupted restore left it there. */
 export function refuseExistingStore(dataDir: string): void {
   if (existsSync(join(dataDir, STORE_FILE)) && !existsSync(join(dataDir, MARK_FILE)))
     throw new StartupError(
@@ -27,7 +24,6 @@ export function refuseExistingStore(dataDir: string): void {
 
 /**
  * Creates the marker file that shows that a restore is in progress, and removes the remains of an interrupted restore.
- * @internal
  */
 export function beginRestore(dataDir: string): void {
   refuseExistingStore(dataDir)
@@ -35,10 +31,7 @@ export function beginRestore(dataDir: string): void {
   for (const name of readdirSync(dataDir)) if (isStoreFile(name)) rmSync(join(dataDir, name), { recursive: true })
 }
 
-/**
- * Removes the marker file that `beginRestore` created. All restored data must already be durable.
- * @internal
- */
+/** Removes the marker file that `beginRestore` created. All restored data must already be durable. */
 export function endRestore(dataDir: string): void {
   rmSync(join(dataDir, MARK_FILE))
   if (process.platform === 'win32') return

@@ -3,26 +3,26 @@
 import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, StoreId } from '@coppice/protocol'
 import { makeDirectory, monotonicMs, randomSeed, wallMs } from '@coppice/runtime'
 import { explainNoSpace } from '@coppice/runtime/server'
-import type { ReplicaMeta } from '../../core/stored.js'
-import { BulkProgress } from '../../core/services/bulk-progress.js'
-import { restoredTimeline } from '../../core/services/time/timeline.js'
-import { firstIndexAbove, foundingMeta, foundingTime, restoredSnapshot } from '../../core/storage/restored.js'
-import type { StoredState } from '../../core/storage/stored-state.js'
-import { storeBytes } from '../store/checksums.js'
-import type { DiskStore } from '../store/disk-store.js'
-import { openReplicaStore } from '../store/open-store.js'
-import { writeTimeline } from '../store/time/timeline-file.js'
-import type { MakeMachine } from '../options.js'
-import { BackupError } from './blocks.js'
-import { closeMachine, loadBackup, type LoadedBackup } from './load-backup.js'
-import { beginRestore, endRestore } from './restore-mark.js'
-import { RestoredFiles, type FileMarks } from './restored-files.js'
-import { NO_LOSS, type Loss } from './salvage.js'
+import type { ReplicaMeta } from '../../core/stored.ts'
+import { BulkProgress } from '../../core/services/bulk-progress.ts'
+import { restoredTimeline } from '../../core/services/time/timeline.ts'
+import { firstIndexAbove, foundingMeta, foundingTime, restoredSnapshot } from '../../core/storage/restored.ts'
+import type { StoredState } from '../../core/storage/stored-state.ts'
+import { storeBytes } from '../store/checksums.ts'
+import type { DiskStore } from '../store/disk-store.ts'
+import { openReplicaStore } from '../store/open-store.ts'
+import { writeTimeline } from '../store/time/timeline-file.ts'
+import type { MakeMachine } from '../options.ts'
+import { BackupError } from './blocks.ts'
+import { closeMachine, loadBackup, type LoadedBackup } from './load-backup.ts'
+import { beginRestore, endRestore } from './restore-mark.ts'
+import { RestoredFiles, type FileMarks } from './restored-files.ts'
+import { NO_LOSS, type Loss } from './salvage.ts'
 
 /** The maximum number of bytes that are queued for the disk at a time. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024
 
-/** @internal Options of `restoreReplica`. */
+/** Options of `restoreReplica`. */
 export interface RestoreReplicaOptions {
   /** The bytes of the backup file. */
   readonly backup: AsyncIterable<Uint8Array>
@@ -48,10 +48,7 @@ export interface RestoreReplicaOptions {
   readonly placement?: Placement | undefined
 }
 
-/**
- * The place of a restored store in its new cluster.
- * @internal
- */
+/** The place of a restored store in its new cluster. */
 export interface Placement {
   /** The group's new name. */
   readonly as?: GroupName | undefined
@@ -63,7 +60,7 @@ export interface Placement {
   readonly lossless?: boolean | undefined
 }
 
-/** @internal The result of `restoreReplica`. */
+/** The result of `restoreReplica`. */
 export interface RestoredReplica {
   readonly backup: BackupHead
   /** The first index of the new log. */
@@ -76,7 +73,6 @@ export interface RestoredReplica {
 /**
  * Resolves when the store is durable. Rejects with a BackupError if the file is incomplete or damaged, and with a
  * StartupError if the directory cannot be used; in both cases nothing has been written.
- * @internal
  */
 export async function restoreReplica(options: RestoreReplicaOptions): Promise<RestoredReplica> {
   const files = new RestoredFiles(options.dataDir)

@@ -2,15 +2,15 @@
 // entries that do not read those values have their original results. The keys that still lack a value are then deleted.
 import { randomBytes } from 'node:crypto'
 import type { Index } from '@coppice/protocol'
-import { gapsOf, pack, type ValueRef } from '../../core/journal/values/packing.js'
-import type { ValueTable } from '../../core/journal/values/ports.js'
-import type { StoredState } from '../../core/storage/stored-state.js'
-import { BackupError, type LostValue } from './blocks.js'
+import { gapsOf, pack, type ValueRef } from '../../core/journal/values/packing.ts'
+import type { ValueTable } from '../../core/journal/values/ports.ts'
+import type { StoredState } from '../../core/storage/stored-state.ts'
+import { BackupError, type LostValue } from './blocks.ts'
 
 /** Lost values get addresses from here on, which no file has. */
 const NOWHERE = 2 ** 52
 
-/** @internal What a state lacks because values were lost. */
+/** What a state lacks because values were lost. */
 export interface Loss {
   /** The keys that are left out, in ascending order. */
   readonly keys: readonly Uint8Array[]

@@ -3,19 +3,16 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { GENESIS_NEXT, readRecordHeader, type Index } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
-import type { ReplicaMeta, SnapshotHeader } from '../../core/stored.js'
-import { isPacked } from '../../core/journal/values/packing.js'
-import { STORE_FILE } from '../store/open-store.js'
-import { openReadOnlyStore } from '../store/read-only-store.js'
-import type { HeldStore } from '../store/storage.js'
-import { readTimeline } from '../store/time/timeline-file.js'
-import { UNKNOWN_VERSION } from './load-backup.js'
-import { takeBackup } from './take-backup.js'
+import type { ReplicaMeta, SnapshotHeader } from '../../core/stored.ts'
+import { isPacked } from '../../core/journal/values/packing.ts'
+import { STORE_FILE } from '../store/open-store.ts'
+import { openReadOnlyStore } from '../store/read-only-store.ts'
+import type { HeldStore } from '../store/storage.ts'
+import { readTimeline } from '../store/time/timeline-file.ts'
+import { UNKNOWN_VERSION } from './load-backup.ts'
+import { takeBackup } from './take-backup.ts'
 
-/**
- * A store whose snapshot and log have been read and verified.
- * @internal
- */
+/** A store whose snapshot and log have been read and verified. */
 export interface StoppedStore {
   readonly meta: ReplicaMeta
   /** The end of the durable log. */
@@ -30,10 +27,7 @@ export interface StoppedStore {
   findLoss(): Promise<'values' | 'history' | undefined>
 }
 
-/**
- * Returns undefined if the directory has no store. Rejects with a StartupError if the store is in use or damaged.
- * @internal
- */
+/** Returns undefined if the directory has no store. Rejects with a StartupError if the store is in use or damaged. */
 export async function readStoppedStore(dir: string): Promise<StoppedStore | undefined> {
   if (!existsSync(join(dir, STORE_FILE))) return undefined
   const store = await openReadOnlyStore(dir)

@@ -2,19 +2,18 @@
 import { EMPTY_BYTES, Reader, readRecordHeader, readRun, RECORD_HEADER_BYTES } from '@coppice/protocol'
 import { entriesOf, readChanges, type Change, type Index, type Run } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
-import type { Journal } from '../../core/journal/journal.js'
-import type { StateMachine } from '../../core/state/state-machine.js'
-import { openReadOnlyStore } from '../store/read-only-store.js'
-import type { RecoverySink } from '../store/storage.js'
-import { loadBackup } from './load-backup.js'
-import { RestoredFiles } from './restored-files.js'
-import { NO_LOSS, type Loss } from './salvage.js'
-import type { StoppedStore } from './stopped-store.js'
+import type { Journal } from '../../core/journal/journal.ts'
+import type { StateMachine } from '../../core/state/state-machine.ts'
+import { openReadOnlyStore } from '../store/read-only-store.ts'
+import type { RecoverySink } from '../store/storage.ts'
+import { loadBackup } from './load-backup.ts'
+import { RestoredFiles } from './restored-files.ts'
+import { NO_LOSS, type Loss } from './salvage.ts'
+import type { StoppedStore } from './stopped-store.ts'
 
 /**
  * Counts the client requests and token changes from the index `from` on. `countedFrom` is the index at which the log on
  * the disk begins, if that is later than `from`.
- * @internal
  */
 export async function countWrites(
   dir: string,
@@ -45,7 +44,6 @@ function isWrite(run: Run, bytes: Uint8Array): boolean {
  * Loads the store into the empty `machine`, and returns the changes from the index `from` on, without their payloads. The
  * changes below `completeFrom` are no longer known. With a `scratchDir`, the machine's large values are in files there
  * until `close`.
- * @internal
  */
 export async function loadChanges(
   stopped: { backup(): AsyncIterable<Uint8Array> },

@@ -2,9 +2,9 @@
 // memory, and the replica keeps serving.
 import { GENESIS_NEXT, lastOf, LOG_PIECE_BYTES, type BackupEnd, type BackupHead } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
-import { lineageBelow } from '../../core/storage/log/lineage.js'
-import type { HeldStore } from '../store/storage.js'
-import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_LOST, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.js'
+import { lineageBelow } from '../../core/storage/log/lineage.ts'
+import type { HeldStore } from '../store/storage.ts'
+import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_LOST, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.ts'
 
 /** The fields of the backup header that the store cannot supply. */
 export type BackupPoint = Pick<

@@ -1,9 +1,9 @@
 // Asks a replica's core for copies of the damaged values and blocks that a backup needs (PROTOCOL 7 V3).
 import { within } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
-import type { ReplicaInput } from '../../core/io.js'
-import type { Block } from '../../core/journal/mark.js'
-import type { NamedGap } from '../../core/journal/values/ports.js'
+import type { ReplicaInput } from '../../core/io.ts'
+import type { Block } from '../../core/journal/mark.ts'
+import type { NamedGap } from '../../core/journal/values/ports.ts'
 
 /** A backup must also end while other members are down, and its reader gives up after 30 s of silence. */
 const PATIENCE_MS = 15_000

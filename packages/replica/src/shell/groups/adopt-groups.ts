@@ -3,7 +3,7 @@ import type { GroupHere, ServerEntry } from '@coppice/protocol'
 import { runScript, type Executor } from '@coppice/protocol/internal/helpers'
 import { clearTimeout, setTimeout, type Connect, type Timer } from '@coppice/runtime'
 import { askRoute } from '@coppice/runtime/internal/routes'
-import type { Adoption, AdoptionEffects } from '../../core/adoption.js'
+import type { Adoption, AdoptionEffects } from '../../core/adoption.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 

@@ -11,18 +11,12 @@ export const GROUPS_DIR = 'groups'
 const REMOVED_DIR = 'removed-groups'
 const GROUP_FILE = 'group.json'
 
-/**
- * The data directory of an additional group.
- * @internal
- */
+/** The data directory of an additional group. */
 export function directoryOf(dataDir: string, group: GroupName): string {
   return join(dataDir, GROUPS_DIR, group)
 }
 
-/**
- * The additional groups in a replica's data directory, sorted by name.
- * @internal
- */
+/** The additional groups in a replica's data directory, sorted by name. */
 export function groupsIn(dataDir: string): readonly GroupName[] {
   const dir = join(dataDir, GROUPS_DIR)
   const names = existsSync(dir) ? readdirSync(dir).filter(isName).sort() : []
@@ -30,10 +24,7 @@ export function groupsIn(dataDir: string): readonly GroupName[] {
   return names.filter((name) => existsSync(join(dir, name, GROUP_FILE)))
 }
 
-/**
- * Reads a group's spec. Throws a StartupError if the file is invalid.
- * @internal
- */
+/** Reads a group's spec. Throws a StartupError if the file is invalid. */
 export function readGroup(dataDir: string, group: GroupName): GroupSpec {
   const path = join(directoryOf(dataDir, group), GROUP_FILE)
   try {
@@ -43,10 +34,7 @@ export function readGroup(dataDir: string, group: GroupName): GroupSpec {
   }
 }
 
-/**
- * Stores a group's spec. The server hosts the group from the moment this file exists.
- * @internal
- */
+/** Stores a group's spec. The server hosts the group from the moment this file exists. */
 export function writeGroup(dataDir: string, group: GroupName, spec: GroupSpec): void {
   const dir = directoryOf(dataDir, group)
   makeDirectory(dir)

@@ -2,7 +2,7 @@
 import { readBody } from '@coppice/runtime'
 import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
 import { mediaTypeOf, sendText, routesOf, HttpError, type Route, type Call } from '@coppice/runtime/server'
-import { GroupRefused, type ReplicaProcess } from './replica-process.js'
+import { GroupRefused, type ReplicaProcess } from './replica-process.ts'
 
 const MAX_BYTES = 10_000
 

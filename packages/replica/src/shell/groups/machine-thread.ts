@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { MessageChannel, Worker, type MessagePort } from 'node:worker_threads'
 import { clearInterval, setInterval, type Timer } from '@coppice/runtime'
-import { HELD, PID, STOPPED, WAITS, type GroupInThread } from './thread-messages.js'
+import { HELD, PID, STOPPED, WAITS, type GroupInThread } from './thread-messages.ts'
 
 /** The interval at which the main thread checks whether the worker thread has waited for a machine. */
 const CHECK_MS = 150

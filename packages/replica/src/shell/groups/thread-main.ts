@@ -4,17 +4,17 @@ import type { Millis } from '@coppice/protocol'
 import { NodeDriver } from '@coppice/protocol/internal/helpers'
 import { monotonicMs, nodeBytes, setImmediate, setTimeout, systemClock, wallMs } from '@coppice/runtime'
 import { systemLoop } from '@coppice/runtime/server'
-import { Counts } from '../../core/counts.js'
-import type { ReplicaEffect, ReplicaInput } from '../../core/io.js'
-import type { Rebuilt } from '../../core/stored.js'
-import { ReplicaLoader } from '../../core/node/loader.js'
-import type { ReplicaNode } from '../../core/node/replica-node.js'
-import type { StateMachine } from '../../core/state/state-machine.js'
-import { UnknownVersionError } from '../../core/state/versions.js'
-import type { AwaitProcess, MakeMachine } from '../options.js'
-import { LoadingInbox } from '../../core/parts/inbox/loading-inbox.js'
-import { detached, HELD, PID, STOPPED, WAITS, type CoreStatus, type FromThread } from './thread-messages.js'
-import type { GroupInThread, Health, ToThread } from './thread-messages.js'
+import { Counts } from '../../core/counts.ts'
+import type { ReplicaEffect, ReplicaInput } from '../../core/io.ts'
+import type { Rebuilt } from '../../core/stored.ts'
+import { ReplicaLoader } from '../../core/node/loader.ts'
+import type { ReplicaNode } from '../../core/node/replica-node.ts'
+import type { StateMachine } from '../../core/state/state-machine.ts'
+import { UnknownVersionError } from '../../core/state/versions.ts'
+import type { AwaitProcess, MakeMachine } from '../options.ts'
+import { LoadingInbox } from '../../core/parts/inbox/loading-inbox.ts'
+import { detached, HELD, PID, STOPPED, WAITS, type CoreStatus, type FromThread } from './thread-messages.ts'
+import type { GroupInThread, Health, ToThread } from './thread-messages.ts'
 
 const STATS_EVERY_MS = 200
 
@@ -196,10 +196,7 @@ class ThreadHost {
   }
 }
 
-/**
- * Serves the host's messages in this worker thread. The module that `MakeMachine.thread` names calls this function.
- * @internal
- */
+/** Serves the host's messages in this worker thread. The module that `MakeMachine.thread` names calls this function. */
 export function runCoreThread<Data>(machineInThread: (data: Data, wait: AwaitProcess) => MakeMachine): void {
   parentPort!.on('message', (group: GroupInThread | null) => {
     if (group === null) return parentPort!.close()

@@ -1,12 +1,12 @@
 // The messages between a replica's host and the thread in which its core runs.
 import type { MessagePort } from 'node:worker_threads'
 import type { Millis } from '@coppice/protocol'
-import type { ReplicaEffect, ReplicaInput } from '../../core/io.js'
-import type { KeptTime, ReplicaOptions } from '../../core/options.js'
-import type { ReplicaMeta } from '../../core/stored.js'
-import type { SnapshotHeader, UnfinishedSnapshot } from '../../core/stored.js'
-import type { ReplicaEnd, ReplicaNode } from '../../core/node/replica-node.js'
-import type { MakeMachine } from '../options.js'
+import type { ReplicaEffect, ReplicaInput } from '../../core/io.ts'
+import type { KeptTime, ReplicaOptions } from '../../core/options.ts'
+import type { ReplicaMeta } from '../../core/stored.ts'
+import type { SnapshotHeader, UnfinishedSnapshot } from '../../core/stored.ts'
+import type { ReplicaEnd, ReplicaNode } from '../../core/node/replica-node.ts'
+import type { MakeMachine } from '../options.ts'
 
 /**
  * The cells that both threads share for one group. WAITS counts the beginnings and the ends of waits for the machine's process, so it

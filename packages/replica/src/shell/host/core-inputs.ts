@@ -3,11 +3,11 @@ import { MIN_LOG_BYTES_KEPT, SNAPSHOT_EVERY_BYTES, type Millis } from '@coppice/
 import { randomSeed, systemClock } from '@coppice/runtime'
 import { hasBacklog, hasLeases, hasStorm, watchMemory } from '@coppice/runtime/internal/helpers'
 import { cpuLoad, cpuUsedMs, VERSION } from '@coppice/runtime/server'
-import type { HostHealth } from '../../core/host-health.js'
-import type { ReplicaOptions } from '../../core/options.js'
-import type { MachineView } from '../monitor/host-monitor.js'
-import type { HostReplicaOptions } from '../options.js'
-import type { GroupProcess } from './group-process.js'
+import type { HostHealth } from '../../core/host-health.ts'
+import type { ReplicaOptions } from '../../core/options.ts'
+import type { MachineView } from '../monitor/host-monitor.ts'
+import type { HostReplicaOptions } from '../options.ts'
+import type { GroupProcess } from './group-process.ts'
 
 /** The heap that the core takes for a range that a gateway watches, at most. */
 const FEED_BYTES = 4_096

@@ -8,18 +8,18 @@ import {
   type ServerMonitor,
   type AttachMonitor,
 } from '@coppice/runtime/server'
-import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
-import { refusalOfAll } from '../backup/authorization.js'
-import { backupOf } from '../backup/backup-of.js'
-import { readMachineCode } from '../backup/machine-code.js'
-import type { GroupAccess, HostReplicaOptions } from '../options.js'
-import { rightsAt, type CallersAccess } from './callers-access.js'
-import type { CoreRunner } from './core-runner.js'
-import { isCutOffBy } from './cut-off.js'
-import type { GroupProcess } from './group-process.js'
-import type { internalDials } from './internal-dials.js'
-import { readAs } from './read-as.js'
-import { whyNotReady } from './readiness.js'
+import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.ts'
+import { refusalOfAll } from '../backup/authorization.ts'
+import { backupOf } from '../backup/backup-of.ts'
+import { readMachineCode } from '../backup/machine-code.ts'
+import type { GroupAccess, HostReplicaOptions } from '../options.ts'
+import { rightsAt, type CallersAccess } from './callers-access.ts'
+import type { CoreRunner } from './core-runner.ts'
+import { isCutOffBy } from './cut-off.ts'
+import type { GroupProcess } from './group-process.ts'
+import type { internalDials } from './internal-dials.ts'
+import { readAs } from './read-as.ts'
+import { whyNotReady } from './readiness.ts'
 
 /** The replica as its routes see it. The process and the runner need the monitor, and so are built after it. */
 export interface ObservedReplica {

@@ -4,12 +4,12 @@ import { isRelocation, replicaFactsOf, usableConfigServers } from '@coppice/prot
 import type { Configuration, EventName, ListHistory, Millis, ServerAddress } from '@coppice/protocol'
 import { reachableAddress, ServerWire, SuccessorCheck, wsTransport } from '@coppice/runtime/server'
 import type { GroupOnWire, HostWire, LogFields, ServerLife, ServerMonitor } from '@coppice/runtime/server'
-import type { ReplicaOptions } from '../../core/options.js'
-import { BackupPace } from '../backup/backup-pace.js'
-import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
-import type { HostReplicaOptions, SharedHost } from '../options.js'
-import type { ClusterCheck } from './cluster-check.js'
-import { DialChecks } from './dial-checks.js'
+import type { ReplicaOptions } from '../../core/options.ts'
+import { BackupPace } from '../backup/backup-pace.ts'
+import { HostMonitor, type MachineView } from '../monitor/host-monitor.ts'
+import type { HostReplicaOptions, SharedHost } from '../options.ts'
+import type { ClusterCheck } from './cluster-check.ts'
+import { DialChecks } from './dial-checks.ts'
 
 /** The first group of a process quiesces after this long without work, ms. */
 const IDLE_AFTER_MS = 3_000

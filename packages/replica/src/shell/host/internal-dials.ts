@@ -3,7 +3,7 @@
 import type { ServerList } from '@coppice/protocol'
 import type { Channel, Dial } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
-import type { GroupAccess, HostReplicaOptions, SharedHost } from '../options.js'
+import type { GroupAccess, HostReplicaOptions, SharedHost } from '../options.ts'
 
 /** `host` returns the resources of the process. It is first called when a client connects. */
 export function internalDials(

@@ -1,6 +1,6 @@
 // Runs the state machine's background work for as long as this replica is the primary.
 import type { EventName } from '@coppice/protocol'
-import type { Leading, MakeMachine } from '../options.js'
+import type { Leading, MakeMachine } from '../options.ts'
 
 export class Leadership {
   readonly #begin: MakeMachine['whileLeading']

@@ -2,7 +2,7 @@
 import { readU32, writeU32 } from '@coppice/protocol'
 import type { HostWire, CallerCredentials, HttpRefusal } from '@coppice/runtime/server'
 
-/** @internal Queries this replica's state machine with the given credentials. */
+/** Queries this replica's state machine with the given credentials. */
 export type ReadAs = (who: CallerCredentials, query: Uint8Array) => Promise<Uint8Array | HttpRefusal>
 
 /** Runs one query with the caller's permissions. The result may be slightly stale, which is acceptable for display. */

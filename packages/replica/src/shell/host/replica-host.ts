@@ -11,16 +11,16 @@ import type {
   ServerMonitor,
   AttachMonitor,
 } from '@coppice/runtime/server'
-import { StallMeter } from '../monitor/stall-meter.js'
-import type { HostedReplica, HostReplicaOptions, SharedHost } from '../options.js'
-import type { ReplicaStorage } from '../store/storage.js'
-import { CallersAccess } from './callers-access.js'
-import { ClusterCheck } from './cluster-check.js'
-import { CoreRunner } from './core-runner.js'
-import { monitorOf, type ObservedReplica } from './group-monitor.js'
-import { processFor, type GroupProcess } from './group-process.js'
-import { internalDials } from './internal-dials.js'
-import { Leadership } from './leadership.js'
+import { StallMeter } from '../monitor/stall-meter.ts'
+import type { HostedReplica, HostReplicaOptions, SharedHost } from '../options.ts'
+import type { ReplicaStorage } from '../store/storage.ts'
+import { CallersAccess } from './callers-access.ts'
+import { ClusterCheck } from './cluster-check.ts'
+import { CoreRunner } from './core-runner.ts'
+import { monitorOf, type ObservedReplica } from './group-monitor.ts'
+import { processFor, type GroupProcess } from './group-process.ts'
+import { internalDials } from './internal-dials.ts'
+import { Leadership } from './leadership.ts'
 
 export class ReplicaHost implements LivingServer {
   readonly life = new ServerLife(this)

@@ -2,14 +2,14 @@
 import { lastOf } from '@coppice/protocol'
 import { nodeBytes, randomSeed } from '@coppice/runtime'
 import { StartupError } from '@coppice/runtime/server'
-import type { SnapshotHeader } from '../../core/stored.js'
-import { encodeSummaries } from '../../core/journal/summary.js'
-import { withSkip } from '../../core/services/time/timeline.js'
-import { restoredSnapshot } from '../../core/storage/restored.js'
-import { indexAfterRollback, SKIPPED } from '../../core/storage/rollback.js'
-import type { ReplicaLoader } from '../../index.js'
-import type { ReplicaStorage } from '../store/storage.js'
-import type { TimelineFile } from '../store/time/timeline-file.js'
+import type { SnapshotHeader } from '../../core/stored.ts'
+import { encodeSummaries } from '../../core/journal/summary.ts'
+import { withSkip } from '../../core/services/time/timeline.ts'
+import { restoredSnapshot } from '../../core/storage/restored.ts'
+import { indexAfterRollback, SKIPPED } from '../../core/storage/rollback.ts'
+import type { ReplicaLoader } from '../../index.ts'
+import type { ReplicaStorage } from '../store/storage.ts'
+import type { TimelineFile } from '../store/time/timeline-file.ts'
 
 /** No core waits for these writes. */
 const NO_TOKEN = 0

@@ -3,9 +3,9 @@ import { fdatasync, fdatasyncSync, writev, writevSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { monotonicMs } from '@coppice/runtime'
 import { noSpaceCodeOf } from '@coppice/runtime/server'
-import { writeAll } from '../store/write-all.js'
-import { InlineSyncPolicy } from './inline-sync-policy.js'
-import { O_DSYNC } from './segment.js'
+import { writeAll } from '../store/write-all.ts'
+import { InlineSyncPolicy } from './inline-sync-policy.ts'
+import { O_DSYNC } from './segment.ts'
 
 /** Larger writes are slow on any disk, so they never run inline. */
 const MAX_INLINE_BYTES = 256 * 1024

@@ -4,9 +4,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterSending } from '@coppice/runtime/server'
 import type { Index } from '@coppice/protocol'
-import { DurableWriter, type Retry } from './durable-write.js'
-import { FRAME_BYTES, TRAILER_BYTES, writeFrameHead, writeTrailer } from './segment-format.js'
-import type { Segment } from './segment.js'
+import { DurableWriter, type Retry } from './durable-write.ts'
+import { FRAME_BYTES, TRAILER_BYTES, writeFrameHead, writeTrailer } from './segment-format.ts'
+import type { Segment } from './segment.ts'
 
 /**
  * The maximum number of records in one write. Each record needs two buffers, and a system call accepts at most 1,024

@@ -3,11 +3,11 @@
 // record.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nextTurn } from '@coppice/runtime'
-import { storeBytes } from '../store/checksums.js'
-import { lastGeneration, limitOf, type Manifest } from '../store/lmdb/manifest.js'
-import { damaged, type LogMark } from '../store/lmdb/store-metadata.js'
-import { holdsRecords, type SegmentDirectory, type SegmentFiles } from './segment-files.js'
-import type { Segment } from './segment.js'
+import { storeBytes } from '../store/checksums.ts'
+import { lastGeneration, limitOf, type Manifest } from '../store/lmdb/manifest.ts'
+import { damaged, type LogMark } from '../store/lmdb/store-metadata.ts'
+import { holdsRecords, type SegmentDirectory, type SegmentFiles } from './segment-files.ts'
+import type { Segment } from './segment.ts'
 
 /** The metadata about the log in lmdb. */
 export interface LogMarks extends LogMark {

@@ -6,12 +6,12 @@ import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { makeDirectory, randomSeed } from '@coppice/runtime'
 import { noSpaceCodeOf, retryWhileOutOfFiles } from '@coppice/runtime/server'
-import { noteRefusal } from '../monitor/space-refusals.js'
-import type { StoreSpace } from '../store/store-space.js'
-import { damaged } from '../store/lmdb/store-metadata.js'
-import { fillWithZeros } from './fill-with-zeros.js'
-import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } from './segment-format.js'
-import { Segment } from './segment.js'
+import { noteRefusal } from '../monitor/space-refusals.ts'
+import type { StoreSpace } from '../store/store-space.ts'
+import { damaged } from '../store/lmdb/store-metadata.ts'
+import { fillWithZeros } from './fill-with-zeros.ts'
+import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } from './segment-format.ts'
+import { Segment } from './segment.ts'
 
 const MiB = 1024 * 1024
 /** The size of a segment file. The first ones are smaller, so that a small store has a small directory. */

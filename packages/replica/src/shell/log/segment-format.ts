@@ -16,9 +16,9 @@
 import { crc32 } from 'node:zlib'
 import { readU32, readU53, writeU32, writeU53, type Index } from '@coppice/protocol'
 
-/** @internal The size of a log segment's file header, in bytes. */
+/** The size of a log segment's file header, in bytes. */
 export const HEADER_BYTES = 4_096
-/** @internal The size of the header that precedes each record in a log segment, in bytes. */
+/** The size of the header that precedes each record in a log segment, in bytes. */
 export const FRAME_BYTES = 20
 export const TRAILER_BYTES = 12
 const CHECKED_BYTES = 16

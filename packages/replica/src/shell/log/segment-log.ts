@@ -4,14 +4,14 @@
 import { fstatSync, writeSync } from 'node:fs'
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import type { OpenFile } from '@coppice/runtime/server'
-import { storeBytes } from '../store/checksums.js'
-import type { Manifest } from '../store/lmdb/manifest.js'
-import { lastGeneration, limitOf } from '../store/lmdb/manifest.js'
-import { damaged } from '../store/lmdb/store-metadata.js'
-import { LogWriter } from './log-writer.js'
-import { openSegments, wholeRecord, type LogMarks } from './open-segments.js'
-import type { SegmentFiles } from './segment-files.js'
-import type { Segment } from './segment.js'
+import { storeBytes } from '../store/checksums.ts'
+import type { Manifest } from '../store/lmdb/manifest.ts'
+import { lastGeneration, limitOf } from '../store/lmdb/manifest.ts'
+import { damaged } from '../store/lmdb/store-metadata.ts'
+import { LogWriter } from './log-writer.ts'
+import { openSegments, wholeRecord, type LogMarks } from './open-segments.ts'
+import type { SegmentFiles } from './segment-files.ts'
+import type { Segment } from './segment.ts'
 
 export interface SegmentLogPorts {
   /** Records that the segments up to `number` are prepared, and resolves when that is durable. */

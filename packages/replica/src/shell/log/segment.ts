@@ -1,7 +1,7 @@
 // One log segment as an open file. It locates and reads records; log-writer.ts writes them.
 import { closeSync, constants, fdatasyncSync, fstatSync, openSync, readSync, statSync, writeSync } from 'node:fs'
 import type { Index } from '@coppice/protocol'
-import { FRAME_BYTES, frameHeadAt, HEADER_BYTES, readTrailer, TRAILER_BYTES, type FrameHead } from './segment-format.js'
+import { FRAME_BYTES, frameHeadAt, HEADER_BYTES, readTrailer, TRAILER_BYTES, type FrameHead } from './segment-format.ts'
 
 /** The minimum distance between two file offsets in the segment's sparse index, in bytes. */
 const MARK_EVERY_BYTES = 64 * 1024

@@ -5,7 +5,7 @@ import { open, unlink, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicMs } from '@coppice/runtime'
 import { Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
-import { noteRefusal } from './space-refusals.js'
+import { noteRefusal } from './space-refusals.ts'
 
 const EVERY_MS = 1_000
 /** The median of this many samples is reported, because one slow write proves nothing. */

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { statfs } from 'node:fs/promises'
 import { inodeShortageOf } from '@coppice/protocol'
 import { Housekeeping } from '@coppice/runtime/server'
-import { refusalBelow } from './space-refusals.js'
+import { refusalBelow } from './space-refusals.ts'
 
 const EVERY_MS = 1_000
 /**

@@ -1,16 +1,16 @@
 // Monitors the replica's host: free disk space, free memory and disk latency. The groups of one process share the
 // measurements, and the ballast.
 import { FREE_DISK_WATERMARK_BYTES, shortageOf, type MemoryRoom } from '@coppice/protocol'
-import type { DiskSpace, SpaceHost } from '../store/storage.js'
-import { Ballast } from './ballast.js'
-import { DiskProbe } from './disk-probe.js'
-import { FreeMemory } from './free-memory.js'
-import { FreeSpace } from './free-space.js'
+import type { DiskSpace, SpaceHost } from '../store/storage.ts'
+import { Ballast } from './ballast.ts'
+import { DiskProbe } from './disk-probe.ts'
+import { FreeMemory } from './free-memory.ts'
+import { FreeSpace } from './free-space.ts'
 
 /** The free disk space has shrunk noticeably once only this part of it is left. */
 const SHRUNK_PART = 0.99
 
-/** @internal The latest measurements. */
+/** The latest measurements. */
 export interface MachineView {
   readonly diskBytes: number
   /** The free disk space without any that the store has reserved. Default: `diskBytes`. */

@@ -13,13 +13,13 @@ import {
 } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
 import { STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
-import { formatMeta } from '../../core/storage/meta.js'
-import { recordsIn, SegmentFiles } from '../log/segment-files.js'
-import { VALUES_DIR } from '../values/value-files.js'
-import { DiskStore } from './disk-store.js'
-import { JOURNAL_DIR } from './journal/journal-files.js'
-import { FRESH_MANIFEST } from './lmdb/manifest.js'
-import { ShrinkableLmdb } from './lmdb/shrinkable-lmdb.js'
+import { formatMeta } from '../../core/storage/meta.ts'
+import { recordsIn, SegmentFiles } from '../log/segment-files.ts'
+import { VALUES_DIR } from '../values/value-files.ts'
+import { DiskStore } from './disk-store.ts'
+import { JOURNAL_DIR } from './journal/journal-files.ts'
+import { FRESH_MANIFEST } from './lmdb/manifest.ts'
+import { ShrinkableLmdb } from './lmdb/shrinkable-lmdb.ts'
 import {
   damaged,
   needMark,
@@ -30,13 +30,13 @@ import {
   STORE_KIND,
   SWITCHED_STORE_FORMAT,
   VALUES_STORE_FORMAT,
-} from './lmdb/store-metadata.js'
-import { StoreSpace } from './store-space.js'
-import { TABLES, tablesOf, type StoreTables } from './lmdb/store-tables.js'
+} from './lmdb/store-metadata.ts'
+import { StoreSpace } from './store-space.ts'
+import { TABLES, tablesOf, type StoreTables } from './lmdb/store-tables.ts'
 
-/** @internal The lmdb file in a data directory, which holds the metadata and the snapshots. */
+/** The lmdb file in a data directory, which holds the metadata and the snapshots. */
 export const STORE_FILE = STORE_NAMES.replica
-/** @internal Directory of the log's segments. */
+/** Directory of the log's segments. */
 export const LOG_DIR = 'log'
 
 /** Whether an entry of a group's directory belongs to its store. lmdb keeps further files beside its own. */
@@ -44,7 +44,7 @@ export function isStoreFile(name: string): boolean {
   return [LOG_DIR, JOURNAL_DIR, VALUES_DIR].includes(name) || name.startsWith(STORE_FILE)
 }
 
-/** @internal Identifies the replica whose store is opened. */
+/** Identifies the replica whose store is opened. */
 export interface StoreIdentity {
   readonly id: NodeId
   readonly group: GroupName
@@ -57,7 +57,6 @@ export interface StoreIdentity {
 /**
  * Locks the directory for this process and opens its store. Rejects with a StartupError that says why it cannot be
  * used.
- * @internal
  */
 export async function openReplicaStore(dataDir: string, identity: StoreIdentity): Promise<DiskStore> {
   const lock = await lockDataDir(dataDir, `replica ${identity.id}`, isStoreFile)

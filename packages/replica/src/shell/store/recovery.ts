@@ -1,11 +1,11 @@
 // Reads the snapshot and the log and verifies every byte, in slices between which sockets and timers can run.
 import { assert, GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, nextTurn } from '@coppice/runtime'
-import type { ReadableLog } from '../log/segment-log.js'
-import type { RecoveryProgress, RecoverySink } from './storage.js'
-import { headerOf, type StoreView } from './lmdb/store-image.js'
-import { damaged, needChunk } from './lmdb/store-metadata.js'
-import type { StoreTables } from './lmdb/store-tables.js'
+import type { ReadableLog } from '../log/segment-log.ts'
+import type { RecoveryProgress, RecoverySink } from './storage.ts'
+import { headerOf, type StoreView } from './lmdb/store-image.ts'
+import { damaged, needChunk } from './lmdb/store-metadata.ts'
+import type { StoreTables } from './lmdb/store-tables.ts'
 
 /**
  * Recovery yields to the event loop after it has run for this many ms, as soon as it has finished the current chunk or

@@ -2,15 +2,14 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStoredCluster, type StoredCluster } from '@coppice/runtime/server'
-import { recordsIn } from '../log/segment-files.js'
-import { LOG_DIR, STORE_FILE } from './open-store.js'
-import { needMark, putMark, REMEDY } from './lmdb/store-metadata.js'
-import { TABLES, tablesOf } from './lmdb/store-tables.js'
+import { recordsIn } from '../log/segment-files.ts'
+import { LOG_DIR, STORE_FILE } from './open-store.ts'
+import { needMark, putMark, REMEDY } from './lmdb/store-metadata.ts'
+import { TABLES, tablesOf } from './lmdb/store-tables.ts'
 
 /**
  * Returns undefined if the directory has no replica store. Rejects with a StartupError that says why the store cannot
  * be used.
- * @internal
  */
 export async function openReplicaCluster(dir: string): Promise<StoredCluster | undefined> {
   const path = join(dir, STORE_FILE)

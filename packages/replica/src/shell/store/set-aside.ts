@@ -4,7 +4,7 @@
 import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { syncDirectory } from '@coppice/runtime/server'
-import type { LogRecord } from '../log/segment-log.js'
+import type { LogRecord } from '../log/segment-log.ts'
 
 export const SET_ASIDE_DIR = 'set-aside'
 const NAME = /^\d+-epoch-\d+-index-\d+\.records$/

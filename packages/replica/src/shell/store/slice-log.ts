@@ -1,9 +1,9 @@
 // Reads a piece of the log for a replica that is fetching missing entries (PROTOCOL 5). A piece contains only whole
 // records.
 import type { Index } from '@coppice/protocol'
-import type { ReadableLog } from '../log/segment-log.js'
-import type { Manifest } from './lmdb/manifest.js'
-import type { LogSlice } from './storage.js'
+import type { ReadableLog } from '../log/segment-log.ts'
+import type { Manifest } from './lmdb/manifest.ts'
+import type { LogSlice } from './storage.ts'
 
 const NOTHING = new Uint8Array(0)
 

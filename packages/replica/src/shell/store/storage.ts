@@ -1,27 +1,27 @@
 // The storage interface of a replica (PROTOCOL 7). Tests and hosts may wrap or replace it.
 import type { Index } from '@coppice/protocol'
-import type { Position } from '../../core/journal/record.js'
-import type { JournalRequest } from '../../core/journal/requests.js'
-import type { Block } from '../../core/journal/mark.js'
-import type { NamedGap, ValueDisk, ValueTable } from '../../core/journal/values/ports.js'
-import type { FileDamage, ScrubProgress } from '../../core/journal/scrub-ports.js'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/stored.js'
-import type { LostValue } from '../backup/blocks.js'
+import type { Position } from '../../core/journal/record.ts'
+import type { JournalRequest } from '../../core/journal/requests.ts'
+import type { Block } from '../../core/journal/mark.ts'
+import type { NamedGap, ValueDisk, ValueTable } from '../../core/journal/values/ports.ts'
+import type { FileDamage, ScrubProgress } from '../../core/journal/scrub-ports.ts'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/stored.ts'
+import type { LostValue } from '../backup/blocks.ts'
 
-/** @internal The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */
+/** The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */
 export interface LogSlice {
   readonly from: Index
   readonly next: Index
   readonly records: Uint8Array
 }
 
-/** @internal One chunk of the committed snapshot. The fields are undefined if it does not exist. */
+/** One chunk of the committed snapshot. The fields are undefined if it does not exist. */
 export interface SnapshotPiece {
   readonly header: SnapshotHeader | undefined
   readonly bytes: Uint8Array | undefined
 }
 
-/** @internal Receives the recovered data in order: every chunk of the snapshot, and then every record. */
+/** Receives the recovered data in order: every chunk of the snapshot, and then every record. */
 export interface RecoverySink {
   snapshotChunk(header: SnapshotHeader, chunk: number, bytes: Uint8Array): void
   /** The sink may keep `bytes`. */
@@ -30,7 +30,7 @@ export interface RecoverySink {
   pause?(): Promise<void>
 }
 
-/** @internal The files of a replica's journal. */
+/** The files of a replica's journal. */
 export interface JournalStorage {
   /** Resolves to the bytes of a read. */
   execute(request: JournalRequest): Promise<Uint8Array | undefined>
@@ -42,20 +42,20 @@ export interface JournalStorage {
   readonly scrub?: ScrubStorage
 }
 
-/** @internal The part of a store that executes the requests of the scrub. */
+/** The part of a store that executes the requests of the scrub. */
 export interface ScrubStorage {
   /** Begins to watch the files, and resolves to the saved progress. */
   attach(host: ScrubHost): Promise<ScrubProgress>
 }
 
-/** @internal What the scrub needs from the replica. */
+/** What the scrub needs from the replica. */
 export interface ScrubHost {
   /** Returns false if no core runs, and is then called again later. */
   onDamaged(damage: FileDamage): boolean
   readonly warn: (message: string) => void
 }
 
-/** @internal The value files of a replica. */
+/** The value files of a replica. */
 export interface ValueStorage {
   /** Whether the store has value files. */
   isInUse(): boolean
@@ -63,21 +63,21 @@ export interface ValueStorage {
   restart(host: ValueHost): Promise<ValueDisk>
 }
 
-/** @internal The space of a store's disk. */
+/** The space of a store's disk. */
 export interface DiskSpace {
   readonly freeBytes: number
   /** Whether the disk takes no new data whatever its free space. */
   readonly isRefused: boolean
 }
 
-/** @internal What a store needs from its server to outlast a full disk. */
+/** What a store needs from its server to outlast a full disk. */
 export interface SpaceHost {
   /** `release` frees a part of it, and resolves to false if nothing is left. */
   readonly ballast: { readonly path: string; readonly bytes: number; release(): Promise<boolean> } | undefined
   readonly warn: (message: string) => void
 }
 
-/** @internal What the value files need from the replica that uses them. */
+/** What the value files need from the replica that uses them. */
 export interface ValueHost {
   readonly cacheBytes: number | undefined
   /** Returns the latest measurement. Space that the store could give up does not count. */
@@ -91,7 +91,6 @@ export interface ValueHost {
 /**
  * The data that was durable at one moment. It stays readable until `release`, whatever is written, truncated or
  * replaced meanwhile.
- * @internal
  */
 export interface HeldStore {
   readonly meta: ReplicaMeta
@@ -109,7 +108,7 @@ export interface HeldStore {
   release(): void
 }
 
-/** @internal The progress of loading a store. */
+/** The progress of loading a store. */
 export interface RecoveryProgress {
   readonly phase: 'snapshot' | 'log'
   /** Bytes given to the sink in this phase. */
@@ -118,10 +117,7 @@ export interface RecoveryProgress {
   readonly totalBytes: number
 }
 
-/**
- * The storage of a replica. A host may wrap the opened storage to observe it, delay it or inject failures.
- * @internal
- */
+/** The storage of a replica. A host may wrap the opened storage to observe it, delay it or inject failures. */
 export interface ReplicaStorage {
   /** Path of the store's file, for messages. */
   readonly path: string
@@ -190,7 +186,7 @@ export interface ReplicaStorage {
   abandon(): Promise<void>
 }
 
-/** @internal The committed snapshot of a store. */
+/** The committed snapshot of a store. */
 export interface CommittedSnapshot {
   snapshot(): SnapshotHeader | undefined
   /** Pins it as it is stored. Returns undefined while a reader may have pinned an older one. */

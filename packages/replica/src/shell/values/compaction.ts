@@ -3,10 +3,10 @@
 // to a value is involved, and a crash at any moment loses nothing.
 import { assert } from '@coppice/protocol'
 import { noSpaceCodeOf } from '@coppice/runtime/server'
-import { bytesIn } from '../../core/journal/values/packing.js'
-import { Sweep, type KeptRun, type Run } from '../../core/journal/values/sweep.js'
-import { encodeIndex, type ValueFile } from './value-file.js'
-import type { ValueFiles } from './value-files.js'
+import { bytesIn } from '../../core/journal/values/packing.ts'
+import { Sweep, type KeptRun, type Run } from '../../core/journal/values/sweep.ts'
+import { encodeIndex, type ValueFile } from './value-file.ts'
+import type { ValueFiles } from './value-files.ts'
 
 /** A file is copied in pieces of this size. */
 const PIECE_BYTES = 2 * 1024 * 1024

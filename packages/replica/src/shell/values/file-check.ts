@@ -4,10 +4,10 @@ import { fstatSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicMs } from '@coppice/runtime'
-import { covering, rangeOf, type AddressRange, type FileDamage } from '../../core/journal/scrub-ports.js'
-import { gapsOf } from '../../core/journal/values/packing.js'
-import type { ValueFile } from './value-file.js'
-import type { ValueFiles } from './value-files.js'
+import { covering, rangeOf, type AddressRange, type FileDamage } from '../../core/journal/scrub-ports.ts'
+import { gapsOf } from '../../core/journal/values/packing.ts'
+import type { ValueFile } from './value-file.ts'
+import type { ValueFiles } from './value-files.ts'
 
 const RETRY_MS = 10_000
 

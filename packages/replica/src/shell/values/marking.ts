@@ -1,11 +1,11 @@
 // The first half of a cycle of reclaiming (PROTOCOL 7 V4): it reads from the disk which values are still needed.
-import type { SnapshotHeader } from '../../core/stored.js'
-import { decodeMark, type JournalMark } from '../../core/journal/mark.js'
-import { markNeededValues, type MarkingRead } from '../../core/journal/values/needed-values.js'
-import type { JournalFiles } from '../store/journal/journal-files.js'
-import type { CommittedSnapshot } from '../store/storage.js'
-import { Compaction } from './compaction.js'
-import type { ValueFiles } from './value-files.js'
+import type { SnapshotHeader } from '../../core/stored.ts'
+import { decodeMark, type JournalMark } from '../../core/journal/mark.ts'
+import { markNeededValues, type MarkingRead } from '../../core/journal/values/needed-values.ts'
+import type { JournalFiles } from '../store/journal/journal-files.ts'
+import type { CommittedSnapshot } from '../store/storage.ts'
+import { Compaction } from './compaction.ts'
+import type { ValueFiles } from './value-files.ts'
 
 /** Resolves with a compaction that is ready to sweep, or with undefined if nothing may be removed now. */
 export async function markFiles(

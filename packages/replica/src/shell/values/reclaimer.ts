@@ -2,13 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { monotonicMs } from '@coppice/runtime'
-import type { SnapshotHeader } from '../../core/stored.js'
-import { decodeMark, type JournalMark } from '../../core/journal/mark.js'
-import { JOURNAL } from '../../core/tuning.js'
-import type { JournalFiles } from '../store/journal/journal-files.js'
-import type { CommittedSnapshot, DiskSpace } from '../store/storage.js'
-import { markFiles } from './marking.js'
-import type { ValueFiles } from './value-files.js'
+import type { SnapshotHeader } from '../../core/stored.ts'
+import { decodeMark, type JournalMark } from '../../core/journal/mark.ts'
+import { JOURNAL } from '../../core/tuning.ts'
+import type { JournalFiles } from '../store/journal/journal-files.ts'
+import type { CommittedSnapshot, DiskSpace } from '../store/storage.ts'
+import { markFiles } from './marking.ts'
+import type { ValueFiles } from './value-files.ts'
 
 /** A cycle begins when this fraction of the files has become garbage, and rewrites files that are at most this full. */
 const USUAL = { garbagePart: 1 / 8, keptPart: 0.6 }

@@ -8,10 +8,10 @@ import { mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promi
 import { crc32 } from 'node:zlib'
 import { readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
 import { syncDirectory } from '@coppice/runtime/server'
-import { correctBit } from '../../core/journal/values/checksum.js'
-import { bytesIn } from '../../core/journal/values/packing.js'
-import { writeAll } from '../store/write-all.js'
-import type { Run } from '../../core/journal/values/sweep.js'
+import { correctBit } from '../../core/journal/values/checksum.ts'
+import { bytesIn } from '../../core/journal/values/packing.ts'
+import { writeAll } from '../store/write-all.ts'
+import type { Run } from '../../core/journal/values/sweep.ts'
 
 /** All calls that the value files make. Tests replace them to cut the power. */
 export const NODE_FILES = { mkdir, open, readdir, readSync, rename, rm, syncDirectory }

@@ -3,11 +3,11 @@
 import { dirname, join } from 'node:path'
 import { assert, firstWhere } from '@coppice/protocol'
 import { retryWhileOutOfFiles } from '@coppice/runtime/server'
-import type { ValueRef } from '../../core/journal/values/packing.js'
-import type { ValueDisk, ValueRequest } from '../../core/journal/values/ports.js'
-import { isValueFile, nameOf, NODE_FILES, ValueFile, type FileSystem } from './value-file.js'
-import { ValueReads } from './value-reads.js'
-import type { Run } from '../../core/journal/values/sweep.js'
+import type { ValueRef } from '../../core/journal/values/packing.ts'
+import type { ValueDisk, ValueRequest } from '../../core/journal/values/ports.ts'
+import { isValueFile, nameOf, NODE_FILES, ValueFile, type FileSystem } from './value-file.ts'
+import { ValueReads } from './value-reads.ts'
+import type { Run } from '../../core/journal/values/sweep.ts'
 
 /** The directory of the value files within a data directory. */
 export const VALUES_DIR = 'values'

@@ -4,9 +4,9 @@
 //
 // A read that fails leaves its target as it is. The caller verifies every value, and so treats it as damaged.
 import { monotonicMs, nextTurn, setImmediate } from '@coppice/runtime'
-import type { Gap, ValueRef } from '../../core/journal/values/packing.js'
-import type { Scan } from '../../core/journal/values/ports.js'
-import type { FileSystem, ValueFile } from './value-file.js'
+import type { Gap, ValueRef } from '../../core/journal/values/packing.ts'
+import type { Scan } from '../../core/journal/values/ports.ts'
+import type { FileSystem, ValueFile } from './value-file.ts'
 
 /** The time that requests may take of one turn of the event loop. The core's own reads may take as much again. */
 const TURN_MS = 5

@@ -1,9 +1,9 @@
 // A channel over the browser's own WebSocket. This file replaces ws-channel.ts there.
 import { parseHostPort, textOfHostPort } from '@coppice/protocol'
-import type { Channel, ChannelOwner } from '../link/channel.js'
-import { CLOSE_NORMAL, shortReason } from '../link/close-codes.js'
-import type { Timer } from '../../process/time/timers.js'
-import { clearInterval, setInterval } from '../../process/browser/timers.js'
+import type { Channel, ChannelOwner } from '../link/channel.ts'
+import { CLOSE_NORMAL, shortReason } from '../link/close-codes.ts'
+import type { Timer } from '../../process/time/timers.ts'
+import { clearInterval, setInterval } from '../../process/browser/timers.ts'
 
 // The parts of the DOM API that this file uses. The package is compiled without the DOM types.
 interface PageSocket {

@@ -8,8 +8,8 @@
 import dns, { type LookupAddress } from 'node:dns'
 import { isIP, type LookupFunction } from 'node:net'
 import { parseHostPort, UNKNOWN_HOST } from '@coppice/protocol'
-import { clearTimeout, monotonicMs, setTimeout } from '../../process/time/timers.js'
-import { queryDirectly } from './direct-query.js'
+import { clearTimeout, monotonicMs, setTimeout } from '../../process/time/timers.ts'
+import { queryDirectly } from './direct-query.ts'
 
 /** A look-up that fails after this many ms is considered to have timed out. */
 const TIMED_OUT_MS = 1_000

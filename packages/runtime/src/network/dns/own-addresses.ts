@@ -10,20 +10,19 @@ let own = process.env[VARIABLE]?.split(' ') ?? []
 /**
  * From now on, this process connects to the `advertised` addresses at the host `bind`. Returns the environment with
  * which a child process does the same.
- * @internal
  */
 export function reachLocally(advertised: readonly string[], bind: string): Readonly<Record<string, string>> {
   own = [localHostOf(bind), ...advertised]
   return { [VARIABLE]: own.join(' ') }
 }
 
-/** @internal The host at which a local process reaches a server that binds `bind`. */
+/** The host at which a local process reaches a server that binds `bind`. */
 export function localHostOf(bind: string): string {
   // A socket that is bound to :: accepts IPv4 too, and not every host has ::1.
   return isEveryInterface(bind) ? '127.0.0.1' : bind
 }
 
-/** @internal The host and the port at which to connect to `address`, or undefined if that is not HOST:PORT. */
+/** The host and the port at which to connect to `address`, or undefined if that is not HOST:PORT. */
 export function endpointOf(address: string): HostPort | undefined {
   const at = parseHostPort(address)
   return at !== undefined && own.includes(address, 1) ? { host: own[0]!, port: at.port } : at

@@ -1,9 +1,9 @@
 // The client of the administrative routes. It returns a reply only if that fits the schema in the table of routes.
 import { misfitOf, ROUTES, type Fitting, type JsonPath, type ReplyOf } from '@coppice/protocol/internal/routes'
 import type { ReplySchema } from '@coppice/protocol/internal/routes'
-import { askHttp, ReplyError, type Connect, type HttpAnswer, type HttpCall } from './client.js'
+import { askHttp, ReplyError, type Connect, type HttpAnswer, type HttpCall } from './client.ts'
 
-/** @internal Rejects with a ReplyError if the server has responded, and otherwise with the error of the connection. */
+/** Rejects with a ReplyError if the server has responded, and otherwise with the error of the connection. */
 export async function askRoute<P extends JsonPath>(
   address: string,
   path: P,
@@ -14,7 +14,7 @@ export async function askRoute<P extends JsonPath>(
   return replyIn(await askHttp(address, path, connect, call), path, schema) as ReplyOf<P>
 }
 
-/** @internal Returns the reply as it was sent, with any unknown fields. Throws a ReplyError if there is none. */
+/** Returns the reply as it was sent, with any unknown fields. Throws a ReplyError if there is none. */
 export function replyIn<S extends ReplySchema>({ status, body }: HttpAnswer, path: string, schema: S): Fitting<S> {
   const json = jsonIn(body)
   if (status !== 200) throw new ReplyError(status, errorIn(json) ?? (body.trim() || `HTTP status ${status}`))

@@ -1,6 +1,6 @@
 // Reads the credentials in an authorization header.
 
-/** @internal The content of an authorization header. */
+/** The content of an authorization header. */
 export interface Presented {
   /** In lower case, or '' if the header has only a token, as etcd's clients send it. */
   readonly scheme: string
@@ -10,7 +10,6 @@ export interface Presented {
   readonly secret: string
 }
 
-/** @internal */
 export function presentedIn(header = ''): Presented {
   const [first = '', second] = header.trim().split(/\s+/)
   const scheme = first.toLowerCase()

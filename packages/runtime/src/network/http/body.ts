@@ -1,10 +1,9 @@
 // Reads the body of an HTTP request or response.
-import type { IncomingMessage } from '../../process/node-types.js'
+import type { IncomingMessage } from '../../process/node-types.ts'
 
 /**
  * Returns the body as UTF-8 text, or undefined if the body is longer than `maxBytes`. In that case the rest of the body
  * is not read.
- * @internal
  */
 export async function readBody(message: IncomingMessage, maxBytes: number): Promise<string | undefined> {
   const parts: Buffer[] = []

@@ -2,22 +2,21 @@
 import { request } from 'node:http'
 import { connect as connectPlain } from 'node:net'
 import { constants } from 'node:os'
-import { readBody } from './body.js'
+import { readBody } from './body.ts'
 import { parseHostPort, whenAborted, type GroupName } from '@coppice/protocol'
-import type { IncomingMessage, Socket } from '../../process/node-types.js'
-import { lookup } from '../dns/lookup.js'
-import { endpointOf } from '../dns/own-addresses.js'
-import { clearTimeout, setTimeout } from '../../process/time/timers.js'
-import { relayPath } from './relay-path.js'
+import type { IncomingMessage, Socket } from '../../process/node-types.ts'
+import { lookup } from '../dns/lookup.ts'
+import { endpointOf } from '../dns/own-addresses.ts'
+import { clearTimeout, setTimeout } from '../../process/time/timers.ts'
+import { relayPath } from './relay-path.ts'
 
 /**
  * Opens a socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error.
  * Those that links use let `signal` limit a TLS handshake in place of the usual timeout.
- * @internal
  */
 export type Connect = (address: string, signal?: AbortSignal) => Promise<Socket>
 
-/** @internal The parts of a request besides its path. */
+/** The parts of a request besides its path. */
 export interface HttpQuestion {
   /** Parameters that are added to the path's query, unless they are undefined. */
   readonly query?: Readonly<Record<string, string | number | undefined>> | undefined
@@ -31,22 +30,22 @@ export interface HttpQuestion {
   readonly bytes?: Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
-/** @internal A request whose whole response is read. */
+/** A request whose whole response is read. */
 export interface HttpCall extends HttpQuestion {
   readonly withinMs: number
   /** A longer response is an error. Default: no limit. */
   readonly maxBytes?: number
 }
-/** @internal The status and body of a response. */
+/** The status and body of a response. */
 export interface HttpAnswer {
   readonly status: number
   readonly body: string
 }
 
-/** @internal The status with which a server answers an unknown path, which it takes for a WebSocket request without its upgrade. */
+/** The status with which a server answers an unknown path, which it takes for a WebSocket request without its upgrade. */
 export const NO_ROUTE = 426
 
-/** @internal A server has responded, but not with the expected reply. */
+/** A server has responded, but not with the expected reply. */
 export class ReplyError extends Error {
   /** The HTTP status. It is 200 if the reply does not fit its schema. Otherwise the message is the server's own. */
   readonly status: number
@@ -64,7 +63,7 @@ export class ReplyError extends Error {
 /** Without this limit, an address that drops packets would keep the process alive for minutes, in ms. */
 const CONNECT_MS = 5_000
 
-/** @internal A connection without TLS. */
+/** A connection without TLS. */
 export const plainConnect: Connect = (address) => {
   const at = endpointOf(address)
   if (at === undefined) return Promise.reject(new Error(`'${address}' is not a valid address; use host:port`))
@@ -86,7 +85,7 @@ export const plainConnect: Connect = (address) => {
   })
 }
 
-/** @internal Sends a request and reads the response. Rejects if the response is not complete within the timeout. */
+/** Sends a request and reads the response. Rejects if the response is not complete within the timeout. */
 export async function askHttp(
   address: string,
   path: string,
@@ -107,7 +106,7 @@ export async function askHttp(
   }
 }
 
-/** @internal Like `askHttp`, but returns the response as a stream of any length. `signal` aborts it. */
+/** Like `askHttp`, but returns the response as a stream of any length. `signal` aborts it. */
 export async function openHttp(
   address: string,
   path: string,
@@ -152,7 +151,7 @@ function inTime(made: Promise<Socket>, signal: AbortSignal): Promise<Socket> {
   })
 }
 
-/** @internal Reads the whole body of a response. */
+/** Reads the whole body of a response. */
 export async function textOf(response: IncomingMessage): Promise<string> {
   return (await readBody(response, Infinity))!
 }

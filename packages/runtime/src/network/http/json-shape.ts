@@ -4,7 +4,6 @@
 /**
  * Returns the end of a sentence that says which limit the text exceeds, or undefined. A token is a string, a number, an
  * escape sequence or a punctuation mark. The time that this takes is bounded by the limits and a scan of the text.
- * @internal
  */
 export function jsonShapeProblem(
   text: string,

@@ -1,7 +1,7 @@
 // Decides which web pages may use a server. This check is needed because a browser lets any page reach every server
 // that its user can reach, including servers on loopback. No other file reads Origin or Sec-Fetch-Site.
 import { isIP } from 'node:net'
-import type { IncomingMessage } from '../../process/node-types.js'
+import type { IncomingMessage } from '../../process/node-types.ts'
 
 /** What a server knows about its own names and about other pages. */
 export interface OriginPolicy {

@@ -1,9 +1,9 @@
 // Reads and checks the JSON body of a request to a route that accepts no tokens.
 import { describeIssues } from '@coppice/protocol/internal/routes'
-import { showsServerCertificate } from '../server/caller.js'
-import { readBody } from './body.js'
-import { jsonShapeProblem } from './json-shape.js'
-import { HttpError, type Exchange } from './router.js'
+import { showsServerCertificate } from '../server/caller.ts'
+import { readBody } from './body.ts'
+import { jsonShapeProblem } from './json-shape.ts'
+import { HttpError, type Exchange } from './router.ts'
 
 /** The largest request of a server, in bytes. The limit is large enough for a few certificates. */
 const MAX_BYTES = 100_000
@@ -17,7 +17,7 @@ interface Schema<T> {
   ): { success: true; data: T } | { success: false; error: { issues: Parameters<typeof describeIssues>[0] } }
 }
 
-/** @internal Rejects with an HttpError if the body is too large, or does not fit the schema. */
+/** Rejects with an HttpError if the body is too large, or does not fit the schema. */
 export async function questionOf<T>(
   { request, asker }: Exchange,
   schema: Schema<T>,

@@ -4,10 +4,7 @@
 /** A placeholder for the address in a relay path. It selects any config server that the relaying server can reach. */
 export const ANY_CONFIG_SERVER = 'config'
 
-/**
- * Returns the path that asks a relay to request `path` from the server that advertises `address`.
- * @internal
- */
+/** Returns the path that asks a relay to request `path` from the server that advertises `address`. */
 export function relayPath(address: string, path = '/'): string {
   return `/via/${address.replace('[', '%5B').replace(']', '%5D')}${path}`
 }

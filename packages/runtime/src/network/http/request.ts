@@ -1,8 +1,8 @@
 // The HTTP requests on a server's port, and their senders.
-import type { ServerConnection } from '../http2/core/connection.js'
-import type { RequestHead } from '../http2/core/request-head.js'
-import type { IncomingMessage, ServerResponse, Socket } from '../../process/node-types.js'
-import type { CertificateName } from '../tls/certificate-name.js'
+import type { ServerConnection } from '../http2/core/connection.ts'
+import type { RequestHead } from '../http2/core/request-head.ts'
+import type { IncomingMessage, ServerResponse, Socket } from '../../process/node-types.ts'
+import type { CertificateName } from '../tls/certificate-name.ts'
 
 /** The headers that concern one HTTP/1.1 connection. They are not relayed, and HTTP/2 forbids them. */
 export const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
@@ -17,17 +17,17 @@ export function isGrpc(method: string | undefined, contentType = ''): boolean {
   return method === 'POST' && contentType.startsWith('application/grpc')
 }
 
-/** @internal The media type of a request's body, in lower case and without parameters such as the charset. */
+/** The media type of a request's body, in lower case and without parameters such as the charset. */
 export function mediaTypeOf({ headers }: IncomingMessage): string {
   return (headers['content-type'] ?? '').split(';', 1)[0]!.trim().toLowerCase()
 }
 
-/** @internal The socket of a request's connection. Over HTTP/2, `request.socket` is only the request's stream. */
+/** The socket of a request's connection. Over HTTP/2, `request.socket` is only the request's stream. */
 export function connectionOf({ socket }: IncomingMessage): Socket {
   return (socket as { readonly connectionSocket?: Socket }).connectionSocket ?? socket
 }
 
-/** @internal The identity that an HTTP client has shown on its connection. */
+/** The identity that an HTTP client has shown on its connection. */
 export interface Asker {
   /** The name in the client's verified certificate. */
   readonly peer?: CertificateName | undefined
@@ -43,7 +43,7 @@ export interface Asker {
   readonly authenticated?: (() => void) | undefined
 }
 
-/** @internal Handles an HTTP request. Returns false if there is no route for its path. */
+/** Handles an HTTP request. Returns false if there is no route for its path. */
 export interface OnRequest {
   (request: IncomingMessage, response: ServerResponse, asker: Asker): boolean
   /** Offers a new HTTP/2 connection to the gRPC server, which must start it. Returns false if there is none. */
@@ -52,7 +52,7 @@ export interface OnRequest {
   readonly webSocket?: (offer: WebSocketOffer) => boolean
 }
 
-/** @internal A request for a WebSocket that has passed the listener's checks. The route must accept or refuse it. */
+/** A request for a WebSocket that has passed the listener's checks. The route must accept or refuse it. */
 export interface WebSocketOffer {
   readonly request: IncomingMessage
   /** As in `Asker`. */
@@ -63,7 +63,7 @@ export interface WebSocketOffer {
   refuse(status: number, reason: string): void
 }
 
-/** @internal An accepted WebSocket. Its end is the event `close` of the request's socket. */
+/** An accepted WebSocket. Its end is the event `close` of the request's socket. */
 export interface TextSocket {
   /** Nothing is read from the client before this is called, and then only as fast as the messages are taken. */
   messages(): AsyncIterable<Uint8Array>
@@ -72,7 +72,7 @@ export interface TextSocket {
   close(code: number): void
 }
 
-/** @internal An accepted connection that has begun with the HTTP/2 preface. */
+/** An accepted connection that has begun with the HTTP/2 preface. */
 export interface Http2Connection {
   /** The listener destroys the socket when the listener is closed. */
   readonly socket: Socket

@@ -1,14 +1,14 @@
 // Writes complete HTTP responses.
-import type { ServerResponse } from '../../process/node-types.js'
+import type { ServerResponse } from '../../process/node-types.ts'
 
-/** @internal Sends a JSON response. */
+/** Sends a JSON response. */
 export function sendJson(response: ServerResponse, value: object, status = 200): void {
   response
     .writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' })
     .end(`${JSON.stringify(value)}\n`)
 }
 
-/** @internal Sends one line of text as the response. */
+/** Sends one line of text as the response. */
 export function sendText(response: ServerResponse, text: string, status = 200): void {
   response
     .writeHead(status, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' })

@@ -1,17 +1,17 @@
 // An HTTP route on a server's port: a rule from the table of routes, and a handler.
 import { ROUTES, type JsonPath, type ReplyOf, type RoutePath, type RouteRule } from '@coppice/protocol/internal/routes'
-import type { IncomingMessage, ServerResponse } from '../../process/node-types.js'
-import type { CallerCredentials } from '../server/caller.js'
-import type { Http2Connection, WebSocketOffer } from './request.js'
-import { sendJson } from './responses.js'
+import type { IncomingMessage, ServerResponse } from '../../process/node-types.ts'
+import type { CallerCredentials } from '../server/caller.ts'
+import type { Http2Connection, WebSocketOffer } from './request.ts'
+import { sendJson } from './responses.ts'
 
-/** @internal The HTTP status and the message of a refusal. */
+/** The HTTP status and the message of a refusal. */
 export interface HttpRefusal {
   readonly status: 401 | 403 | 503
   readonly words: string
 }
 
-/** @internal One request. */
+/** One request. */
 export interface Call {
   readonly request: IncomingMessage
   readonly response: ServerResponse
@@ -24,7 +24,7 @@ export interface Call {
   readonly authenticated?: (() => void) | undefined
 }
 
-/** @internal The rule and the handler of one path. */
+/** The rule and the handler of one path. */
 export interface Route<C = Call> extends RouteRule {
   /** Whether the route records its refusals itself, because it identifies callers in its own way. */
   readonly auditsItself?: boolean
@@ -36,11 +36,11 @@ export interface Route<C = Call> extends RouteRule {
   http2?(connection: Http2Connection): Promise<void>
 }
 
-/** @internal Returns the reply, which is sent as JSON, or else responds itself. */
+/** Returns the reply, which is sent as JSON, or else responds itself. */
 export type Handler<P extends RoutePath, C = Call> = (call: C) => Outcome<P> | Promise<Outcome<P>>
 type Outcome<P extends RoutePath> = (P extends JsonPath ? ReplyOf<P> : object) | void
 
-/** @internal Gives each handler the rule of its path. */
+/** Gives each handler the rule of its path. */
 export function routesOf<C extends Pick<Call, 'response'> = Call>(handlers: {
   readonly [P in RoutePath]?: Handler<P, C>
 }): Map<string, Route<C>> {
@@ -58,6 +58,5 @@ export function routesOf<C extends Pick<Call, 'response'> = Call>(handlers: {
 /**
  * The path under which the route for HTTP/2 connections is registered. `*` is the request target in the HTTP/2 preface,
  * and no request is routed to this path.
- * @internal
  */
 export const HTTP2_PATH = '*'

@@ -1,17 +1,17 @@
 // The dispatcher of all HTTP routes on a server's port: it finds the route of a path, applies the rules of RFC 9110 for
 // methods and for status 401, checks certificates, and turns an error into a response.
 import type { ROUTES, RoutePath, RouteRule } from '@coppice/protocol/internal/routes'
-import type { IncomingMessage, ServerResponse } from '../../process/node-types.js'
-import { mediaTypeOf, type Asker, type OnRequest } from './request.js'
-import { sendJson, sendText } from './responses.js'
-import { urlOf } from './url.js'
-import { routesOf, type Handler } from './route.js'
-import { showsServerCertificate } from '../server/caller.js'
+import type { IncomingMessage, ServerResponse } from '../../process/node-types.ts'
+import { mediaTypeOf, type Asker, type OnRequest } from './request.ts'
+import { sendJson, sendText } from './responses.ts'
+import { urlOf } from './url.ts'
+import { routesOf, type Handler } from './route.ts'
+import { showsServerCertificate } from '../server/caller.ts'
 
 /** Makes a browser ask for a password, and ask again after a wrong one. */
 const CHALLENGE = 'Basic realm="Coppice: a user and its password, or any name and a token"'
 
-/** @internal An error that rejects an HTTP request with a status and a message. */
+/** An error that rejects an HTTP request with a status and a message. */
 export class HttpError extends Error {
   readonly status: number
   constructor(status: number, message: string) {
@@ -20,10 +20,7 @@ export class HttpError extends Error {
   }
 }
 
-/**
- * A request and its response.
- * @internal
- */
+/** A request and its response. */
 export interface Exchange {
   readonly request: IncomingMessage
   readonly response: ServerResponse
@@ -34,7 +31,6 @@ export interface Exchange {
 /**
  * Returns a request handler that serves these routes, and leaves other paths to the next handler. `run` must check the
  * tokens that a route requires.
- * @internal
  */
 export function router<R extends RouteRule>(
   routes: ReadonlyMap<string, R>,
@@ -52,10 +48,10 @@ export function router<R extends RouteRule>(
 type PathWithoutToken = {
   [P in RoutePath]: (typeof ROUTES)[P]['for'] extends 'anybody' | 'servers' | 'configServers' ? P : never
 }[RoutePath]
-/** @internal The handlers of routes that accept no tokens. */
+/** The handlers of routes that accept no tokens. */
 export type TokenlessHandlers = { readonly [P in PathWithoutToken]?: Handler<P, Exchange> }
 
-/** @internal Like `router`, for the routes that accept no tokens. They work before the server's group does. */
+/** Like `router`, for the routes that accept no tokens. They work before the server's group does. */
 export function tokenlessRouter(handlers: TokenlessHandlers): OnRequest {
   return router(routesOf<Exchange>(handlers), (route, exchange) => route.answer(exchange))
 }
@@ -93,17 +89,13 @@ async function serve<R extends RouteRule>(
 /**
  * Refuses a request that a page of another origin may have caused. Before a browser sends JSON to another origin, it
  * asks for permission with a CORS preflight request, which no server grants.
- * @internal
  */
 export function requireOwnPage({ request, asker }: Exchange): void {
   if (asker.isOtherPage === true || mediaTypeOf(request) !== 'application/json')
     throw new HttpError(403, 'only the dashboard of this server may request this action')
 }
 
-/**
- * The status with which an error is sent.
- * @internal
- */
+/** The status with which an error is sent. */
 export function statusOf(error: unknown): number {
   return error instanceof HttpError ? error.status : 500
 }

@@ -3,12 +3,12 @@
 import { IncomingMessage, METHODS, ServerResponse, type IncomingHttpHeaders } from 'node:http'
 import { Writable } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { ErrorCode } from './core/frames.js'
-import { encodeHeaders } from './core/hpack.js'
-import { isPseudo, type RequestHead } from './core/request-head.js'
-import { CONNECTION_HEADERS, type Http2Connection, type StreamHandler } from '../http/request.js'
-import type { Socket, X509Certificate } from '../../process/node-types.js'
-import { certificateFrom, inheritProof, proofOf } from '../tls/proof.js'
+import { ErrorCode } from './core/frames.ts'
+import { encodeHeaders } from './core/hpack.ts'
+import { isPseudo, type RequestHead } from './core/request-head.ts'
+import { CONNECTION_HEADERS, type Http2Connection, type StreamHandler } from '../http/request.ts'
+import type { Socket, X509Certificate } from '../../process/node-types.ts'
+import { certificateFrom, inheritProof, proofOf } from '../tls/proof.ts'
 
 /** Node's HTTP/1.1 server keeps only the first of these headers, and joins the values of the others that routes read. */
 const SINGLE_HEADERS = new Set(['authorization', 'content-type', 'host'])

@@ -1,5 +1,5 @@
 // Separates HTTP/2 connections from HTTP/1.1 connections on one port, by their first bytes.
-import type { Server, Socket } from '../../process/node-types.js'
+import type { Server, Socket } from '../../process/node-types.ts'
 
 /** The start of the HTTP/2 connection preface. No HTTP/1.1 method begins this way. */
 const PREFACE = Buffer.from('PRI ')

@@ -1,7 +1,7 @@
 // Tells a link on which a message arrives slowly from a silent one (PROTOCOL 5, R6). It assumes no bandwidth: any byte
 // counts. Only the receiver can see progress, because a sender's bytes disappear into buffers and proxies.
 import { PROGRESS_MS } from '@coppice/protocol'
-import { monotonicMs } from '../../process/time/timers.js'
+import { monotonicMs } from '../../process/time/timers.ts'
 
 export class Arrivals {
   readonly #onProgress: () => void

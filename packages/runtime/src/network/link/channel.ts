@@ -1,12 +1,12 @@
 // The layer below a link: one connection that carries whole frames in both directions, in order. Over TCP it is a
 // WebSocket (ws-channel.ts).
 import type { Clock, ServerList } from '@coppice/protocol'
-import type { Connect } from '../http/client.js'
-import type { ChangingClientTrust } from '../tls/client-trust.js'
-import type { PortState } from '../websocket/probe-port.js'
-import type { CertificateName } from '../tls/certificate-name.js'
-import type { OnRequest } from '../http/request.js'
-import type { Credentials, AuthMode } from '../tls/credentials.js'
+import type { Connect } from '../http/client.ts'
+import type { ChangingClientTrust } from '../tls/client-trust.ts'
+import type { PortState } from '../websocket/probe-port.ts'
+import type { CertificateName } from '../tls/certificate-name.ts'
+import type { OnRequest } from '../http/request.ts'
+import type { Credentials, AuthMode } from '../tls/credentials.ts'
 
 /** The connection that carries a link. It transmits whole frames in both directions, in order. */
 export interface Channel {
@@ -106,14 +106,13 @@ export type Dial = {
 /**
  * Returns the addresses to try when a client asks this server to relay to `address`. Returns `self` if `address` is
  * this server's own address, and an empty list if `address` belongs to no server of the cluster.
- * @internal
  */
 export type RelayTargets = (address: string) => readonly string[] | 'self'
 
-/** @internal Called with the reason when a connection is refused before its handshake. */
+/** Called with the reason when a connection is refused before its handshake. */
 export type OnRefused = (from: string, reason: string, code?: string) => void
 
-/** @internal A socket that accepts connections. */
+/** A socket that accepts connections. */
 export interface Listener {
   /** host:port as bound. */
   readonly address: string
@@ -122,7 +121,7 @@ export interface Listener {
   close(): Promise<void>
 }
 
-/** @internal A server's authentication mode and certificate, with notification of changes. */
+/** A server's authentication mode and certificate, with notification of changes. */
 export interface AuthState {
   readonly authMode: AuthMode
   /** The validity period of the server's certificate, in ms since 1970; undefined without a certificate. */

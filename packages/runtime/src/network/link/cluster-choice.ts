@@ -4,13 +4,13 @@
 // seen a server fail, because every recovery begins with such a failure.
 import { within, backoffMs, DEFAULT_GROUP, NEWEST_PROTOCOL, PROTOCOL_VERSION, supersedes } from '@coppice/protocol'
 import type { ClusterId } from '@coppice/protocol'
-import { clearTimeout, setTimeout, type Timer } from '../../process/time/timers.js'
-import { dialWs } from '../websocket/ws-channel.js'
-import type { Dial } from './channel.js'
-import type { Hello, Refusal } from './hello.js'
-import { Link } from './link.js'
-import type { Routes } from './routes.js'
-import { holdingTimers } from '../../process/time/clock.js'
+import { clearTimeout, setTimeout, type Timer } from '../../process/time/timers.ts'
+import { dialWs } from '../websocket/ws-channel.ts'
+import type { Dial } from './channel.ts'
+import type { Hello, Refusal } from './hello.ts'
+import { Link } from './link.ts'
+import type { Routes } from './routes.ts'
+import { holdingTimers } from '../../process/time/clock.ts'
 
 const TIMING = {
   /** How long an address that neither answers nor refuses delays a new client, in ms. A later answer still counts. */
@@ -24,7 +24,7 @@ const MAX_SURVEY_MS = 3_600_000
 /** K2: the intervals of a quiet client start from this value instead. */
 const QUIET_FIRST_SURVEY_MS = 120_000
 
-/** @internal A link that has reached a server. */
+/** A link that has reached a server. */
 export interface ChosenLink {
   /** Called when the client has chosen its cluster. */
   open(): void
@@ -32,7 +32,6 @@ export interface ChosenLink {
   refuse(refusal: Refusal): void
 }
 
-/** @internal */
 export class ClusterChoice {
   /** The chosen cluster, or '' until it is known. It never changes afterwards, because sessions belong to one cluster. */
   id: ClusterId = ''

@@ -1,6 +1,6 @@
 // Limits the connections that the clients of one process begin in one event loop turn. A process with thousands of
 // clients would otherwise dial for seconds after a failure, miss its timeouts, and then dial again.
-import { monotonicMs, setImmediate } from '../../process/time/timers.js'
+import { monotonicMs, setImmediate } from '../../process/time/timers.ts'
 
 /**
  * A turn begins one connection for each `everyMs` of the previous turn, within these bounds. A failover makes the turns

@@ -11,23 +11,23 @@ import {
   type GroupName,
   type Message,
 } from '@coppice/protocol'
-import type { Dial } from './channel.js'
-import { NOT_JOINED } from './cluster-agreement.js'
-import type { ChosenLink, ClusterChoice } from './cluster-choice.js'
-import { refusalOf, type Hello, type Refusal } from './hello.js'
-import type { Link, LinkOwner } from './link.js'
-import { randomId } from '../../process/random.js'
-import { RouteRace, type RaceOptions } from './route-race.js'
-import { Routes, type Route } from './routes.js'
-import { nodeText } from '../../process/node-bytes.js'
-import { clearTimeout, setTimeout, type Timer } from '../../process/time/timers.js'
-import { dialWs } from '../websocket/ws-channel.js'
+import type { Dial } from './channel.ts'
+import { NOT_JOINED } from './cluster-agreement.ts'
+import type { ChosenLink, ClusterChoice } from './cluster-choice.ts'
+import { refusalOf, type Hello, type Refusal } from './hello.ts'
+import type { Link, LinkOwner } from './link.ts'
+import { randomId } from '../../process/random.ts'
+import { RouteRace, type RaceOptions } from './route-race.ts'
+import { Routes, type Route } from './routes.ts'
+import { nodeText } from '../../process/node-bytes.ts'
+import { clearTimeout, setTimeout, type Timer } from '../../process/time/timers.ts'
+import { dialWs } from '../websocket/ws-channel.ts'
 
 /** A link that goes through a relay tries the direct route again after this many ms, and then at doubling intervals. */
 const FIRST_RECHECK_MS = 5_000
 const MAX_RECHECK_MS = 300_000
 
-/** @internal The values that a client sends in its handshake, and the settings with which the client connects. */
+/** The values that a client sends in its handshake, and the settings with which the client connects. */
 export interface WsDialerOptions {
   readonly role?: 'client'
   readonly linkKind: 'client-config' | 'client-replica'
@@ -60,7 +60,6 @@ export interface WsDialerOptions {
 /**
  * Creates a dialer for WebSocket links to servers. Each dial is one attempt, and a failure is reported through the
  * link's `onClose`.
- * @internal
  */
 export function wsDialer<Out extends Message, In extends Message>(options: WsDialerOptions): Dialer<Out, In> {
   const incarnation = randomId()

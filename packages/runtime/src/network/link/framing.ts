@@ -7,7 +7,7 @@
 //   0xf6 progress              no content: a message of the other end is under way
 //   0xf7 interval              one byte: the seconds between a server's pings to a watcher
 import { DEFAULT_FRAMING, type Framing } from '@coppice/protocol'
-import { uninitialized } from '../../process/node-bytes.js'
+import { uninitialized } from '../../process/node-bytes.ts'
 
 export const FRAME_HELLO = 0xf0
 export const FRAME_REFUSED = 0xf1

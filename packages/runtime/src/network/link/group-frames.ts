@@ -3,7 +3,7 @@
 //
 //   u8 0xe0 · u8 length, group name · u8 length, store id · the message
 import { DecodeError, type GroupName, type StoreId } from '@coppice/protocol'
-import { nodeText } from '../../process/node-bytes.js'
+import { nodeText } from '../../process/node-bytes.ts'
 
 /**
  * The first byte of a group header. The value is above all message kinds and below the kinds of transport frames. The

@@ -1,6 +1,6 @@
 // The heartbeat timer that all links of a process share. A link measures silence by adding up the beats of this timer,
 // and a beat never counts for more than its interval. A stall thus does not make the process consider all its peers dead.
-import { clearInterval, monotonicMs, setImmediate, setInterval, type Timer } from '../../process/time/timers.js'
+import { clearInterval, monotonicMs, setImmediate, setInterval, type Timer } from '../../process/time/timers.ts'
 
 /** The longest interval between two beats. */
 const BEAT_MS = 500

@@ -11,9 +11,9 @@ import {
   type NodeId,
   type StoreId,
 } from '@coppice/protocol'
-import { frameOf, FRAME_HELLO, FRAME_REFUSED } from './framing.js'
-import { nodeText } from '../../process/node-bytes.js'
-import type { CertificateName } from '../tls/certificate-name.js'
+import { frameOf, FRAME_HELLO, FRAME_REFUSED } from './framing.ts'
+import { nodeText } from '../../process/node-bytes.ts'
+import type { CertificateName } from '../tls/certificate-name.ts'
 
 export type LinkRole = 'client' | 'config' | 'replica'
 

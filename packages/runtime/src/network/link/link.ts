@@ -14,8 +14,8 @@ import {
   type LinkKind,
   type Message,
 } from '@coppice/protocol'
-import { Arrivals } from './arrivals.js'
-import type { Channel } from './channel.js'
+import { Arrivals } from './arrivals.ts'
+import type { Channel } from './channel.ts'
 import {
   CLOSE_GOING_AWAY,
   CLOSE_MALFORMED,
@@ -23,8 +23,8 @@ import {
   CLOSE_NOT_BINARY,
   CLOSE_POLICY,
   CLOSE_TOO_SLOW,
-} from './close-codes.js'
-import { ClusterAgreement } from './cluster-agreement.js'
+} from './close-codes.ts'
+import { ClusterAgreement } from './cluster-agreement.ts'
 import {
   FIRST_TRANSPORT_KIND,
   FRAME_HELLO,
@@ -34,10 +34,10 @@ import {
   FRAME_REFUSED,
   frameOf,
   FRAMING,
-} from './framing.js'
-import { joinHeartbeat, leaveHeartbeat } from './heartbeat.js'
-import { KeepAlive } from './keep-alive.js'
-import { headerLength, speakerIn, type GroupAddress } from './group-frames.js'
+} from './framing.ts'
+import { joinHeartbeat, leaveHeartbeat } from './heartbeat.ts'
+import { KeepAlive } from './keep-alive.ts'
+import { headerLength, speakerIn, type GroupAddress } from './group-frames.ts'
 import {
   certificateRefusal,
   decodeHello,
@@ -48,14 +48,14 @@ import {
   refusalOf,
   type Hello,
   type Refusal,
-} from './hello.js'
-import { joined } from '../../process/concat-bytes.js'
-import { nodeText } from '../../process/node-bytes.js'
-import type { UploadPorts, Uploads } from './receive-budget.js'
-import type { SendBudget } from './send-budget.js'
-import { SendQueue } from './send-queue.js'
-import type { CertificateName } from '../tls/certificate-name.js'
-import { clearTimeout, monotonicMs, setTimeout } from '../../process/time/timers.js'
+} from './hello.ts'
+import { joined } from '../../process/concat-bytes.ts'
+import { nodeText } from '../../process/node-bytes.ts'
+import type { UploadPorts, Uploads } from './receive-budget.ts'
+import type { SendBudget } from './send-budget.ts'
+import { SendQueue } from './send-queue.ts'
+import type { CertificateName } from '../tls/certificate-name.ts'
+import { clearTimeout, monotonicMs, setTimeout } from '../../process/time/timers.ts'
 
 export interface LinkOwner {
   /**

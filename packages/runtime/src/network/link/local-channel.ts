@@ -1,14 +1,11 @@
 // A connection from a server to itself, in memory. Frames arrive at the end of the turn in which they were sent.
 import { isFragment } from '@coppice/protocol'
-import { afterTurn } from '../../process/time/turn.js'
-import type { CertificateName } from '../tls/certificate-name.js'
-import type { Channel, ChannelOwner } from './channel.js'
-import { CLOSE_GOING_AWAY } from './close-codes.js'
+import { afterTurn } from '../../process/time/turn.ts'
+import type { CertificateName } from '../tls/certificate-name.ts'
+import type { Channel, ChannelOwner } from './channel.ts'
+import { CLOSE_GOING_AWAY } from './close-codes.ts'
 
-/**
- * The address of a client that is connected in memory.
- * @internal
- */
+/** The address of a client that is connected in memory. */
 export const IN_PROCESS = 'in-process'
 
 class LocalChannel implements Channel {

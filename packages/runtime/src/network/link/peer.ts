@@ -2,11 +2,11 @@
 // something to send. If the server has connected to this process, that inbound link is used as well. When both servers
 // dial at once, they keep the link that was opened by the server with the lower id.
 import { backoffMs, NEWEST_PROTOCOL, type NodeId } from '@coppice/protocol'
-import type { Dial } from './channel.js'
-import { Link, type LinkOwner } from './link.js'
-import { systemRandom } from '../../process/random.js'
-import { monotonicMs } from '../../process/time/timers.js'
-import type { LinkRole, Refusal, RefusalCode } from './hello.js'
+import type { Dial } from './channel.ts'
+import { Link, type LinkOwner } from './link.ts'
+import { systemRandom } from '../../process/random.ts'
+import { monotonicMs } from '../../process/time/timers.ts'
+import type { LinkRole, Refusal, RefusalCode } from './hello.ts'
 
 const FIRST_BACKOFF_MS = 20
 const MAX_BACKOFF_MS = 500
@@ -24,7 +24,7 @@ const MAX_ADDRESSES = 4
  */
 export type OwnerOfDialed = (peer: Peer) => LinkOwner
 
-/** @internal The state of this server's connection to another server. */
+/** The state of this server's connection to another server. */
 export interface PeerLink {
   readonly id: NodeId
   /** The address that was dialed last; '' if there was no dial. */

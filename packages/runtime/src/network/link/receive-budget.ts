@@ -1,8 +1,8 @@
 // Bounds the memory of the large messages that clients are still sending to this process. A message reserves its size
 // with its first fragment. If there is no space, its connection is not read from until there is.
 import { announcedBytes, MAX_MESSAGE_BYTES } from '@coppice/protocol'
-import { monotonicMs } from '../../process/time/timers.js'
-import { atEndOfTurn } from '../../process/time/turn.js'
+import { monotonicMs } from '../../process/time/timers.ts'
+import { atEndOfTurn } from '../../process/time/turn.ts'
 
 /** While others wait for space, a sender that falls below this rate after GRACE_MS is disconnected. */
 const MIN_BYTES_PER_MS = 256

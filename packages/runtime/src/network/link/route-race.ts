@@ -1,11 +1,11 @@
 // Opens a link over the first route that reaches the target. The next route is tried when the earlier ones have failed,
 // and also when they are slow, because a firewall that drops packets causes no error.
-import { clearTimeout, monotonicMs, setImmediate, setTimeout, type Timer } from '../../process/time/timers.js'
-import type { Dial } from './channel.js'
-import { queueDial } from './dial-queue.js'
-import type { Hello, Refusal } from './hello.js'
-import { Link, type LinkOwner } from './link.js'
-import { keyOfRoute, type Route, type Routes, type Target } from './routes.js'
+import { clearTimeout, monotonicMs, setImmediate, setTimeout, type Timer } from '../../process/time/timers.ts'
+import type { Dial } from './channel.ts'
+import { queueDial } from './dial-queue.ts'
+import type { Hello, Refusal } from './hello.ts'
+import { Link, type LinkOwner } from './link.ts'
+import { keyOfRoute, type Route, type Routes, type Target } from './routes.ts'
 
 const STAGGER_MS = 300
 /**

@@ -4,9 +4,9 @@
 // 2. an address from the client's URL (called an entry) that leads to the same server;
 // 3. a relay by any server in the client's URL.
 import { ANY_SERVER, type NodeId } from '@coppice/protocol'
-import { ANY_CONFIG_SERVER, relayPath } from '../http/relay-path.js'
-import { monotonicMs } from '../../process/time/timers.js'
-import type { Hello } from './hello.js'
+import { ANY_CONFIG_SERVER, relayPath } from '../http/relay-path.ts'
+import { monotonicMs } from '../../process/time/timers.ts'
+import type { Hello } from './hello.ts'
 
 /**
  * If a server that was reached directly stops answering, it is probably restarting. Other routes are therefore tried
@@ -58,10 +58,7 @@ interface Entry {
 export const keyOfRoute = ({ address, path }: Route): string => address + path
 export const directRoute = (address: string): Route => ({ kind: 'direct', address, path: '/' })
 
-/**
- * The routes of one client, and what the client has learned about them.
- * @internal
- */
+/** The routes of one client, and what the client has learned about them. */
 export class Routes {
   /** How long the client's last attempt to connect took, or 0 if it did not succeed. */
   lastOpenMs = 0

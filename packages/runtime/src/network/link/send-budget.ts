@@ -2,7 +2,7 @@
 // and reads nothing would exhaust the server's memory. When the bound is exceeded, the connection that has been stalled
 // longest is closed first.
 import { MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
-import { monotonicMs } from '../../process/time/timers.js'
+import { monotonicMs } from '../../process/time/timers.ts'
 
 /** A connection counts against the budget once it has this many bytes queued. */
 const COUNTED_FROM = 16 * 1024

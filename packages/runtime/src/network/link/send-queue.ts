@@ -1,11 +1,11 @@
 // The sending side of one connection. FrameScheduler decides the order of frames. This class sends all frames of one
 // event loop turn in a single system call, and closes the connection if the receiver is too slow.
 import { assert, FrameScheduler, MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
-import type { Channel } from './channel.js'
-import type { SendBudget, Waiting } from './send-budget.js'
-import { FIRST_TRANSPORT_KIND, FRAMING } from './framing.js'
-import { monotonicMs } from '../../process/time/timers.js'
-import { afterTurn } from '../../process/time/turn.js'
+import type { Channel } from './channel.ts'
+import type { SendBudget, Waiting } from './send-budget.ts'
+import { FIRST_TRANSPORT_KIND, FRAMING } from './framing.ts'
+import { monotonicMs } from '../../process/time/timers.ts'
+import { afterTurn } from '../../process/time/turn.ts'
 
 /** The rest of a large message goes out in the same turn only up to this size, because other connections wait meanwhile. */
 const EAGER_BYTES = 2 * 1024 * 1024

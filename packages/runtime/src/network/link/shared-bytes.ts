@@ -1,9 +1,9 @@
 // Caches the encoding of a message that goes to several servers in one turn, so that the message is encoded only once
 // per protocol version.
 import { EMPTY_BYTES, encodeMessage, type Message } from '@coppice/protocol'
-import { joined } from '../../process/concat-bytes.js'
-import { nodeText } from '../../process/node-bytes.js'
-import { afterTurn } from '../../process/time/turn.js'
+import { joined } from '../../process/concat-bytes.ts'
+import { nodeText } from '../../process/node-bytes.ts'
+import { afterTurn } from '../../process/time/turn.ts'
 
 export class SharedBytes<M extends Message> {
   readonly #isSame: (a: M, b: M) => boolean

@@ -1,17 +1,16 @@
 // The client side of `POST /succession` (PROTOCOL P8). It also reaches a server with which this one shares no CA any more.
 import type { SuccessionMessage } from '@coppice/protocol'
 import { clusterIdReply, type ReplyOf } from '@coppice/protocol/internal/routes'
-import { askHttp, NO_ROUTE, ReplyError, type Connect } from '../http/client.js'
-import { NotProved } from '../tls/proof.js'
-import { unverifiedConnect } from '../websocket/secure-dial.js'
-import { askRoute, replyIn } from '../http/ask-route.js'
-import { monotonicMs } from '../../process/time/timers.js'
+import { askHttp, NO_ROUTE, ReplyError, type Connect } from '../http/client.ts'
+import { NotProved } from '../tls/proof.ts'
+import { unverifiedConnect } from '../websocket/secure-dial.ts'
+import { askRoute, replyIn } from '../http/ask-route.ts'
+import { monotonicMs } from '../../process/time/timers.ts'
 
 /** Enough for dozens of notices of a cluster with the maximum number of groups. */
 export const MAX_SUCCESSION_BYTES = 4 * 1024 * 1024
 const FORBIDDEN = 403
 
-/** @internal */
 export interface SuccessionAnswer extends ReplyOf<'/succession'> {
   /** Whether the answer came through `connect`. Otherwise only its signed parts can be believed. */
   readonly isAuthentic: boolean
@@ -19,7 +18,6 @@ export interface SuccessionAnswer extends ReplyOf<'/succession'> {
 
 /**
  * Returns undefined if the server is down or is not a Coppice server. One that lacks the route only tells its cluster id.
- * @internal
  */
 export async function askSuccession(
   address: string,

@@ -1,16 +1,16 @@
 // Resolves a client's credentials (PROTOCOL 10): to a kind and a name, and to the caller that the cores authorize.
 import type { Caller, GroupName } from '@coppice/protocol'
-import type { AuthMode } from '../tls/credentials.js'
-import type { CertificateName } from '../tls/certificate-name.js'
-import { isCertificateToken, isRandomToken, userOfToken } from '../tls/certificate-token.js'
-import { tokenHash } from '../tls/token-hash.js'
+import type { AuthMode } from '../tls/credentials.ts'
+import type { CertificateName } from '../tls/certificate-name.ts'
+import { isCertificateToken, isRandomToken, userOfToken } from '../tls/certificate-token.ts'
+import { tokenHash } from '../tls/token-hash.ts'
 
 const ANYBODY: Caller = { kind: 'anybody' }
 const WITHOUT_TLS: Caller = { kind: 'anybody', lacks: 'tls' }
 const WITHOUT_TOKEN: Caller = { kind: 'anybody', lacks: 'token' }
 const SERVER: Caller = { kind: 'server' }
 
-/** @internal The credentials that a client has presented. */
+/** The credentials that a client has presented. */
 export interface CallerCredentials {
   readonly peer?: CertificateName | undefined
   readonly secure: boolean
@@ -19,7 +19,7 @@ export interface CallerCredentials {
   readonly group: GroupName
 }
 
-/** @internal Who a caller claims to be. Only the group can tell whether a token is valid. */
+/** Who a caller claims to be. Only the group can tell whether a token is valid. */
 export interface Identity {
   /**
    * The kind of caller. `server` means that the caller presented a server's certificate, which an operator on that
@@ -34,7 +34,6 @@ export interface Identity {
 
 type Shows = Pick<CallerCredentials, 'peer' | 'token'>
 
-/** @internal */
 export function identityOf(who: Shows): Identity {
   const { peer, token } = who
   if (isServer(who)) return { kind: 'server', name: peer!.id }
@@ -44,17 +43,17 @@ export function identityOf(who: Shows): Identity {
   return isRandomToken(token) ? { kind: 'token', hash: tokenHash(token) } : { kind: 'token' }
 }
 
-/** @internal Whether the request comes from a server, be it for itself or for the holder of a client certificate. */
+/** Whether the request comes from a server, be it for itself or for the holder of a client certificate. */
 export function showsServerCertificate({ peer }: Pick<CallerCredentials, 'peer'>): boolean {
   return peer !== undefined && peer.role !== 'client'
 }
 
-/** @internal Whether the caller has the rights of a server of the cluster, as an operator on its host has. */
+/** Whether the caller has the rights of a server of the cluster, as an operator on its host has. */
 export function isServer(who: Shows): boolean {
   return showsServerCertificate(who) && !isCertificateToken(who.token)
 }
 
-/** @internal Identifies a caller by its credentials. */
+/** Identifies a caller by its credentials. */
 export function callerWho(who: CallerCredentials, authMode: AuthMode): Caller {
   if (authMode === 'open') return ANYBODY
   const { secure, token, group } = who

@@ -1,8 +1,8 @@
 // The hooks through which a server audits its client connections. Successful reads and writes never call these hooks.
 import type { Message } from '@coppice/protocol'
-import type { CallerCredentials } from './caller.js'
+import type { CallerCredentials } from './caller.ts'
 
-/** @internal A client that has completed its handshake. */
+/** A client that has completed its handshake. */
 export interface ObservedClient {
   readonly shown: CallerCredentials
   /** The remote host:port. */
@@ -15,7 +15,7 @@ export interface ObservedClient {
   readonly trusts: readonly string[] | undefined
 }
 
-/** @internal Receives the security-relevant events of one client connection. */
+/** Receives the security-relevant events of one client connection. */
 export interface ClientObserver {
   /** The client was admitted: it needs no token, or its token was accepted. */
   onServed(): void

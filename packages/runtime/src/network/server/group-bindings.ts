@@ -1,12 +1,12 @@
 // The groups that one server process hosts, with the message handlers and the clients of each.
 import type { GroupName, Message, Sender } from '@coppice/protocol'
-import type { GroupAddress } from '../link/group-frames.js'
-import type { Hello } from '../link/hello.js'
-import type { Http2Connection, OnRequest, WebSocketOffer } from '../http/request.js'
-import type { IncomingMessage } from '../../process/node-types.js'
-import type { ServerClients } from './server-clients.js'
-import type { ServerRole, WireHandlers, WireMessages } from './wire-types.js'
-import { urlOf } from '../http/url.js'
+import type { GroupAddress } from '../link/group-frames.ts'
+import type { Hello } from '../link/hello.ts'
+import type { Http2Connection, OnRequest, WebSocketOffer } from '../http/request.ts'
+import type { IncomingMessage } from '../../process/node-types.ts'
+import type { ServerClients } from './server-clients.ts'
+import type { ServerRole, WireHandlers, WireMessages } from './wire-types.ts'
+import { urlOf } from '../http/url.ts'
 
 /** The handlers and clients of one group. */
 export interface GroupBinding<R extends ServerRole> extends GroupAddress {

@@ -10,11 +10,11 @@ import {
   type FromReplicaServer,
   type Message,
 } from '@coppice/protocol'
-import { groupHeader, type GroupAddress } from '../link/group-frames.js'
-import { joined } from '../../process/concat-bytes.js'
-import { nodeText } from '../../process/node-bytes.js'
-import type { Peer } from '../link/peer.js'
-import { SharedBytes } from '../link/shared-bytes.js'
+import { groupHeader, type GroupAddress } from '../link/group-frames.ts'
+import { joined } from '../../process/concat-bytes.ts'
+import { nodeText } from '../../process/node-bytes.ts'
+import type { Peer } from '../link/peer.ts'
+import { SharedBytes } from '../link/shared-bytes.ts'
 
 type Append = Extract<FromReplicaServer, { kind: 'append' }>
 

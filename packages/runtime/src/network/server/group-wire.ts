@@ -1,14 +1,14 @@
 // The connections of an additional group. The group has its own clients, and shares the process's port and links to
 // other servers.
 import type { ConnectionId, Message, NodeId } from '@coppice/protocol'
-import type { CallerCredentials } from './caller.js'
-import type { AuthState } from '../link/channel.js'
-import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
-import type { GroupBinding } from './group-bindings.js'
-import type { PeerLink } from '../link/peer.js'
-import type { AuthMode } from '../tls/credentials.js'
-import { GroupEncoder } from './group-encoder.js'
-import type { HostWire, ServerRole, Visit, WireMessages } from './wire-types.js'
+import type { CallerCredentials } from './caller.ts'
+import type { AuthState } from '../link/channel.ts'
+import { CLOSE_GOING_AWAY } from '../link/close-codes.ts'
+import type { GroupBinding } from './group-bindings.ts'
+import type { PeerLink } from '../link/peer.ts'
+import type { AuthMode } from '../tls/credentials.ts'
+import { GroupEncoder } from './group-encoder.ts'
+import type { HostWire, ServerRole, Visit, WireMessages } from './wire-types.ts'
 
 /** The parts of the process's connections that a group uses. */
 export interface SharedWire {

@@ -23,21 +23,21 @@ import type {
   ReplicaVitals,
   Metric,
 } from '@coppice/protocol/internal/helpers'
-import type { Logger } from '../../process/logger.js'
-import type { Connect } from '../http/client.js'
-import type { OnRequest } from '../http/request.js'
-import type { Route, HttpRefusal } from '../http/route.js'
-import type { PeerLink } from '../link/peer.js'
-import type { CallerCredentials } from './caller.js'
-import type { ObservedClient, ClientObserver } from './client-observer.js'
-import type { ServerRole } from './wire-types.js'
+import type { Logger } from '../../process/logger.ts'
+import type { Connect } from '../http/client.ts'
+import type { OnRequest } from '../http/request.ts'
+import type { Route, HttpRefusal } from '../http/route.ts'
+import type { PeerLink } from '../link/peer.ts'
+import type { CallerCredentials } from './caller.ts'
+import type { ObservedClient, ClientObserver } from './client-observer.ts'
+import type { ServerRole } from './wire-types.ts'
 
-/** @internal The client requests that both config servers and replicas accept. */
+/** The client requests that both config servers and replicas accept. */
 export type Question = Extract<ClientToConfig, ClientToReplica>
-/** @internal The response to a `Question`. */
+/** The response to a `Question`. */
 export type Answer = ConfigToClient | ReplicaToClient
 
-/** @internal The interface through which a monitor reaches its server. */
+/** The interface through which a monitor reaches its server. */
 export interface ObservedServer {
   readonly role: ServerRole
   readonly id: NodeId
@@ -107,7 +107,7 @@ export interface ObservedServer {
   readonly routes?: ReadonlyMap<string, Route> | undefined
 }
 
-/** @internal The interface through which a server reaches its monitor. */
+/** The interface through which a server reaches its monitor. */
 export interface ServerMonitor {
   /** Handles an HTTP request that arrives at the server's port. */
   readonly requests: OnRequest
@@ -136,5 +136,5 @@ export interface ServerMonitor {
   close(): void
 }
 
-/** @internal Creates the monitor of a server. It is called before the server listens. */
+/** Creates the monitor of a server. It is called before the server listens. */
 export type AttachMonitor = (server: ObservedServer) => ServerMonitor

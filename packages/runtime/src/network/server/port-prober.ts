@@ -1,8 +1,8 @@
 // Detects that a server's process has exited: its links are closed, and an address that accepted connections before now
 // refuses them. A refusal at an address that was never reachable from this host proves nothing.
 import type { NodeId, ServerStore } from '@coppice/protocol'
-import { sleep } from '../../process/time/sleep.js'
-import type { PortState } from '../websocket/probe-port.js'
+import { sleep } from '../../process/time/sleep.ts'
+import type { PortState } from '../websocket/probe-port.ts'
 
 /**
  * The delays between probes of a server's port, in ms. Several probes are needed because an exiting process closes its

@@ -3,10 +3,10 @@
 import { createSocket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
 import { isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protocol'
-import { sleep } from '../../process/time/sleep.js'
-import { addressesOf } from '../dns/lookup.js'
-import { StartupError } from '../../process/startup-error.js'
-import { monotonicMs } from '../../process/time/timers.js'
+import { sleep } from '../../process/time/sleep.ts'
+import { addressesOf } from '../dns/lookup.ts'
+import { StartupError } from '../../process/startup-error.ts'
+import { monotonicMs } from '../../process/time/timers.ts'
 
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 500
@@ -15,7 +15,6 @@ const PAUSE_MS = 500
  * Returns the address that a server should advertise. That is `bound`, unless `bound` is a wildcard address. In that
  * case it is this host's source address on the route to one of `others`. If there is no such route, rejects with a
  * StartupError that suggests --advertise.
- * @internal
  */
 export async function reachableAddress(bound: string, others: readonly string[]): Promise<string> {
   const at = parseHostPort(bound)

@@ -14,23 +14,23 @@ import {
   type Sender,
   UNKNOWN_ADDRESS,
 } from '@coppice/protocol'
-import type { CallerCredentials } from './caller.js'
-import type { Channel, AuthState, Listener, Transport } from '../link/channel.js'
-import { CLOSE_GOING_AWAY, CLOSE_POLICY } from '../link/close-codes.js'
-import { GroupBindings, type GroupBinding } from './group-bindings.js'
-import { GroupWire } from './group-wire.js'
-import type { Hello, Refusal } from '../link/hello.js'
-import { Link, type LinkOwner } from '../link/link.js'
-import { IN_PROCESS, localChannels } from '../link/local-channel.js'
-import { wsTransport } from '../websocket/listener.js'
-import { Peer, type PeerLink } from '../link/peer.js'
-import { randomId } from '../../process/random.js'
-import { ServerClients } from './server-clients.js'
-import { PortProber } from './port-prober.js'
-import { isLoginToken } from '../tls/certificate-token.js'
-import type { AuthMode } from '../tls/credentials.js'
-import { NEEDS_CERTIFICATE } from '../tls/proof.js'
-import { GroupEncoder } from './group-encoder.js'
+import type { CallerCredentials } from './caller.ts'
+import type { Channel, AuthState, Listener, Transport } from '../link/channel.ts'
+import { CLOSE_GOING_AWAY, CLOSE_POLICY } from '../link/close-codes.ts'
+import { GroupBindings, type GroupBinding } from './group-bindings.ts'
+import { GroupWire } from './group-wire.ts'
+import type { Hello, Refusal } from '../link/hello.ts'
+import { Link, type LinkOwner } from '../link/link.ts'
+import { IN_PROCESS, localChannels } from '../link/local-channel.ts'
+import { wsTransport } from '../websocket/listener.ts'
+import { Peer, type PeerLink } from '../link/peer.ts'
+import { randomId } from '../../process/random.ts'
+import { ServerClients } from './server-clients.ts'
+import { PortProber } from './port-prober.ts'
+import { isLoginToken } from '../tls/certificate-token.ts'
+import type { AuthMode } from '../tls/credentials.ts'
+import { NEEDS_CERTIFICATE } from '../tls/proof.ts'
+import { GroupEncoder } from './group-encoder.ts'
 import type {
   GroupOnWire,
   HostWire,
@@ -39,15 +39,12 @@ import type {
   Visit,
   ServerWireOptions,
   WireMessages,
-} from './wire-types.js'
-import type { OnRequest } from '../http/request.js'
-import { ANY_CONFIG_SERVER } from '../http/relay-path.js'
-import { WireGuard } from './wire-guard.js'
+} from './wire-types.ts'
+import type { OnRequest } from '../http/request.ts'
+import { ANY_CONFIG_SERVER } from '../http/relay-path.ts'
+import { WireGuard } from './wire-guard.ts'
 
-/**
- * All connections of one server process. A message that cannot be sent now is dropped, as on a lossy network.
- * @internal
- */
+/** All connections of one server process. A message that cannot be sent now is dropped, as on a lossy network. */
 export class ServerWire<R extends ServerRole> implements HostWire<R> {
   /** The server has no links to other servers until it has started this guard. */
   readonly guard: WireGuard | undefined

@@ -4,17 +4,17 @@
 import { backoffMs, bodyOf, parseHostPort, clusterNameOf, noticeSchema, strandedReportSchema } from '@coppice/protocol'
 import { successionMessageSchema, supersedes } from '@coppice/protocol'
 import type { ClusterId, Signed, StrandedReport, SuccessionFile, SuccessionMessage } from '@coppice/protocol'
-import { fenceOf, setFence } from '../../disk/fence.js'
-import { noticesIn, readSuccession, writeSuccession } from '../../disk/succession-file.js'
-import { readBody } from '../http/body.js'
-import type { OnRequest } from '../http/request.js'
-import { sendJson } from '../http/responses.js'
-import { HttpError, tokenlessRouter, type Exchange } from '../http/router.js'
-import type { Transport } from '../link/channel.js'
-import type { LogFields, Logger } from '../../process/logger.js'
-import { clearTimeout, monotonicMs, setTimeout, wallMs, type Timer } from '../../process/time/timers.js'
-import { isSignedBy, signStatement, type Signers } from '../tls/statements.js'
-import { askSuccession, MAX_SUCCESSION_BYTES, type SuccessionAnswer } from './ask-succession.js'
+import { fenceOf, setFence } from '../../disk/fence.ts'
+import { noticesIn, readSuccession, writeSuccession } from '../../disk/succession-file.ts'
+import { readBody } from '../http/body.ts'
+import type { OnRequest } from '../http/request.ts'
+import { sendJson } from '../http/responses.ts'
+import { HttpError, tokenlessRouter, type Exchange } from '../http/router.ts'
+import type { Transport } from '../link/channel.ts'
+import type { LogFields, Logger } from '../../process/logger.ts'
+import { clearTimeout, monotonicMs, setTimeout, wallMs, type Timer } from '../../process/time/timers.ts'
+import { isSignedBy, signStatement, type Signers } from '../tls/statements.ts'
+import { askSuccession, MAX_SUCCESSION_BYTES, type SuccessionAnswer } from './ask-succession.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 /** How long a server that is about to be fenced waits for others, in ms. It still serves during that time. */
@@ -33,7 +33,6 @@ const MAX_REPORTS = 256
 /** The notices for a client must fit into its handshake. */
 const MAX_HELLO_CHARS = 100_000
 
-/** @internal */
 export interface SuccessorCheckOptions {
   /** The server's data directory. Undefined for an in-memory server, which is never fenced. */
   readonly dataDir: string | undefined
@@ -50,7 +49,6 @@ export interface SuccessorCheckOptions {
   readonly halt: (reason: string) => void
 }
 
-/** @internal */
 export class SuccessorCheck {
   readonly #options: SuccessorCheckOptions
   /** Read on first use, when the server has locked its directory. */

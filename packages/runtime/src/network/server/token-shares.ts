@@ -1,8 +1,8 @@
 // Limits the connections and queued bytes of all clients that share one access token, so that a runaway program leaves
 // capacity for the others. The limits are far above normal use.
 import { MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
-import { accepted } from '../../process/open-files.js'
-import { clientBudget, SendBudget } from '../link/send-budget.js'
+import { accepted } from '../../process/open-files.ts'
+import { clientBudget, SendBudget } from '../link/send-budget.ts'
 
 /**
  * The fraction of all client connections that one access token may use. BYTES_PART is the token's fraction of the

@@ -6,20 +6,20 @@ import { bodyOf, inquirySchema, residencesSchema, StoreGuard, testimonySchema } 
 import { withConfirmed } from '@coppice/protocol/internal/helpers'
 import type { GuardHost, Inquiry, InquiryAnswer, NodeId, Residences } from '@coppice/protocol'
 import type { CopiedStore, ServerAddress, ServerProcess } from '@coppice/protocol'
-import type { Channel, Dial } from '../link/channel.js'
-import type { Hello, Refusal } from '../link/hello.js'
-import { Link } from '../link/link.js'
-import type { Logger } from '../../process/logger.js'
-import { StartupError } from '../../process/startup-error.js'
-import { monotonicMs, setTimeout } from '../../process/time/timers.js'
-import { replaceSecret } from '../tls/secret-file.js'
+import type { Channel, Dial } from '../link/channel.ts'
+import type { Hello, Refusal } from '../link/hello.ts'
+import { Link } from '../link/link.ts'
+import type { Logger } from '../../process/logger.ts'
+import { StartupError } from '../../process/startup-error.ts'
+import { monotonicMs, setTimeout } from '../../process/time/timers.ts'
+import { replaceSecret } from '../tls/secret-file.ts'
 
 /** The file's name in a server's data directory. */
 const FILE = 'residence.json'
 /** A move that has not been admitted after this many ms is explained in the log. */
 const SLOW_MOVE_MS = 10_000
 
-/** @internal The ports that a server gives to the guard of its data directory. */
+/** The ports that a server gives to the guard of its data directory. */
 export interface GuardOptions extends Pick<GuardHost, 'facts'>, Partial<Pick<GuardHost, 'registeredAt' | 'onMoved'>> {
   readonly dataDir: string
   readonly halt: (reason: string | StartupError) => void
@@ -31,7 +31,6 @@ interface Wire extends Pick<GuardHost, 'unlink'> {
   hello(): Hello
 }
 
-/** @internal */
 export class WireGuard {
   readonly #options: GuardOptions
   readonly #wire: Wire
@@ -204,7 +203,6 @@ export class WireGuard {
 /**
  * M4: records in the data directory of a stopped server that these config servers came from the cluster itself. They then
  * count as outdated, and not as new, if they differ from the store. The server reports a file that is damaged.
- * @internal
  */
 export function confirmConfigServers(dataDir: string, entries: readonly ServerAddress[]): void {
   const path = join(dataDir, FILE)

@@ -18,18 +18,18 @@ import type {
   ToConfigServer,
   ToReplicaServer,
 } from '@coppice/protocol'
-import type { CallerCredentials } from './caller.js'
-import type { ClientObserver, ObservedClient } from './client-observer.js'
-import type { AuthState, Transport } from '../link/channel.js'
-import type { GroupAddress } from '../link/group-frames.js'
-import type { OnRequest } from '../http/request.js'
-import type { Logger } from '../../process/logger.js'
-import type { PeerLink } from '../link/peer.js'
-import type { AuthMode } from '../tls/credentials.js'
-import type { SuccessorCheck } from './successor-check.js'
-import type { GuardOptions } from './wire-guard.js'
+import type { CallerCredentials } from './caller.ts'
+import type { ClientObserver, ObservedClient } from './client-observer.ts'
+import type { AuthState, Transport } from '../link/channel.ts'
+import type { GroupAddress } from '../link/group-frames.ts'
+import type { OnRequest } from '../http/request.ts'
+import type { Logger } from '../../process/logger.ts'
+import type { PeerLink } from '../link/peer.ts'
+import type { AuthMode } from '../tls/credentials.ts'
+import type { SuccessorCheck } from './successor-check.ts'
+import type { GuardOptions } from './wire-guard.ts'
 
-/** @internal For each server role, the messages that it receives from and sends to servers and clients. */
+/** For each server role, the messages that it receives from and sends to servers and clients. */
 export interface WireMessages {
   readonly config: { hears: ToConfigServer; says: FromConfigServer; client: ClientToConfig; answer: ConfigToClient }
   readonly replica: {
@@ -39,10 +39,10 @@ export interface WireMessages {
     answer: ReplicaToClient
   }
 }
-/** @internal Kinds of servers. */
+/** Kinds of servers. */
 export type ServerRole = keyof WireMessages
 
-/** @internal The handlers of incoming messages and connection events. */
+/** The handlers of incoming messages and connection events. */
 export interface WireHandlers<R extends ServerRole> {
   onMessage(from: Sender, message: WireMessages[R]['hears']): void
   /** Called repeatedly while a slow message to or from another replica makes progress. It may be of any group. */
@@ -73,7 +73,7 @@ export interface InboundRole {
   onClose(reason: string): void
 }
 
-/** @internal The interface through which a server's I/O layer uses the server's connections. */
+/** The interface through which a server's I/O layer uses the server's connections. */
 export interface HostWire<R extends ServerRole> {
   /** Starts to accept connections, and returns the bound host:port. */
   listen(): Promise<string>
@@ -96,7 +96,7 @@ export interface HostWire<R extends ServerRole> {
   close(): Promise<void>
 }
 
-/** @internal The identity and the handlers of one group in a process. */
+/** The identity and the handlers of one group in a process. */
 export interface GroupOnWire<R extends ServerRole> {
   readonly storeId: StoreId
   /** The group's name. A config server serves all groups, and sets this field to the default group. */
@@ -107,7 +107,7 @@ export interface GroupOnWire<R extends ServerRole> {
   readonly logger: Logger
 }
 
-/** @internal The identity that a server presents to others, and how it listens. */
+/** The identity that a server presents to others, and how it listens. */
 export interface ServerWireOptions<R extends ServerRole> extends GroupOnWire<R> {
   readonly role: R
   readonly id: NodeId
@@ -132,7 +132,7 @@ export interface ServerWireOptions<R extends ServerRole> extends GroupOnWire<R> 
   readonly transport?: Transport | undefined
 }
 
-/** @internal A client connection without a link. An answer may arrive before `send` returns. */
+/** A client connection without a link. An answer may arrive before `send` returns. */
 export interface Visit<R extends ServerRole> {
   send(message: WireMessages[R]['client']): void
   close(): void

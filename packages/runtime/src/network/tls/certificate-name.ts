@@ -1,7 +1,7 @@
 // The identity in a certificate: one URI name, `coppice://CLUSTER/ROLE/ID` (PROTOCOL 10). Host names in the certificate
 // are ignored, because a server keeps its identity when it moves.
 import { isName, type NodeId } from '@coppice/protocol'
-import type { X509Certificate } from '../../process/node-types.js'
+import type { X509Certificate } from '../../process/node-types.ts'
 
 /** The identity in a certificate. */
 export interface CertificateName {
@@ -16,7 +16,7 @@ export interface CertificateName {
 
 const URI = /^coppice:\/\/([^/]+)\/(config|replica|client)\/([^/]+)$/
 
-/** @internal Formats the URI for a certificate. Throws a RangeError if a part is not a valid name. */
+/** Formats the URI for a certificate. Throws a RangeError if a part is not a valid name. */
 export function textOfCertificateName({ cluster, role, id }: CertificateName): string {
   const text = `coppice://${cluster}/${role}/${id}`
   if (parseCertificateName(text) === undefined)
@@ -24,13 +24,13 @@ export function textOfCertificateName({ cluster, role, id }: CertificateName): s
   return text
 }
 
-/** @internal Returns undefined if the text is not such a URI. */
+/** Returns undefined if the text is not such a URI. */
 export function parseCertificateName(text: string): CertificateName | undefined {
   const [, cluster = '', role, id = ''] = URI.exec(text) ?? []
   return isName(cluster) && isName(id) ? { cluster, role: role as CertificateName['role'], id } : undefined
 }
 
-/** @internal The identity in a certificate, or undefined if it has none or more than one. */
+/** The identity in a certificate, or undefined if it has none or more than one. */
 export function nameIn(certificate: X509Certificate): CertificateName | undefined {
   const names = certificate.subjectAltName ?? ''
   // Reject a list with a quoted name. Node quotes a name if its characters could make it look like several names.

@@ -1,8 +1,8 @@
 // The TLS versions and ciphers that clients may use, and the reasons for which their handshakes fail. Servers always
 // dial each other with TLS 1.3.
 import { constants, createHash, hkdfSync } from 'node:crypto'
-import type { SecureContextOptions, X509Certificate } from '../../process/node-types.js'
-import { trustAnchors } from './pem.js'
+import type { SecureContextOptions, X509Certificate } from '../../process/node-types.ts'
+import { trustAnchors } from './pem.ts'
 
 /** The oldest version of TLS that a server accepts from clients. */
 export type TlsVersion = '1.2' | '1.3'

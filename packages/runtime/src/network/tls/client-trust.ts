@@ -1,6 +1,6 @@
 // A cluster's requirements for the certificates of its users, as a server's transport sees them.
 
-/** @internal What a cluster requires of the certificates of its users. */
+/** What a cluster requires of the certificates of its users. */
 export interface ClientTrust {
   /** The CAs, as PEM, whose client certificates identify users. */
   readonly cas: string
@@ -8,7 +8,6 @@ export interface ClientTrust {
   readonly requiresCertificate: boolean
 }
 
-/** @internal */
 export interface ChangingClientTrust {
   readonly current: ClientTrust
   /** Calls `run` after each change. Returns a function that unsubscribes. */

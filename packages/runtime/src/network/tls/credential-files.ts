@@ -2,10 +2,10 @@
 // matching key and certificate at every moment.
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { FileChanges } from '../../disk/file-changes.js'
-import { makeDirectory } from '../../process/make-directory.js'
-import { StartupError } from '../../process/startup-error.js'
-import { readSecret, replaceSecret } from './secret-file.js'
+import { FileChanges } from '../../disk/file-changes.ts'
+import { makeDirectory } from '../../process/make-directory.ts'
+import { StartupError } from '../../process/startup-error.ts'
+import { readSecret, replaceSecret } from './secret-file.ts'
 
 /** The contents of the files. `authMode` is '' if no authentication mode is stored. */
 export interface CredentialTexts {

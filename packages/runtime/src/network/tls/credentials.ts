@@ -1,12 +1,12 @@
 // A server's key, certificate, trusted CAs and authentication mode. All listeners and dialers of a process share one
 // Credentials object. The object reloads its files when they change.
 import { createSecureContext } from 'node:tls'
-import type { SecureContext, SecureContextOptions, X509Certificate } from '../../process/node-types.js'
-import { StartupError } from '../../process/startup-error.js'
-import { nameIn, type CertificateName } from './certificate-name.js'
-import { CredentialFiles, filesBelow, isSame, type CredentialPaths, type CredentialTexts } from './credential-files.js'
-import { certificatesIn, completeChain, fingerprintOf, keyFor, trustAnchors } from './pem.js'
-import { certificateProblem, contextProblem, keyProblem, orderProblem } from './pem-problems.js'
+import type { SecureContext, SecureContextOptions, X509Certificate } from '../../process/node-types.ts'
+import { StartupError } from '../../process/startup-error.ts'
+import { nameIn, type CertificateName } from './certificate-name.ts'
+import { CredentialFiles, filesBelow, isSame, type CredentialPaths, type CredentialTexts } from './credential-files.ts'
+import { certificatesIn, completeChain, fingerprintOf, keyFor, trustAnchors } from './pem.ts'
+import { certificateProblem, contextProblem, keyProblem, orderProblem } from './pem-problems.ts'
 
 /**
  * A server's authentication mode. `open` admits everyone. `both` admits everyone, and counts the clients that `closed`

@@ -1,8 +1,8 @@
 // Ends an outgoing TLS handshake for which nobody waits any longer.
 import { constants } from 'node:os'
 import { whenAborted } from '@coppice/protocol'
-import type { Socket } from '../../process/node-types.js'
-import { clearTimeout, setTimeout } from '../../process/time/timers.js'
+import type { Socket } from '../../process/node-types.ts'
+import { clearTimeout, setTimeout } from '../../process/time/timers.ts'
 
 const TIMEOUT_MS = 3_000
 

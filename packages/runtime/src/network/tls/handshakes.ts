@@ -1,7 +1,7 @@
 // Limits TLS handshakes, each of which takes milliseconds of processor time. Hundreds of concurrent handshakes would
 // all finish late, after their connections have been given up.
-import { noteWait } from '../../process/time/backlog.js'
-import { monotonicMs, setImmediate } from '../../process/time/timers.js'
+import { noteWait } from '../../process/time/backlog.ts'
+import { monotonicMs, setImmediate } from '../../process/time/timers.ts'
 
 /** The handshakes that this process makes with one server at a time. */
 const MAX_DIALING = 8

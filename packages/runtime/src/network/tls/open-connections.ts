@@ -1,10 +1,10 @@
 // Closes the open connections of a server that its trust no longer covers (PROTOCOL 10). TLS checks a certificate only
 // in the handshake, but a connection can last for months.
-import type { Socket, TLSSocket, X509Certificate } from '../../process/node-types.js'
-import { clearTimeout, setTimeout, wallMs, type Timer } from '../../process/time/timers.js'
-import type { Credentials } from './credentials.js'
-import { certificateFrom, proofOf } from './proof.js'
-import { issuerOf, issuerOfChain, type TrustedCas } from './user-cas.js'
+import type { Socket, TLSSocket, X509Certificate } from '../../process/node-types.ts'
+import { clearTimeout, setTimeout, wallMs, type Timer } from '../../process/time/timers.ts'
+import type { Credentials } from './credentials.ts'
+import { certificateFrom, proofOf } from './proof.ts'
+import { issuerOf, issuerOfChain, type TrustedCas } from './user-cas.ts'
 
 /** A longer timer would miss a change of the wall clock, in ms. */
 const RECHECK_MS = 3_600_000
@@ -75,7 +75,7 @@ export class OpenConnections {
   }
 }
 
-/** @internal Both times are Infinity for a connection without a client's certificate. */
+/** Both times are Infinity for a connection without a client's certificate. */
 export function expiryOf(socket: Socket): Expiry {
   return expiryBySocket.get(socket) ?? NEVER
 }

@@ -1,12 +1,12 @@
 // Explains why a file that an operator has supplied is not a usable certificate or key. No message quotes the file.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
-import { certificatesIn, keyFor, parsed } from './pem.js'
+import { certificatesIn, keyFor, parsed } from './pem.ts'
 
 const LABEL = /-----BEGIN ([A-Z0-9 ]+)-----/g
 const labelsIn = (text: string): string[] => [...text.matchAll(LABEL)].map(([, label]) => label!)
 
-/** @internal The reason why the content of a file holds no certificate in PEM, or undefined if it holds one. */
+/** The reason why the content of a file holds no certificate in PEM, or undefined if it holds one. */
 export function certificateProblem(text: string): string | undefined {
   const labels = labelsIn(text)
   if (labels.some((label) => label.endsWith('CERTIFICATE')))
@@ -17,7 +17,7 @@ export function certificateProblem(text: string): string | undefined {
   return formatProblem(text, 'x509', '-nokeys')
 }
 
-/** @internal The reason why the content of a file holds no usable private key in PEM, or undefined if it holds one. */
+/** The reason why the content of a file holds no usable private key in PEM, or undefined if it holds one. */
 export function keyProblem(text: string): string | undefined {
   const labels = labelsIn(text)
   // A file may hold several keys.
@@ -32,7 +32,7 @@ export function keyProblem(text: string): string | undefined {
   return formatProblem(text, 'pkey', '-nocerts -nodes')
 }
 
-/** @internal Describes a chain in which the certificate of `key` is not the first. */
+/** Describes a chain in which the certificate of `key` is not the first. */
 export function orderProblem(chain: string, key: string): string | undefined {
   let certificates, at
   try {
@@ -46,7 +46,7 @@ export function orderProblem(chain: string, key: string): string | undefined {
   return `the chain is in ${order} order: the certificate of the key is number ${at + 1}, but must come first, followed by its CAs`
 }
 
-/** @internal The reason why TLS cannot use a readable chain with a readable key, or undefined if it can. */
+/** The reason why TLS cannot use a readable chain with a readable key, or undefined if it can. */
 export function pairProblem(cert: string, key: string): string | undefined {
   if (keyFor(new X509Certificate(firstBlock(cert, 'CERTIFICATE')), key) === undefined)
     return 'the key does not belong to the certificate'

@@ -1,18 +1,18 @@
 // Certificates and keys in PEM format.
 import { createPrivateKey, X509Certificate as Certificate } from 'node:crypto'
-import type { X509Certificate } from '../../process/node-types.js'
+import type { X509Certificate } from '../../process/node-types.ts'
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 const KEY = /-----BEGIN ([A-Z ]*)PRIVATE KEY-----[^-]+-----END \1PRIVATE KEY-----/g
 
-/** @internal All certificates in a text, in their order. Throws for one that cannot be read. */
+/** All certificates in a text, in their order. Throws for one that cannot be read. */
 export function certificatesIn(text: string): X509Certificate[] {
   return (text.match(CERTIFICATE) ?? []).map((each, i) =>
     parsed(`certificate ${i + 1}`, each, (pem) => new Certificate(pem)),
   )
 }
 
-/** @internal Returns the private key in the PEM `text` that matches the certificate, or undefined if no key matches. */
+/** Returns the private key in the PEM `text` that matches the certificate, or undefined if no key matches. */
 export function keyFor(certificate: X509Certificate, text: string): string | undefined {
   return (text.match(KEY) ?? []).find((each) => certificate.checkPrivateKey(parsed('the key', each, createPrivateKey)))
 }
@@ -33,7 +33,7 @@ function damageOf(pem: string): string {
   return 'is damaged between its BEGIN and END lines; copy the file again'
 }
 
-/** @internal The SHA-256 fingerprint of a certificate. A cluster URL identifies a CA by this fingerprint. */
+/** The SHA-256 fingerprint of a certificate. A cluster URL identifies a CA by this fingerprint. */
 export function fingerprintOf(certificate: X509Certificate): string {
   return `sha256:${certificate.fingerprint256.replaceAll(':', '').toLowerCase()}`
 }

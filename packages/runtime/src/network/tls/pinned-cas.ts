@@ -3,8 +3,8 @@
 // verifies all later connections against that certificate.
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type DetailedPeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
-import { fingerprintOf, trustAnchors } from './pem.js'
-import { certificateFrom } from './proof.js'
+import { fingerprintOf, trustAnchors } from './pem.ts'
+import { certificateFrom } from './proof.ts'
 
 const FINGERPRINT = /^sha256:[0-9a-f]{64}$/
 /** The maximum number of certificates of a chain that are examined. */

@@ -1,13 +1,12 @@
 // A proof is the verified identity of the other end of a socket. A TLS socket without a certificate has a proof without
 // a name; a plain socket has no proof.
-import type { Socket, TLSSocket, X509Certificate } from '../../process/node-types.js'
-import { wallMs } from '../../process/time/timers.js'
-import { nameIn, type CertificateName } from './certificate-name.js'
-import { certificateToken, userCertificateToken } from './certificate-token.js'
-import { fingerprintOf } from './pem.js'
-import { commonNameOf, issuerOf, type TrustedCas } from './user-cas.js'
+import type { Socket, TLSSocket, X509Certificate } from '../../process/node-types.ts'
+import { wallMs } from '../../process/time/timers.ts'
+import { nameIn, type CertificateName } from './certificate-name.ts'
+import { certificateToken, userCertificateToken } from './certificate-token.ts'
+import { fingerprintOf } from './pem.ts'
+import { commonNameOf, issuerOf, type TrustedCas } from './user-cas.ts'
 
-/** @internal */
 export interface Proof {
   readonly name: CertificateName | undefined
   /** The Common Name of a certificate from a CA for users. Such a certificate never gives a `name`. */
@@ -29,7 +28,7 @@ export const FOR_CALLER = 'coppice-caller'
 /** The ALPN protocol of a server that opens a tunnel for the clients inside it. */
 export const TUNNEL = 'coppice-tunnel'
 
-/** @internal Why a password is not enough. */
+/** Why a password is not enough. */
 export const NEEDS_CERTIFICATE = 'this cluster accepts the password of a user only together with a client certificate'
 
 /** The other end of a dialed connection has failed verification. */
@@ -37,13 +36,12 @@ export class NotProved extends Error {}
 
 const proofs = new WeakMap<Socket, Proof>()
 
-/** @internal */
 export function proofOf(socket: Socket): Proof | undefined {
   return proofs.get(socket)
 }
 
 /**
- * @internal Whether a user may log in with a password on this connection, or use such a login. If so, the connection is
+ * Whether a user may log in with a password on this connection, or use such a login. If so, the connection is
  * closed as soon as that no longer holds.
  */
 export function admitsPassword(socket: Socket): boolean {
@@ -60,7 +58,6 @@ const shown = new WeakMap<TLSSocket, X509Certificate | undefined>()
 /**
  * The certificate of the other end, with its issuers. The result is cached, because Node returns it only once for a
  * client socket.
- * @internal
  */
 export function certificateFrom(socket: TLSSocket): X509Certificate | undefined {
   if (!shown.has(socket)) shown.set(socket, socket.getPeerX509Certificate())

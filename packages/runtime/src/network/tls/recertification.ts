@@ -3,12 +3,12 @@
 import { sign, verify } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { DecodeError } from '@coppice/protocol'
-import type { TLSSocket, X509Certificate } from '../../process/node-types.js'
-import { nameIn } from './certificate-name.js'
-import type { Credentials } from './credentials.js'
-import { OpenConnections } from './open-connections.js'
-import { certificatesIn } from './pem.js'
-import { proofOf } from './proof.js'
+import type { TLSSocket, X509Certificate } from '../../process/node-types.ts'
+import { nameIn } from './certificate-name.ts'
+import type { Credentials } from './credentials.ts'
+import { OpenConnections } from './open-connections.ts'
+import { certificatesIn } from './pem.ts'
+import { proofOf } from './proof.ts'
 
 export class Recertification {
   readonly #credentials: Credentials

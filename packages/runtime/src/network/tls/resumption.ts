@@ -1,8 +1,8 @@
 // Remembers TLS sessions, so that further connections to a server need no certificate exchange. A resumed connection
 // shows no certificate, so it inherits the identity that the full handshake has proved.
-import type { SecureContext, TLSSocket } from '../../process/node-types.js'
-import { wallMs } from '../../process/time/timers.js'
-import { certificateFrom, proofOf, type Proof } from './proof.js'
+import type { SecureContext, TLSSocket } from '../../process/node-types.ts'
+import { wallMs } from '../../process/time/timers.ts'
+import { certificateFrom, proofOf, type Proof } from './proof.ts'
 
 /** The server's certificate is verified again at least this often, in ms. */
 const MAX_AGE_MS = 10 * 60_000

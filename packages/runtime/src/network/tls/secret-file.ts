@@ -1,9 +1,9 @@
 // Small files that only their owner may read.
 import { readFileSync } from 'node:fs'
-import { StartupError } from '../../process/startup-error.js'
-import { replaceFile } from '../../disk/replace-file.js'
+import { StartupError } from '../../process/startup-error.ts'
+import { replaceFile } from '../../disk/replace-file.ts'
 
-/** @internal Returns undefined if the file does not exist. Throws a StartupError if it cannot be read. */
+/** Returns undefined if the file does not exist. Throws a StartupError if it cannot be read. */
 export function readSecret(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
@@ -13,7 +13,7 @@ export function readSecret(path: string): string | undefined {
   }
 }
 
-/** @internal Replaces a file, atomically and durably, with one that only its owner may read. */
+/** Replaces a file, atomically and durably, with one that only its owner may read. */
 export function replaceSecret(path: string, text: string): void {
   replaceFile(path, text, { mode: 0o600 })
 }

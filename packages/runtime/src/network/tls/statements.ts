@@ -1,19 +1,16 @@
 // Signs a statement with a server's key, and verifies it without a connection to that server (PROTOCOL P8).
 import { createPrivateKey, sign, verify, type KeyObject } from 'node:crypto'
 import type { Signed } from '@coppice/protocol'
-import type { X509Certificate } from '../../process/node-types.js'
-import { nameIn } from './certificate-name.js'
-import type { Credentials } from './credentials.js'
-import { certificatesIn } from './pem.js'
+import type { X509Certificate } from '../../process/node-types.ts'
+import { nameIn } from './certificate-name.ts'
+import type { Credentials } from './credentials.ts'
+import { certificatesIn } from './pem.ts'
 
 /** Keeps a statement's signature from being valid for anything else that the key signs. */
 const CONTEXT = 'coppice statement\n'
 const MAX_CHAIN_LENGTH = 10
 
-/**
- * Returns the statement unsigned if there are no credentials.
- * @internal
- */
+/** Returns the statement unsigned if there are no credentials. */
 export function signStatement(body: string, credentials: Credentials | undefined): Signed {
   if (credentials === undefined) return { body }
   const { key: pem, cert } = credentials.contextOptions

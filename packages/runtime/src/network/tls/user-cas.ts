@@ -1,7 +1,7 @@
 // The CAs whose certificates identify users of the etcd API (PROTOCOL 10). The listener trusts them together with the
 // cluster's CAs, and OpenSSL does not report which CA it has used. So this file follows the signatures itself.
-import type { X509Certificate } from '../../process/node-types.js'
-import { nameIn } from './certificate-name.js'
+import type { X509Certificate } from '../../process/node-types.ts'
+import { nameIn } from './certificate-name.ts'
 
 /** The number of a client's intermediate certificates that are considered. */
 const MAX_ISSUERS = 8
@@ -22,7 +22,7 @@ export function issuerOf(leaf: X509Certificate, cas: TrustedCas): keyof TrustedC
   return issuerOfChain([leaf, ...presented], cas)
 }
 
-/** @internal Like `issuerOf`, for a certificate that is followed by its intermediate certificates. */
+/** Like `issuerOf`, for a certificate that is followed by its intermediate certificates. */
 export function issuerOfChain(chain: readonly X509Certificate[], cas: TrustedCas): keyof TrustedCas | undefined {
   const leaf = chain[0]!
   const presented = chain.slice(1)

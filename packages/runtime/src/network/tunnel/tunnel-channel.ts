@@ -1,8 +1,8 @@
 // One channel of a tunnel. It has its own flow control, so a caller whose upload must wait holds up no other caller.
 import { DecodeError } from '@coppice/protocol'
-import type { Channel, ChannelOwner } from '../link/channel.js'
-import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
-import type { CertificateName } from '../tls/certificate-name.js'
+import type { Channel, ChannelOwner } from '../link/channel.ts'
+import { CLOSE_GOING_AWAY } from '../link/close-codes.ts'
+import type { CertificateName } from '../tls/certificate-name.ts'
 
 /** A channel stops sending while the other end has not credited this many bytes. Both ends must agree on it. */
 export const CHANNEL_WINDOW_BYTES = 4 * 1024 * 1024

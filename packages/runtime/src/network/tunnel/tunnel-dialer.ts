@@ -1,12 +1,12 @@
 // Connects the clients inside a server to other servers, through one tunnel for each address. A server without TLS
 // accepts no tunnel, and gets a connection for each client.
-import type { Channel, ChannelOwner, Dial } from '../link/channel.js'
-import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
-import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.js'
-import { setTimeout } from '../../process/time/timers.js'
-import { afterTurn } from '../../process/time/turn.js'
-import type { Recertification } from '../tls/recertification.js'
-import { Tunnel } from './tunnel.js'
+import type { Channel, ChannelOwner, Dial } from '../link/channel.ts'
+import { CLOSE_GOING_AWAY } from '../link/close-codes.ts'
+import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.ts'
+import { setTimeout } from '../../process/time/timers.ts'
+import { afterTurn } from '../../process/time/turn.ts'
+import type { Recertification } from '../tls/recertification.ts'
+import { Tunnel } from './tunnel.ts'
 
 /** A server that has declined a tunnel is asked again after this many ms. */
 const ASK_AGAIN_MS = 2_000

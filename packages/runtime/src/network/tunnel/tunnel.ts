@@ -4,16 +4,16 @@
 // A frame is `body · u32 channel · u8 kind`. The body comes first, because the layer below decides by the first byte
 // whether a frame must be copied.
 import { DecodeError, EMPTY_BYTES, readU32, writeU32 } from '@coppice/protocol'
-import type { Channel } from '../link/channel.js'
-import { CLOSE_GOING_AWAY, CLOSE_MALFORMED, CLOSE_NORMAL, shortReason } from '../link/close-codes.js'
-import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.js'
-import { joined } from '../../process/concat-bytes.js'
-import { nodeText, uninitialized } from '../../process/node-bytes.js'
-import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../../process/time/timers.js'
-import { afterTurn } from '../../process/time/turn.js'
-import type { Recertification } from '../tls/recertification.js'
-import { BulkWindow } from './bulk-window.js'
-import { TunnelChannel, type ChannelCarrier } from './tunnel-channel.js'
+import type { Channel } from '../link/channel.ts'
+import { CLOSE_GOING_AWAY, CLOSE_MALFORMED, CLOSE_NORMAL, shortReason } from '../link/close-codes.ts'
+import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.ts'
+import { joined } from '../../process/concat-bytes.ts'
+import { nodeText, uninitialized } from '../../process/node-bytes.ts'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../../process/time/timers.ts'
+import { afterTurn } from '../../process/time/turn.ts'
+import type { Recertification } from '../tls/recertification.ts'
+import { BulkWindow } from './bulk-window.ts'
+import { TunnelChannel, type ChannelCarrier } from './tunnel-channel.ts'
 
 const Kind = {
   /** The body is a frame of the channel's link. */

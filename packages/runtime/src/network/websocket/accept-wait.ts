@@ -2,8 +2,8 @@
 // from ever being empty, just as a reconnecting fleet does. The kernel does not tell its length, so a busy listener
 // puts a connection of its own at the end.
 import { connect, type Socket } from 'node:net'
-import { noteWait } from '../../process/time/backlog.js'
-import { monotonicMs } from '../../process/time/timers.js'
+import { noteWait } from '../../process/time/backlog.ts'
+import { monotonicMs } from '../../process/time/timers.ts'
 
 /** The first probe follows this many ms of uninterrupted accepting, and further ones follow at the same interval. */
 const PROBE_EVERY_MS = 250

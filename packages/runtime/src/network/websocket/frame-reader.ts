@@ -2,10 +2,10 @@
 // that is malformed or of any other kind, the reader passes that frame and all later bytes to ws, which implements the
 // full protocol.
 import { MAX_FRAME_BYTES, readU32 } from '@coppice/protocol'
-import { joined } from '../../process/concat-bytes.js'
-import { uninitialized } from '../../process/node-bytes.js'
-import { BINARY_WHOLE, LENGTH_16, LENGTH_64, MASK_BYTES, MASKED } from './frame-writer.js'
-import { applyMask } from './mask.js'
+import { joined } from '../../process/concat-bytes.ts'
+import { uninitialized } from '../../process/node-bytes.ts'
+import { BINARY_WHOLE, LENGTH_16, LENGTH_64, MASK_BYTES, MASKED } from './frame-writer.ts'
+import { applyMask } from './mask.ts'
 
 /**
  * Frames of this size or more are assembled in reused memory, because allocating new memory for them would cost more

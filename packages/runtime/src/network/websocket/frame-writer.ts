@@ -1,7 +1,7 @@
 // Writes whole binary frames directly to a socket after the library ws has completed the handshake. A small frame is one
 // buffer, which Node writes with less work than a header and a payload.
 import type { Socket } from 'node:net'
-import { applyMask } from './mask.js'
+import { applyMask } from './mask.ts'
 
 // The fields of a frame's header (RFC 6455, 5.2).
 export const BINARY_WHOLE = 0x82

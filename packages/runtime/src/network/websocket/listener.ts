@@ -3,30 +3,30 @@
 import { createServer, IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { parseHostPort, textOfHostPort } from '@coppice/protocol'
-import { WebSocketServer } from './ws.js'
-import { NO_ROUTE, plainConnect } from '../http/client.js'
-import type { Channel, Dial, Listener, OnRefused, Transport } from '../link/channel.js'
-import { connectionOf, isGrpc, type OnRequest, type WebSocketOffer } from '../http/request.js'
-import { Http2Session } from '../http2/session.js'
-import { onAccepted } from '../../process/time/paced-reads.js'
-import { AcceptWait } from './accept-wait.js'
-import { clearTimeout, setTimeout } from '../../process/time/timers.js'
-import type { TlsVersion } from '../tls/client-handshakes.js'
-import { rateLimited } from './refusal-log.js'
-import type { Server, ServerResponse, Socket } from '../../process/node-types.js'
-import { accepted } from '../../process/open-files.js'
-import { prefetchAddress } from '../dns/lookup.js'
-import { probePort } from './probe-port.js'
-import { divertHttp2 } from '../http2/preface.js'
-import { isOwnName, originRefusal, senderOf } from '../http/origin.js'
-import { CoppiceSocket, SOCKET_LIMITS } from './socket.js'
-import { StartupError } from '../../process/startup-error.js'
-import { unauthenticated } from './unauthenticated.js'
-import type { ChangingClientTrust } from '../tls/client-trust.js'
-import { proofOf } from '../tls/proof.js'
-import { dialWs, WsChannel } from './ws-channel.js'
-import { acceptTextSocket } from './text-socket.js'
-import { Relay } from './relay.js'
+import { WebSocketServer } from './ws.ts'
+import { NO_ROUTE, plainConnect } from '../http/client.ts'
+import type { Channel, Dial, Listener, OnRefused, Transport } from '../link/channel.ts'
+import { connectionOf, isGrpc, type OnRequest, type WebSocketOffer } from '../http/request.ts'
+import { Http2Session } from '../http2/session.ts'
+import { onAccepted } from '../../process/time/paced-reads.ts'
+import { AcceptWait } from './accept-wait.ts'
+import { clearTimeout, setTimeout } from '../../process/time/timers.ts'
+import type { TlsVersion } from '../tls/client-handshakes.ts'
+import { rateLimited } from './refusal-log.ts'
+import type { Server, ServerResponse, Socket } from '../../process/node-types.ts'
+import { accepted } from '../../process/open-files.ts'
+import { prefetchAddress } from '../dns/lookup.ts'
+import { probePort } from './probe-port.ts'
+import { divertHttp2 } from '../http2/preface.ts'
+import { isOwnName, originRefusal, senderOf } from '../http/origin.ts'
+import { CoppiceSocket, SOCKET_LIMITS } from './socket.ts'
+import { StartupError } from '../../process/startup-error.ts'
+import { unauthenticated } from './unauthenticated.ts'
+import type { ChangingClientTrust } from '../tls/client-trust.ts'
+import { proofOf } from '../tls/proof.ts'
+import { dialWs, WsChannel } from './ws-channel.ts'
+import { acceptTextSocket } from './text-socket.ts'
+import { Relay } from './relay.ts'
 
 /** The time for the headers of a request, and again for its body, in ms. Node checks headers every LOOK_EVERY_MS. */
 const REQUEST_MS = 5_000
@@ -292,7 +292,7 @@ function explainedError(error: NodeJS.ErrnoException, host: string, port: number
   return new StartupError('ADDRESS_UNUSABLE', `cannot listen on port ${port} of ${host}: ${error.message}`, error)
 }
 
-/** @internal WebSockets over TCP, without TLS. */
+/** WebSockets over TCP, without TLS. */
 export function plainTransport(options: ListenOptions = {}): Transport {
   const dial: Dial = (address, path = SERVER_PATH) => dialWs(address, path)
   return {
@@ -306,5 +306,5 @@ export function plainTransport(options: ListenOptions = {}): Transport {
   }
 }
 
-/** @internal WebSockets over TCP. */
+/** WebSockets over TCP. */
 export const wsTransport: Transport = plainTransport()

@@ -3,14 +3,14 @@
 import { isIP } from 'node:net'
 import { connect } from 'node:tls'
 import { parseHostPort } from '@coppice/protocol'
-import type { Connect } from '../http/client.js'
-import type { Dial } from '../link/channel.js'
-import { lookup } from '../dns/lookup.js'
-import { limitHandshake } from '../tls/handshake-limit.js'
-import { NotProved } from '../tls/proof.js'
-import { dialWs } from './ws-channel.js'
+import type { Connect } from '../http/client.ts'
+import type { Dial } from '../link/channel.ts'
+import { lookup } from '../dns/lookup.ts'
+import { limitHandshake } from '../tls/handshake-limit.ts'
+import { NotProved } from '../tls/proof.ts'
+import { dialWs } from './ws-channel.ts'
 
-/** @internal Makes TLS connections to proxies. `ca`: the PEM of the CAs to trust in place of Node's. */
+/** Makes TLS connections to proxies. `ca`: the PEM of the CAs to trust in place of Node's. */
 export function proxyConnect(ca?: string): Connect {
   return (address, signal) =>
     new Promise((resolve, reject) => {
@@ -31,7 +31,7 @@ export function proxyConnect(ca?: string): Connect {
     })
 }
 
-/** @internal Dials WebSockets over TLS connections to proxies (see `proxyConnect`). */
+/** Dials WebSockets over TLS connections to proxies (see `proxyConnect`). */
 export function proxyDial(ca?: string): Dial {
   const connectTo = proxyConnect(ca)
   return (address, path) => dialWs(address, path, connectTo)

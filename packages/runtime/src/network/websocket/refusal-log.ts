@@ -1,6 +1,6 @@
 // Limits the log lines about refusals that a misconfigured client or proxy repeats with every attempt.
-import type { OnRefused } from '../link/channel.js'
-import { monotonicMs } from '../../process/time/timers.js'
+import type { OnRefused } from '../link/channel.ts'
+import { monotonicMs } from '../../process/time/timers.ts'
 
 const INTERVAL_MS = 30_000
 /** The most reasons that are reported in one interval. */

@@ -2,15 +2,15 @@
 // server. The relay presents no certificate and adds no rights: the other server authorizes the client's token.
 import { request as send, type IncomingHttpHeaders } from 'node:http'
 import { pipeline } from 'node:stream'
-import { plainConnect, type Connect } from '../http/client.js'
-import { parseRelayPath } from '../http/relay-path.js'
-import { CONNECTION_HEADERS } from '../http/request.js'
-import type { RelayTargets } from '../link/channel.js'
-import type { IncomingMessage, ServerResponse, Socket } from '../../process/node-types.js'
-import { accepted } from '../../process/open-files.js'
-import { clearTimeout, setTimeout } from '../../process/time/timers.js'
-import { proofOf } from '../tls/proof.js'
-import { unauthenticated } from './unauthenticated.js'
+import { plainConnect, type Connect } from '../http/client.ts'
+import { parseRelayPath } from '../http/relay-path.ts'
+import { CONNECTION_HEADERS } from '../http/request.ts'
+import type { RelayTargets } from '../link/channel.ts'
+import type { IncomingMessage, ServerResponse, Socket } from '../../process/node-types.ts'
+import { accepted } from '../../process/open-files.ts'
+import { clearTimeout, setTimeout } from '../../process/time/timers.ts'
+import { proofOf } from '../tls/proof.ts'
+import { unauthenticated } from './unauthenticated.ts'
 
 const CONNECT_TIMEOUT_MS = 1_000
 /**

@@ -2,26 +2,25 @@
 import { connect as connectPlain, isIP } from 'node:net'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { parseFingerprint, type HostPort } from '@coppice/protocol'
-import type { Channel, Dial } from '../link/channel.js'
-import type { SecureContext, Socket, TLSSocket } from '../../process/node-types.js'
-import { dialWs } from './ws-channel.js'
-import type { Credentials } from '../tls/credentials.js'
-import { MAX_TRUSTED_CAS } from '../link/hello.js'
-import { certificatesIn, fingerprintOf, trustAnchors } from '../tls/pem.js'
-import { OpenConnections } from '../tls/open-connections.js'
-import { PinnedCas } from '../tls/pinned-cas.js'
-import { limitHandshake } from '../tls/handshake-limit.js'
-import { HandshakeSlot } from '../tls/handshakes.js'
-import { FOR_CALLER, inheritProof, NotProved, proofOf, prove, TUNNEL } from '../tls/proof.js'
-import { rememberSession, sessionFor } from '../tls/resumption.js'
-import { lookup } from '../dns/lookup.js'
-import { endpointOf } from '../dns/own-addresses.js'
-import { plainConnect, type Connect } from '../http/client.js'
+import type { Channel, Dial } from '../link/channel.ts'
+import type { SecureContext, Socket, TLSSocket } from '../../process/node-types.ts'
+import { dialWs } from './ws-channel.ts'
+import type { Credentials } from '../tls/credentials.ts'
+import { MAX_TRUSTED_CAS } from '../link/hello.ts'
+import { certificatesIn, fingerprintOf, trustAnchors } from '../tls/pem.ts'
+import { OpenConnections } from '../tls/open-connections.ts'
+import { PinnedCas } from '../tls/pinned-cas.ts'
+import { limitHandshake } from '../tls/handshake-limit.ts'
+import { HandshakeSlot } from '../tls/handshakes.ts'
+import { FOR_CALLER, inheritProof, NotProved, proofOf, prove, TUNNEL } from '../tls/proof.ts'
+import { rememberSession, sessionFor } from '../tls/resumption.ts'
+import { lookup } from '../dns/lookup.ts'
+import { endpointOf } from '../dns/own-addresses.ts'
+import { plainConnect, type Connect } from '../http/client.ts'
 
 /**
  * The CAs that a dialer trusts, and its own identity. `ca` holds the `sha256:…` fingerprints or the PEM of the trusted
  * CAs. `credentials` holds the key, certificate and trusted CAs of a server on this host.
- * @internal
  */
 export type Trust = { readonly ca: string | readonly string[] } | { readonly credentials: Credentials }
 
@@ -48,7 +47,7 @@ const MAX_SHARED_DIALS = 64
 /** The clients of a process that trust the same CAs share their TLS context, the pinned certificates and sessions. */
 const dialByCa = new Map<string, Dial>()
 
-/** @internal Dials with TLS, and accepts only trusted servers. Throws a RangeError for an invalid `ca`. */
+/** Dials with TLS, and accepts only trusted servers. Throws a RangeError for an invalid `ca`. */
 export function secureDial(trust: Trust): Dial {
   if ('credentials' in trust) {
     const belief = beliefIn(trust)
@@ -126,7 +125,6 @@ export function connectWithoutCertificate(credentials: Credentials): Connect {
 
 /**
  * Opens a TLS socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error.
- * @internal
  */
 export function secureConnect(address: string, trust: Trust): Promise<Socket> {
   return secureSocket(address, beliefIn(trust))

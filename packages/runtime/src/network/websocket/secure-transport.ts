@@ -2,20 +2,20 @@
 // their first byte.
 import { createServer as createNetServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
-import type { Channel, OnRefused, Transport } from '../link/channel.js'
-import { prefetchAddress } from '../dns/lookup.js'
-import { probePort } from './probe-port.js'
-import { listenOn, type Entrance, type ListenOptions } from './listener.js'
-import { wallMs } from '../../process/time/timers.js'
-import type { ClientTrust } from '../tls/client-trust.js'
-import type { Credentials } from '../tls/credentials.js'
-import { acceptingOptions, handshakeFailure, isBrowserHello } from '../tls/client-handshakes.js'
-import { certificatesIn, fingerprintOf } from '../tls/pem.js'
-import { OpenConnections } from '../tls/open-connections.js'
-import type { TrustedCas } from '../tls/user-cas.js'
-import { rateLimited } from './refusal-log.js'
-import { paceHandshake } from '../tls/handshakes.js'
-import { FOR_CALLER, proofOf, proveClient, TUNNEL } from '../tls/proof.js'
+import type { Channel, OnRefused, Transport } from '../link/channel.ts'
+import { prefetchAddress } from '../dns/lookup.ts'
+import { probePort } from './probe-port.ts'
+import { listenOn, type Entrance, type ListenOptions } from './listener.ts'
+import { wallMs } from '../../process/time/timers.ts'
+import type { ClientTrust } from '../tls/client-trust.ts'
+import type { Credentials } from '../tls/credentials.ts'
+import { acceptingOptions, handshakeFailure, isBrowserHello } from '../tls/client-handshakes.ts'
+import { certificatesIn, fingerprintOf } from '../tls/pem.ts'
+import { OpenConnections } from '../tls/open-connections.ts'
+import type { TrustedCas } from '../tls/user-cas.ts'
+import { rateLimited } from './refusal-log.ts'
+import { paceHandshake } from '../tls/handshakes.ts'
+import { FOR_CALLER, proofOf, proveClient, TUNNEL } from '../tls/proof.ts'
 import {
   connectWithoutCertificate,
   dialTunnel,
@@ -23,13 +23,13 @@ import {
   secureDial,
   secureDialForCallers,
   tlsOnlyDial,
-} from './secure-dial.js'
-import type { WsChannel } from './ws-channel.js'
-import { Recertification } from '../tls/recertification.js'
-import { Relay } from './relay.js'
-import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
-import { Tunnel } from '../tunnel/tunnel.js'
-import { TunnelDialer } from '../tunnel/tunnel-dialer.js'
+} from './secure-dial.ts'
+import type { WsChannel } from './ws-channel.ts'
+import { Recertification } from '../tls/recertification.ts'
+import { Relay } from './relay.ts'
+import { CLOSE_GOING_AWAY } from '../link/close-codes.ts'
+import { Tunnel } from '../tunnel/tunnel.ts'
+import { TunnelDialer } from '../tunnel/tunnel-dialer.ts'
 
 /** First byte of a TLS handshake; HTTP begins with a letter. */
 const TLS_HANDSHAKE = 0x16

@@ -1,9 +1,9 @@
 // Lets all sockets of the process read into one buffer (see frame-reader.ts). Node would allocate
 // 64 KiB for every read.
 import type { Socket } from 'node:net'
-import { FrameReader } from './frame-reader.js'
-import { PacedReads } from '../../process/time/paced-reads.js'
-import { plain } from '../../process/node-bytes.js'
+import { FrameReader } from './frame-reader.ts'
+import { PacedReads } from '../../process/time/paced-reads.ts'
+import { plain } from '../../process/node-bytes.ts'
 
 const READ_BYTES = 256 * 1024
 let shared: Buffer | undefined

@@ -1,8 +1,8 @@
 // The WebSocket settings of both ends: limits, no compression, and close reasons.
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
-import { WebSocket, type ClientOptions } from './ws.js'
-import { CLOSE_NORMAL, CLOSE_TOO_BIG, shortReason } from '../link/close-codes.js'
-import { lookup } from '../dns/lookup.js'
+import { WebSocket, type ClientOptions } from './ws.ts'
+import { CLOSE_NORMAL, CLOSE_TOO_BIG, shortReason } from '../link/close-codes.ts'
+import { lookup } from '../dns/lookup.ts'
 
 /**
  * A WebSocket that adds a reason text when the library ws closes it with only a code. The library does that when it

@@ -1,7 +1,7 @@
 // A WebSocket that an HTTP route has accepted for a text protocol of its own. It has flow control in both directions.
-import type { TextSocket } from '../http/request.js'
-import type { IncomingMessage, Socket } from '../../process/node-types.js'
-import { WebSocketServer, type WebSocket } from './ws.js'
+import type { TextSocket } from '../http/request.ts'
+import type { IncomingMessage, Socket } from '../../process/node-types.ts'
+import { WebSocketServer, type WebSocket } from './ws.ts'
 
 /** The socket is not read while messages of this size wait for the route. */
 const MAX_UNREAD_BYTES = 64 * 1024

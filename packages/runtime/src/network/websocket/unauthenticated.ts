@@ -2,9 +2,9 @@
 // limited. At the limit, a new connection evicts the oldest one, so that a flood of idle connections cannot keep out
 // peers or clients.
 import type { Socket } from 'node:net'
-import { accepted } from '../../process/open-files.js'
-import { hasBacklog } from '../../process/time/backlog.js'
-import { clearInterval, setInterval, type Timer } from '../../process/time/timers.js'
+import { accepted } from '../../process/open-files.ts'
+import { hasBacklog } from '../../process/time/backlog.ts'
+import { clearInterval, setInterval, type Timer } from '../../process/time/timers.ts'
 
 /** A connection that has sent no complete request within this time is closed. */
 const TIMEOUT_MS = 5_000

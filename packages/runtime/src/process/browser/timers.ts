@@ -1,5 +1,5 @@
 // The timers and clocks of a browser, captured when this module is loaded. This file replaces timers.ts there.
-import type { Timer } from '../time/timers.js'
+import type { Timer } from '../time/timers.ts'
 
 const page = globalThis as unknown as {
   setTimeout(run: () => void, delayMs: number): number

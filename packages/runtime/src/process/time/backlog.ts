@@ -1,6 +1,6 @@
 // Tells whether the clients of this process have lately had to wait to connect, log in or renew, and whether any of them
 // holds an etcd lease (PROTOCOL 6, rule G1).
-import { monotonicMs } from './timers.js'
+import { monotonicMs } from './timers.ts'
 
 /** A wait of this many ms is a backlog, which then counts for as long again. */
 const BACKLOG_MS = 1_000
@@ -19,7 +19,7 @@ export function noteQueue(since: number): void {
   if (monotonicMs() - since >= BACKLOG_MS) backlogAt = monotonicMs()
 }
 
-/** @internal Records that a client has waited from `since` until now. */
+/** Records that a client has waited from `since` until now. */
 export function noteWait(since: number): void {
   const now = monotonicMs()
   if (now - since < BACKLOG_MS) return
@@ -28,22 +28,22 @@ export function noteWait(since: number): void {
   waits.lastAt = now
 }
 
-/** @internal Whether clients keep having to wait, as in a reconnection storm. */
+/** Whether clients keep having to wait, as in a reconnection storm. */
 export function hasStorm(): boolean {
   return waits.lastAt - waits.firstAt >= STORM_MS && monotonicMs() - waits.lastAt < BACKLOG_MS
 }
 
-/** @internal Records that a client of this process has been granted an etcd lease, or has renewed one. */
+/** Records that a client of this process has been granted an etcd lease, or has renewed one. */
 export function noteLease(ttlMs: number): void {
   leasesEndAt = Math.max(leasesEndAt, monotonicMs() + ttlMs)
 }
 
-/** @internal Whether such a lease was within its TTL at any time in the last `withinMs`. */
+/** Whether such a lease was within its TTL at any time in the last `withinMs`. */
 export function hasLeases(withinMs: number): boolean {
   return monotonicMs() - withinMs < leasesEndAt
 }
 
-/** @internal Whether there was a backlog in the last `withinMs`. */
+/** Whether there was a backlog in the last `withinMs`. */
 export function hasBacklog(withinMs = BACKLOG_MS): boolean {
   return monotonicMs() - backlogAt < withinMs
 }

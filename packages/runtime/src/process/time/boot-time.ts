@@ -3,9 +3,9 @@
 // only the wall clock is available.
 import { readFileSync } from 'node:fs'
 import type { Millis } from '@coppice/protocol'
-import { bootMs, wallMs } from './timers.js'
+import { bootMs, wallMs } from './timers.ts'
 
-/** @internal One reading of this host's clocks, which can be stored. */
+/** One reading of this host's clocks, which can be stored. */
 export interface MachineTime {
   /** The id of the current boot, or '' if the system provides none. */
   readonly boot: string
@@ -21,17 +21,14 @@ export interface MachineTime {
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 let boot: string | undefined
 
-/** @internal Reads this host's clocks. */
+/** Reads this host's clocks. */
 export function machineTime(): MachineTime {
   boot ??= readBoot()
   const awakeMs = Number(process.hrtime.bigint() / 1_000_000n)
   return { boot, awakeMs, bootMs: Math.floor(bootMs?.() ?? awakeMs), wallMs: wallMs() }
 }
 
-/**
- * A lower bound for the time from `before` to `after`. A clock that was set back contributes nothing to the bound.
- * @internal
- */
+/** A lower bound for the time from `before` to `after`. A clock that was set back contributes nothing to the bound. */
 export function msBetween(before: MachineTime, after: MachineTime): Millis {
   if (before.boot === '' || before.boot !== after.boot) return Math.max(0, after.wallMs - before.wallMs)
   return Math.max(0, after.awakeMs - before.awakeMs, after.bootMs - before.bootMs)

@@ -1,9 +1,9 @@
 // The monotonic time and the timers of this process, as an implementation of the `Clock` interface of
 // packages/protocol.
 import { MAX_TIMER_MS, type Clock } from '@coppice/protocol'
-import { MachineClock } from './host-clock.js'
-import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './timers.js'
-import { atEndOfTurn } from './turn.js'
+import { MachineClock } from './host-clock.ts'
+import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './timers.ts'
+import { atEndOfTurn } from './turn.ts'
 
 const machine = new MachineClock({ monotonic: monotonicMs, wall: wallMs, boot: bootMs })
 
@@ -23,7 +23,7 @@ export const systemClock: Required<Omit<Clock, 'skippedMs'>> = {
   endOfTurn: atEndOfTurn,
 }
 
-/** @internal Timers that keep the process alive, for a wait that must end even if nothing else is open. */
+/** Timers that keep the process alive, for a wait that must end even if nothing else is open. */
 export const holdingTimers: Pick<Clock, 'after'> = {
   after(delayMs, run) {
     const timer = startTimer(delayMs, run)
@@ -39,7 +39,6 @@ function startTimer(delayMs: number, run: () => void): ReturnType<typeof setTime
  * Keeps the process alive until the returned function is called. This is needed because the timers of `systemClock` do
  * not keep the process alive. Use it in code that must still deliver a result while no socket is open, such as a call
  * that waits to reconnect.
- * @internal
  */
 export function holdProcess(): () => void {
   const timer = setInterval(() => undefined, MAX_TIMER_MS)

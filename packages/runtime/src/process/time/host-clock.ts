@@ -2,8 +2,8 @@
 // suspension. Whenever an upper bound of the time is needed, the monotonic clock is therefore compared with the wall
 // clock and with the time since boot.
 import type { Millis } from '@coppice/protocol'
-import { ClockDistance } from './clock-offset.js'
-import { clearInterval, setInterval, type Timer } from './timers.js'
+import { ClockDistance } from './clock-offset.ts'
+import { clearInterval, setInterval, type Timer } from './timers.ts'
 
 /** The clocks of one host, in ms. */
 export interface MachineClocks {

@@ -1,6 +1,6 @@
 // Timers for a server's periodic checks of its disk and files. While every core of the process is idle, the
 // checks run less often; an overdue check runs as soon as a core has work again.
-import { clearTimeout, monotonicMs, setTimeout, type Timer } from './timers.js'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from './timers.ts'
 
 /** An idle process runs its checks this many times less often. */
 const IDLE_FACTOR = 10
@@ -22,7 +22,6 @@ export function setIdle(core: object, idle: boolean | undefined): void {
 
 /**
  * A timer that runs `run` once after `delayMs`, or later while the process is idle. It does not keep the process alive.
- * @internal
  */
 export class Housekeeping {
   readonly #run: () => void

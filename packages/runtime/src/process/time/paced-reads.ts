@@ -1,9 +1,9 @@
 // Limits the time that one event loop turn spends on clients' input, so that a burst cannot delay heartbeats, timers or
 // other servers' messages. Input that is left over waits, and its connections take turns. A connection with much
 // waiting input is not read from, so TCP makes its client wait.
-import { noteQueue, noteWait } from './backlog.js'
-import { monotonicMs, setImmediate } from './timers.js'
-import { atEndOfTurn } from './turn.js'
+import { noteQueue, noteWait } from './backlog.ts'
+import { monotonicMs, setImmediate } from './timers.ts'
+import { atEndOfTurn } from './turn.ts'
 
 /** A turn spends about this many ms on new input, and the same on waiting input. A frame is never interrupted. */
 const PHASE_MS = 6
@@ -18,10 +18,7 @@ const MAX_WAITING_BYTES = 64 * 1024 * 1024
 /** The streams that are written in a turn. Events get less while connections, input or replies are waiting. */
 const PER_TURN = { replies: 128, events: 64, yieldingEvents: 8 }
 
-/**
- * Handles input, and asks `mayGoOn` between two frames. Returns the number of trailing bytes that it has left.
- * @internal
- */
+/** Handles input, and asks `mayGoOn` between two frames. Returns the number of trailing bytes that it has left. */
 export type Consume = (bytes: Uint8Array, mayGoOn: () => boolean) => number
 
 interface Pausable {
@@ -68,7 +65,6 @@ export function onAccepted(): number {
 /**
  * Calls `send` when new connections and waiting input have had their share of the turn. Events for thousands of streams
  * thus do not delay renewals, and a stream that waits sends several events in one write.
- * @internal
  */
 export function afterInput(send: () => void): void {
   serveSoon()
@@ -79,7 +75,6 @@ export function afterInput(send: () => void): void {
 /**
  * Returns a promise if the reply to a renewal must wait for a later turn. The first commit after a stall completes those
  * of a whole fleet, and a server that wrote them all at once would be silent for long enough to cause another failover.
- * @internal
  */
 export function turnToReply(): Promise<void> | undefined {
   serveSoon()
@@ -137,7 +132,7 @@ function serveWaiting(): void {
   if (waiting.size + replies.length + senders.length > 0) serveSoon()
 }
 
-/** @internal The input of one connection. */
+/** The input of one connection. */
 export class PacedReads {
   /** True for a connection whose input never waits for time, such as another server's. */
   isExempt = false

@@ -2,7 +2,7 @@
 // in the same event loop turn. As a result, their messages to a server are sent together, and the config leader
 // confirms all their leases in one round.
 import { PULSE_MS, type Pulsed } from '@coppice/protocol/internal/helpers'
-import { clearInterval, setInterval, type Timer } from './timers.js'
+import { clearInterval, setInterval, type Timer } from './timers.ts'
 
 const members = new Set<Pulsed>()
 let timer: Timer | undefined

@@ -4,7 +4,7 @@ import { uptime } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import * as timers from 'node:timers'
 
-/** @internal A timer that was set. */
+/** A timer that was set. */
 export interface Timer {
   /** Stops the timer from keeping the process alive. */
   unref(): this
@@ -15,21 +15,21 @@ export interface Timer {
 type SetTimer = (run: () => void, delayMs: number) => Timer
 type ClearTimer = (timer: Timer | undefined) => void
 
-/** @internal Node's `setTimeout`, captured when this module was loaded. */
+/** Node's `setTimeout`, captured when this module was loaded. */
 export const setTimeout: SetTimer = timers.setTimeout
-/** @internal Node's `clearTimeout`, captured when this module was loaded. */
+/** Node's `clearTimeout`, captured when this module was loaded. */
 export const clearTimeout = timers.clearTimeout as ClearTimer
-/** @internal Node's `setInterval`, captured when this module was loaded. */
+/** Node's `setInterval`, captured when this module was loaded. */
 export const setInterval: SetTimer = timers.setInterval
-/** @internal Node's `clearInterval`, captured when this module was loaded. */
+/** Node's `clearInterval`, captured when this module was loaded. */
 export const clearInterval = timers.clearInterval as ClearTimer
-/** @internal Node's `setImmediate`, captured when this module was loaded. */
+/** Node's `setImmediate`, captured when this module was loaded. */
 export const setImmediate: (run: () => void) => unknown = timers.setImmediate
 
-/** @internal Milliseconds of this process's monotonic clock. */
+/** Milliseconds of this process's monotonic clock. */
 export const monotonicMs: () => number = performance.now.bind(performance)
 
-/** @internal Milliseconds since 1970 by the wall clock. */
+/** Milliseconds since 1970 by the wall clock. */
 export const wallMs: () => number = Date.now
 
 /**
@@ -39,7 +39,7 @@ export const wallMs: () => number = Date.now
 export const bootMs: (() => number) | undefined =
   process.platform === 'linux' || process.platform === 'android' ? () => uptime() * 1_000 : undefined
 
-/** @internal Resolves in the next turn of the event loop, after its I/O. */
+/** Resolves in the next turn of the event loop, after its I/O. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve))
 }

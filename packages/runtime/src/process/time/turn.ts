@@ -5,7 +5,7 @@
 // processes have already received their work.
 //
 // Messages that were waiting for such a write are sent in the same turn.
-import { setImmediate } from './timers.js'
+import { setImmediate } from './timers.ts'
 
 const PHASES = 3
 /**
@@ -24,15 +24,12 @@ export function atEndOfTurn(run: Run): void {
   add(0, run)
 }
 
-/**
- * Calls `run` after all `atEndOfTurn` callbacks of this turn. Use it to uncork a socket.
- * @internal
- */
+/** Calls `run` after all `atEndOfTurn` callbacks of this turn. Use it to uncork a socket. */
 export function afterTurn(run: Run): void {
   add(1, run)
 }
 
-/** @internal Calls `run` after all `afterTurn` callbacks of this turn. Use it for a write that may block briefly. */
+/** Calls `run` after all `afterTurn` callbacks of this turn. Use it for a write that may block briefly. */
 export function afterSending(run: Run): void {
   add(2, run)
 }

@@ -7,7 +7,7 @@ import { loadChanges, type GroupSection } from '@coppice/replica/server'
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine, type Mergeable } from '@coppice/vkv/core'
 import type { KeyRecord } from '@coppice/vkv/internal'
-import { missingInState, type MissingItem } from './missing-keys.js'
+import { missingInState, type MissingItem } from './missing-keys.ts'
 
 /** `work` receives the keys with the prefix in byte order, the queues with it, and what the backup lacks of them. */
 export async function withKeysOfBackup<T>(

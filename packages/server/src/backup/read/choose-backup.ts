@@ -2,15 +2,15 @@
 // Every choice is printed.
 import { clusterNameOf, type BackupManifest, type GroupName } from '@coppice/protocol'
 import { readBackup } from '@coppice/replica/server'
-import { ask } from '../../base/confirm.js'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import { onOneLine } from '../../base/terminal.js'
-import { pathBelow } from '../storage/backup-file.js'
-import { isAbandonedCopy, type History } from '../storage/catalog.js'
-import { IdentityError } from '../storage/encryption.js'
-import { describeHistories, listBackups, type Listing } from './list-backups.js'
-import { isDamage, withBackup, type OpenedBackup, type ReadSettings } from './open-backup.js'
+import { ask } from '../../base/confirm.ts'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import { onOneLine } from '../../base/terminal.ts'
+import { pathBelow } from '../storage/backup-file.ts'
+import { isAbandonedCopy, type History } from '../storage/catalog.ts'
+import { IdentityError } from '../storage/encryption.ts'
+import { describeHistories, listBackups, type Listing } from './list-backups.ts'
+import { isDamage, withBackup, type OpenedBackup, type ReadSettings } from './open-backup.ts'
 
 /** The input of a restore. */
 export interface Choice {

@@ -2,10 +2,10 @@
 import type { BackupHead } from '@coppice/protocol'
 import { BackupError, readBackup } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
-import { codeInUse, writeArchive } from '../../machines/archive.js'
-import { missingInFile, type MissingItem } from './missing-keys.js'
-import { lackingGroups } from './omissions.js'
-import type { OpenedBackup } from './open-backup.js'
+import { codeInUse, writeArchive } from '../../machines/archive.ts'
+import { missingInFile, type MissingItem } from './missing-keys.ts'
+import { lackingGroups } from './omissions.ts'
+import type { OpenedBackup } from './open-backup.ts'
 
 /** Reads the whole file. `whole` is false if it lacks groups or values. Throws if it is damaged or cut off. */
 export async function verifyBackup({

@@ -1,12 +1,12 @@
 // Reads the keys of one group from a backup, without a cluster.
 import type { KeyRecord } from '@coppice/vkv/internal'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { codeInUse } from '../../machines/archive.js'
-import { loadMergeables } from '../../machines/mergeables.js'
-import { withKeysOfBackup } from './backup-keys.js'
-import { reportMissing } from './missing-keys.js'
-import type { ReadSettings } from './open-backup.js'
-import { withBackupToExamine } from './read-backups.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { codeInUse } from '../../machines/archive.ts'
+import { loadMergeables } from '../../machines/mergeables.ts'
+import { withKeysOfBackup } from './backup-keys.ts'
+import { reportMissing } from './missing-keys.ts'
+import type { ReadSettings } from './open-backup.ts'
+import { withBackupToExamine } from './read-backups.ts'
 
 /** Without a selected group, the keys are those of the file's first group. Resolves with the exit code. */
 export async function exportFromBackup(

@@ -1,11 +1,11 @@
 // Lists the scheduled backups of a location by their histories, for `backup ls` and for the commands that choose one.
-import { ExitError, EXIT } from '../../base/exit.js'
-import { table } from '../../base/table.js'
-import { onOneLine } from '../../base/terminal.js'
-import { filesBelow, pathBelow } from '../storage/backup-file.js'
-import { contentOf, historiesOf, parseFileName, type History, type ScheduledFile } from '../storage/catalog.js'
-import { IdentityError } from '../storage/encryption.js'
-import { isDamage, withBackup, type ReadSettings } from './open-backup.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { table } from '../../base/table.ts'
+import { onOneLine } from '../../base/terminal.ts'
+import { filesBelow, pathBelow } from '../storage/backup-file.ts'
+import { contentOf, historiesOf, parseFileName, type History, type ScheduledFile } from '../storage/catalog.ts'
+import { IdentityError } from '../storage/encryption.ts'
+import { isDamage, withBackup, type ReadSettings } from './open-backup.ts'
 
 export interface Listing {
   readonly location: string

@@ -3,9 +3,9 @@ import { isUtf8 } from 'node:buffer'
 import type { ClusterId, GroupName } from '@coppice/protocol'
 import type { Loss, LostValue } from '@coppice/replica/internal/helpers'
 import * as z from 'zod'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import { jsonText } from '../../base/terminal.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import { jsonText } from '../../base/terminal.ts'
 
 /** One key, or the index of a write that needed a lost value. An item with neither is a key that only a restore can name. */
 export const missingItemSchema = z.object({

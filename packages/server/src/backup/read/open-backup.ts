@@ -1,9 +1,9 @@
 // Opens one backup file: local or in S3, encrypted or not. Errors name the file.
 import type { BackupHead, BackupManifest } from '@coppice/protocol'
 import { BackupError, openBackupFile, type GroupSection } from '@coppice/replica/server'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { backupAt, PIPE } from '../storage/backup-file.js'
-import { decrypted, IdentityError } from '../storage/encryption.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { backupAt, PIPE } from '../storage/backup-file.ts'
+import { decrypted, IdentityError } from '../storage/encryption.ts'
 
 /** The operator's settings for reading backups. */
 export interface ReadSettings {

@@ -1,9 +1,9 @@
 // Opens what the operator names as a backup: a file, or a location of scheduled backups.
 import type { GroupSection } from '@coppice/replica/server'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { isDirectory } from '../storage/backup-file.js'
-import { chooseToExamine, chooseToRestore, type Choice, type RestoreIntent } from './choose-backup.js'
-import { openBackup, withBackup, withFileName, type OpenedBackup, type ReadSettings } from './open-backup.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { isDirectory } from '../storage/backup-file.ts'
+import { chooseToExamine, chooseToRestore, type Choice, type RestoreIntent } from './choose-backup.ts'
+import { openBackup, withBackup, withFileName, type OpenedBackup, type ReadSettings } from './open-backup.ts'
 
 /** Runs `work` with one file, exactly as it is stored. */
 export async function withBackupToExamine<T>(

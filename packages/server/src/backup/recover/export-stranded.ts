@@ -10,11 +10,11 @@ import { nodeBytes } from '@coppice/runtime'
 import { CHANGE_DELETE, KvMachine, STREAM_KEYS, type Mergeable } from '@coppice/vkv/core'
 import type { KeyRecord } from '@coppice/vkv/internal'
 import { syncDirectory } from '@coppice/runtime/server'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { codeInUse } from '../../machines/archive.js'
-import { UNFINISHED } from '../storage/backup-file.js'
-import { lostField, missingInState, type MissingItem } from '../read/missing-keys.js'
-import type { StrandedGroup } from './stranded-writes.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { codeInUse } from '../../machines/archive.ts'
+import { UNFINISHED } from '../storage/backup-file.ts'
+import { lostField, missingInState, type MissingItem } from '../read/missing-keys.ts'
+import type { StrandedGroup } from './stranded-writes.ts'
 
 export interface ExportedGroup {
   readonly group: GroupName

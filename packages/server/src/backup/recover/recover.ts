@@ -18,14 +18,14 @@ import {
   writeSuccession,
 } from '@coppice/runtime/server'
 import * as z from 'zod'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { readStateFile, writeStateFile } from '../../base/state-file.js'
-import { serverCredentials } from '../../security/certificates/external-certificates.js'
-import { missingInState, missingItemSchema, type MissingItem } from '../read/missing-keys.js'
-import { surveyCluster, type RecoveryPlan, type Survivor } from './recovery-plan.js'
-import { foundedGroups, moveStaged, restoreGroups } from '../restore/restore-groups.js'
-import type { GroupSource, RestoredGroup, RestoreOptions } from '../restore/restore-groups.js'
-import { isInterrupted, successionOf } from './stranded-writes.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { readStateFile, writeStateFile } from '../../base/state-file.ts'
+import { serverCredentials } from '../../security/certificates/external-certificates.ts'
+import { missingInState, missingItemSchema, type MissingItem } from '../read/missing-keys.ts'
+import { surveyCluster, type RecoveryPlan, type Survivor } from './recovery-plan.ts'
+import { foundedGroups, moveStaged, restoreGroups } from '../restore/restore-groups.ts'
+import type { GroupSource, RestoredGroup, RestoreOptions } from '../restore/restore-groups.ts'
+import { isInterrupted, successionOf } from './stranded-writes.ts'
 
 /** The message of the fence during a recovery. */
 const INTERRUPTED = 'a recovery was interrupted. Run "coppice recover" again to complete it'

@@ -21,11 +21,11 @@ import { loadChanges, type StoppedStore } from '@coppice/replica/server'
 import { nodeBytes, plainConnect, type Connect } from '@coppice/runtime'
 import { askSuccession, fenceOf, StartupError } from '@coppice/runtime/server'
 import { KvMachine, type Mergeable } from '@coppice/vkv/core'
-import { ExitError, EXIT } from '../../base/exit.js'
-import type { MachineServer } from '../../host/machine-file.js'
-import { missingInState, type MissingItem } from '../read/missing-keys.js'
-import { answering, PROBE_TIMEOUT_MS, retiredConfigServers } from '../restore/old-cluster.js'
-import { connectAs, isInterrupted, successionOf } from './stranded-writes.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import type { MachineServer } from '../../host/machine-file.ts'
+import { missingInState, type MissingItem } from '../read/missing-keys.ts'
+import { answering, PROBE_TIMEOUT_MS, retiredConfigServers } from '../restore/old-cluster.ts'
+import { connectAs, isInterrupted, successionOf } from './stranded-writes.ts'
 
 /**
  * The surviving host. If `configServer` or `replica` is omitted, it is looked up in the register (the cluster

@@ -1,7 +1,7 @@
 // Describes a recovery plan to the operator who must confirm it. It claims only what the survivor's disks prove.
-import { describeDroppedHistory, describeMissing, lostField } from '../read/missing-keys.js'
-import type { RecoveryCa } from './recovery-ca.js'
-import type { GroupPlan, RecoveryPlan } from './recovery-plan.js'
+import { describeDroppedHistory, describeMissing, lostField } from '../read/missing-keys.ts'
+import type { RecoveryCa } from './recovery-ca.ts'
+import type { GroupPlan, RecoveryPlan } from './recovery-plan.ts'
 
 export function describePlan(plan: RecoveryPlan, ca: RecoveryCa['source'] | undefined): string {
   const { clusterId, configServer, replica, groups, missing, lost, silent } = plan

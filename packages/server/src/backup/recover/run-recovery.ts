@@ -1,13 +1,13 @@
 // The steps of a recovery: its plan, the reasons to refuse it, the operator's confirmation, and its completion.
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { confirm } from '../../base/confirm.js'
-import { EXIT, ExitError } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import type { Machine } from '../../host/machine-file.js'
-import { loadMergeables } from '../../machines/mergeables.js'
-import { lostField, reportMissing } from '../read/missing-keys.js'
-import type { RestoreSettings } from '../restore/restore-into.js'
+import { confirm } from '../../base/confirm.ts'
+import { EXIT, ExitError } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import type { Machine } from '../../host/machine-file.ts'
+import { loadMergeables } from '../../machines/mergeables.ts'
+import { lostField, reportMissing } from '../read/missing-keys.ts'
+import type { RestoreSettings } from '../restore/restore-into.ts'
 import {
   finishRecovery,
   hasPendingRecovery,
@@ -16,10 +16,10 @@ import {
   surveySincePending,
   type Recovered,
   type SincePending,
-} from './recover.js'
-import { chooseCa, createCa, hasCurrentCa, type RecoveryCa } from './recovery-ca.js'
-import { planRecovery, type Survivor } from './recovery-plan.js'
-import { describePlan, describeSilence, planAsJson } from './recovery-report.js'
+} from './recover.ts'
+import { chooseCa, createCa, hasCurrentCa, type RecoveryCa } from './recovery-ca.ts'
+import { planRecovery, type Survivor } from './recovery-plan.ts'
+import { describePlan, describeSilence, planAsJson } from './recovery-report.ts'
 
 export interface RecoveryFlags {
   readonly yes?: boolean

@@ -13,8 +13,8 @@ import {
   readSuccession,
   signStatement,
 } from '@coppice/runtime/server'
-import { messageOf } from '../../base/exit.js'
-import { serverCredentials } from '../../security/certificates/external-certificates.js'
+import { messageOf } from '../../base/exit.ts'
+import { serverCredentials } from '../../security/certificates/external-certificates.ts'
 
 const REPORT_TIMEOUT_MS = 3_000
 

@@ -1,9 +1,9 @@
 // Gives the config server of a restored or recovered host what it needs to issue certificates.
 import type { BackupManifest } from '@coppice/protocol'
-import type { Machine } from '../../host/machine-file.js'
-import { writeAuthority } from '../../security/authority/ca/authority-files.js'
-import { readClientTrust, storeClientTrust } from '../../security/authority/settings/client-trust.js'
-import { readNames, storeNames } from '../../security/authority/settings/names.js'
+import type { Machine } from '../../host/machine-file.ts'
+import { writeAuthority } from '../../security/authority/ca/authority-files.ts'
+import { readClientTrust, storeClientTrust } from '../../security/authority/settings/client-trust.ts'
+import { readNames, storeNames } from '../../security/authority/settings/names.ts'
 
 /** Stores the CA of a backup, if there is one, and the settings of certificates that only the host's replica knows. */
 export function storeConfigTrust(

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { openRegisterCluster } from '@coppice/configsvc/server'
 import { groupDirectory, groupsIn, openReplicaCluster } from '@coppice/replica/server'
 import { fenceOf, type StoredCluster } from '@coppice/runtime/server'
-import { EXIT, ExitError } from '../../base/exit.js'
-import { readClusterFile } from '../../host/cluster-file.js'
+import { EXIT, ExitError } from '../../base/exit.ts'
+import { readClusterFile } from '../../host/cluster-file.ts'
 
 /** Data directories of the servers of a dev cluster, or the directory itself. */
 export function serverDirsIn(directory: string): string[] {

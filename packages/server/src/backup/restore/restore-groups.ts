@@ -14,11 +14,11 @@ import type { Mergeable } from '@coppice/vkv/core'
 import { vkvParts } from '@coppice/vkv/server'
 import { syncDirectory } from '@coppice/runtime/server'
 import { GIT_IGNORE_FILE, makeDataDir } from '@coppice/runtime/internal/helpers'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { endProgress, note, showProgress } from '../../base/note.js'
-import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../../machines/archive.js'
-import { fileIn } from '../../machines/make-group.js'
-import { loadMachine } from '../../machines/own-machine.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { endProgress, note, showProgress } from '../../base/note.ts'
+import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../../machines/archive.ts'
+import { fileIn } from '../../machines/make-group.ts'
+import { loadMachine } from '../../machines/own-machine.ts'
 
 /**
  * The subdirectory into which a restore writes first, so that a corrupt backup file leaves the data directory

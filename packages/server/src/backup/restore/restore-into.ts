@@ -1,13 +1,13 @@
 // Restores backup files into the directory of a new cluster's first replica, for `restore`, `dev` and `init`.
 import type { ClusterId, Release } from '@coppice/protocol'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import { loadMergeables } from '../../machines/mergeables.js'
-import { describeDroppedHistory, missingInState, reportMissing, type MissingItem } from '../read/missing-keys.js'
-import { missingGroups } from '../read/omissions.js'
-import type { OpenedBackup, ReadSettings } from '../read/open-backup.js'
-import { withBackups } from '../read/read-backups.js'
-import { restoreDirectory, type RestoredGroup, type GroupSource } from './restore-groups.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import { loadMergeables } from '../../machines/mergeables.ts'
+import { describeDroppedHistory, missingInState, reportMissing, type MissingItem } from '../read/missing-keys.ts'
+import { missingGroups } from '../read/omissions.ts'
+import type { OpenedBackup, ReadSettings } from '../read/open-backup.ts'
+import { withBackups } from '../read/read-backups.ts'
+import { restoreDirectory, type RestoredGroup, type GroupSource } from './restore-groups.ts'
 
 /** The operator's settings of the servers that will run on the restored data. */
 export interface RestoreSettings extends ReadSettings {
@@ -62,11 +62,11 @@ export async function restoreFiles(
   })
   if (first?.certificateNames !== undefined) {
     // The replica passes the names to the config servers as soon as the cluster has certificates.
-    const { changedNames, storeNames } = await import('../../security/authority/settings/names.js')
+    const { changedNames, storeNames } = await import('../../security/authority/settings/names.ts')
     storeNames(target.directory, changedNames([], first.certificateNames))
   }
   if (head.clientTrust !== undefined) {
-    const { restoredTrust, storeClientTrust } = await import('../../security/authority/settings/client-trust.js')
+    const { restoredTrust, storeClientTrust } = await import('../../security/authority/settings/client-trust.ts')
     storeClientTrust(target.directory, restoredTrust(head.clientTrust))
   }
   for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))

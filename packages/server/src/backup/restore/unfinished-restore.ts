@@ -4,7 +4,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { fenceKindOf, isFenceFile, setFence } from '@coppice/runtime/server'
-import { MACHINE_FILE } from '../../host/machine-file.js'
+import { MACHINE_FILE } from '../../host/machine-file.ts'
 
 /** The message of the fence during a restore. */
 const RESTORE_INTERRUPTED = 'a restore was interrupted. Run "coppice init --restore" again'

@@ -1,12 +1,12 @@
 // Runs a schedule of backups in this process, for `coppice backup --every`.
 import { makeDirectory } from '@coppice/runtime'
-import { EXIT, ExitError, messageOf } from '../../base/exit.js'
-import { LostValuesError } from '../read/missing-keys.js'
-import { isS3 } from '../storage/backup-file.js'
-import { unrelatedClusters } from '../storage/catalog.js'
-import { backUp, type BackupJob } from '../take/back-up.js'
-import { ASK_TIMEOUT_MS } from '../take/find-replica.js'
-import { Schedule } from './schedule.js'
+import { EXIT, ExitError, messageOf } from '../../base/exit.ts'
+import { LostValuesError } from '../read/missing-keys.ts'
+import { isS3 } from '../storage/backup-file.ts'
+import { unrelatedClusters } from '../storage/catalog.ts'
+import { backUp, type BackupJob } from '../take/back-up.ts'
+import { ASK_TIMEOUT_MS } from '../take/find-replica.ts'
+import { Schedule } from './schedule.ts'
 
 /** Resolves when `signal` is aborted. A backup that fails is reported to `warn`, and the schedule goes on. */
 export async function backUpEvery(

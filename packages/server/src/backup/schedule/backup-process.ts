@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import type { Readable } from 'node:stream'
 import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import { within, type ClusterId } from '@coppice/protocol'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { parseResult, RESULT_FD, WANTS_RESULT } from '../../base/result-channel.js'
-import { LostValuesError } from '../read/missing-keys.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { parseResult, RESULT_FD, WANTS_RESULT } from '../../base/result-channel.ts'
+import { LostValuesError } from '../read/missing-keys.ts'
 
 /** The end of a crashed child's stderr that is kept for the error message. */
 const CRASH_OUTPUT_CHARS = 2_000

@@ -2,15 +2,15 @@
 // so compression and encryption never block the replica.
 import type { BackupStatus } from '@coppice/monitoring'
 import { clusterNameOf, DEFAULT_GROUP, type ClusterId, type NodeId } from '@coppice/protocol'
-import { EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
-import { serverNote } from '../../base/server-note.js'
-import type { Placement } from '../../start/placement.js'
-import { checkLocation, isS3 } from '../storage/backup-file.js'
-import { BackupProcess } from './backup-process.js'
-import { folderOf, lastWritten, unrelatedClusters, type ScheduledFile } from '../storage/catalog.js'
-import { encrypterFor } from '../storage/encryption.js'
-import { holdAfterRelocation } from './relocated-schedule.js'
-import { Schedule } from './schedule.js'
+import { EXIT, exitCodeOf, messageOf } from '../../base/exit.ts'
+import { serverNote } from '../../base/server-note.ts'
+import type { Placement } from '../../start/placement.ts'
+import { checkLocation, isS3 } from '../storage/backup-file.ts'
+import { BackupProcess } from './backup-process.ts'
+import { folderOf, lastWritten, unrelatedClusters, type ScheduledFile } from '../storage/catalog.ts'
+import { encrypterFor } from '../storage/encryption.ts'
+import { holdAfterRelocation } from './relocated-schedule.ts'
+import { Schedule } from './schedule.ts'
 
 /** Where a replica writes backup files of its cluster, how often, and how many it keeps. */
 export interface BackupOptions {
@@ -145,6 +145,6 @@ export class OwnBackups {
 
 async function goesToS3AsPlaintext({ dir, encryptTo }: BackupOptions): Promise<boolean> {
   if (!isS3(dir) || encryptTo !== undefined) return false
-  const { S3Location } = await import('../storage/s3.js')
+  const { S3Location } = await import('../storage/s3.ts')
   return !(await S3Location.open(dir)).isEncrypted
 }

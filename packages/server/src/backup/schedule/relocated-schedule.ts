@@ -1,10 +1,10 @@
 // Keeps a clone out of the backups of its original (PROTOCOL M4). Both have one cluster id, so the clone would delete the
 // original's files, and a restore could choose its data. Only the location tells a clone from a cluster that has moved:
 // an original keeps writing there.
-import { ExitError, EXIT } from '../../base/exit.js'
-import { serverNote } from '../../base/server-note.js'
-import type { Placement } from '../../start/placement.js'
-import type { ScheduledFile } from '../storage/catalog.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { serverNote } from '../../base/server-note.ts'
+import type { Placement } from '../../start/placement.ts'
+import type { ScheduledFile } from '../storage/catalog.ts'
 
 /** The least time beyond one interval that an original gets to finish a backup. */
 const MIN_MARGIN_MS = 20_000

@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_TIMER_MS, backoffMs, type ClusterId } from '@coppice/protocol'
 import { makeDirectory } from '@coppice/runtime'
-import { EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
-import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from '../storage/backup-file.js'
-import { contentOf, expiredFiles, highestSequence, lastWritten, parseFileName } from '../storage/catalog.js'
-import type { BackupContent, ScheduledFile } from '../storage/catalog.js'
-import { LostValuesError } from '../read/missing-keys.js'
+import { EXIT, exitCodeOf, messageOf } from '../../base/exit.ts'
+import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from '../storage/backup-file.ts'
+import { contentOf, expiredFiles, highestSequence, lastWritten, parseFileName } from '../storage/catalog.ts'
+import type { BackupContent, ScheduledFile } from '../storage/catalog.ts'
+import { LostValuesError } from '../read/missing-keys.ts'
 
 export interface ScheduleOptions {
   /** A directory or an S3 prefix, which other schedules may share. */

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { certificateProblem } from '@coppice/runtime/server'
-import { ExitError, EXIT, messageOf } from '../../base/exit.js'
-import { aws } from './aws-sdk.js'
+import { ExitError, EXIT, messageOf } from '../../base/exit.ts'
+import { aws } from './aws-sdk.ts'
 
 export interface AwsSettings {
   /** The profile that the environment names, if it names one. */

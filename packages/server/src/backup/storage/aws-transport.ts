@@ -6,8 +6,8 @@ import type { Socket } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import type { NodeHttpHandler } from '@smithy/node-http-handler'
 import type { HttpsProxyAgent } from 'https-proxy-agent'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { aws } from './aws-sdk.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { aws } from './aws-sdk.ts'
 
 /**
  * A request handler for the SDK's clients. `ca` replaces the CAs that Node trusts. `timeoutMs` limits the time to

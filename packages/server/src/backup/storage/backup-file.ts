@@ -5,9 +5,9 @@ import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { whenAborted } from '@coppice/protocol'
 import { explainNoSpace, syncDirectory } from '@coppice/runtime/server'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { inParts } from './parts.js'
-import type { S3Location } from './s3.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { inParts } from './parts.ts'
+import type { S3Location } from './s3.ts'
 
 /** Receives the bytes of a backup file. The file is complete when `write` has resolved. */
 export interface BackupTarget {
@@ -30,7 +30,7 @@ export const pathBelow = (dir: string, name: string): string =>
   isS3(dir) ? `${dir.replace(/\/+$/, '')}/${name}` : join(dir, name)
 
 async function s3At(url: string): Promise<S3Location> {
-  return (await import('./s3.js')).S3Location.open(url)
+  return (await import('./s3.ts')).S3Location.open(url)
 }
 
 /** Throws a usage error if `path` is an S3 location that the environment does not fully describe. */

@@ -1,7 +1,7 @@
 // Encrypts backup files in the age format (age-encryption.org), so that the `age` program can decrypt them too. Servers
 // hold only public keys. The library is loaded on first use.
-import { ExitError, EXIT } from '../../base/exit.js'
-import { ageFileProblem, identityProblem, recipientProblem, START_BYTES } from './age-problems.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { ageFileProblem, identityProblem, recipientProblem, START_BYTES } from './age-problems.ts'
 
 const MAGIC = Buffer.from('age-encryption.org/')
 

@@ -1,5 +1,5 @@
 // The error of a backup that keeps the file at its path.
-import { ExitError, EXIT } from '../../base/exit.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
 
 export function notReplaced(path: string, reason: string): ExitError {
   return new ExitError(

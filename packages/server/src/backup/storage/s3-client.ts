@@ -1,11 +1,11 @@
 // Configures the SDK's client so that it also suits other servers than Amazon's, and describes its errors.
 import type { S3Client } from '@aws-sdk/client-s3'
 import { backoffMs } from '@coppice/protocol'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { aws } from './aws-sdk.js'
-import type { AwsSettings } from './aws-settings.js'
-import { proxyFor, requestHandler, TunnelRefused } from './aws-transport.js'
-import { credentialsOf } from './s3-credentials.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { aws } from './aws-sdk.ts'
+import type { AwsSettings } from './aws-settings.ts'
+import { proxyFor, requestHandler, TunnelRefused } from './aws-transport.ts'
+import { credentialsOf } from './s3-credentials.ts'
 
 export const ATTEMPTS = 5
 const FIRST_RETRY_MS = 250

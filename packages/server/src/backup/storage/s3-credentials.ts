@@ -2,11 +2,11 @@
 // order, goes on to the next identity when a source fails, and ends at the instance metadata service. Here, that
 // service is asked only if COPPICE_S3_INSTANCE_ROLE or a profile says so.
 import type { S3ClientConfig } from '@aws-sdk/client-s3'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { serverNote } from '../../base/server-note.js'
-import { aws } from './aws-sdk.js'
-import type { AwsSettings } from './aws-settings.js'
-import { requestHandler } from './aws-transport.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { serverNote } from '../../base/server-note.ts'
+import { aws } from './aws-sdk.ts'
+import type { AwsSettings } from './aws-settings.ts'
+import { requestHandler } from './aws-transport.ts'
 
 type Credentials = NonNullable<S3ClientConfig['credentials']>
 type Provider = ReturnType<typeof aws.fromIni>

@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CompletedPart, CreateMultipartUploadRequest, S3Client } from '@aws-sdk/client-s3'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { aws } from './aws-sdk.js'
-import { readAwsSettings, type AwsSettings } from './aws-settings.js'
-import { notReplaced } from './not-replaced.js'
-import { inParts } from './parts.js'
-import { ATTEMPTS, createClient, pauseAfterMs, S3Error } from './s3-client.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { aws } from './aws-sdk.ts'
+import { readAwsSettings, type AwsSettings } from './aws-settings.ts'
+import { notReplaced } from './not-replaced.ts'
+import { inParts } from './parts.ts'
+import { ATTEMPTS, createClient, pauseAfterMs, S3Error } from './s3-client.ts'
 
 /**
  * The size of each part of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. The size is fixed, because

@@ -1,16 +1,16 @@
 // Takes one backup: plans it, checks that it may replace what is at its path, writes it, and judges whether it is whole.
 import { DEFAULT_GROUP, whenAborted, type BackupHead, type BackupManifest, type ClusterId } from '@coppice/protocol'
-import { EXIT, ExitError } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import type { Operator } from '../../base/operator.js'
-import { reportMissing } from '../read/missing-keys.js'
-import { lackingGroups } from '../read/omissions.js'
-import type { ReadSettings } from '../read/open-backup.js'
-import { PIPE, pathBelow, targetAt, type BackupTarget } from '../storage/backup-file.js'
-import { contentOf, fileNameOf } from '../storage/catalog.js'
-import { fetchBackup, type Fetched } from './fetch-backup.js'
-import { hasLostGroup, planBackup, type BackupPlan, type BackupRequest } from './plan-backup.js'
-import { existingAt, refuseToReplace } from './replacement.js'
+import { EXIT, ExitError } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import type { Operator } from '../../base/operator.ts'
+import { reportMissing } from '../read/missing-keys.ts'
+import { lackingGroups } from '../read/omissions.ts'
+import type { ReadSettings } from '../read/open-backup.ts'
+import { PIPE, pathBelow, targetAt, type BackupTarget } from '../storage/backup-file.ts'
+import { contentOf, fileNameOf } from '../storage/catalog.ts'
+import { fetchBackup, type Fetched } from './fetch-backup.ts'
+import { hasLostGroup, planBackup, type BackupPlan, type BackupRequest } from './plan-backup.ts'
+import { existingAt, refuseToReplace } from './replacement.ts'
 
 export interface BackupJob {
   readonly operator: Operator & ReadSettings

@@ -1,10 +1,10 @@
 // Chooses the replica that supplies a group's backup file. A member that is not the primary is preferred, because that
 // disturbs writers least. If there is no primary, the replica with the longest log is preferred.
 import { MAX_STANDBY_LAG_MS, type Configuration, type ProcessStatus } from '@coppice/protocol'
-import { askServer } from '../../base/ask-server.js'
-import { askServers } from '../../base/ask-servers.js'
-import { EXIT } from '../../base/exit.js'
-import type { Operator } from '../../base/operator.js'
+import { askServer } from '../../base/ask-server.ts'
+import { askServers } from '../../base/ask-servers.ts'
+import { EXIT } from '../../base/exit.ts'
+import type { Operator } from '../../base/operator.ts'
 
 /** The timeout of a request to a server. It is long, because busy servers answer slowly and a backup is not urgent. */
 export const ASK_TIMEOUT_MS = 10_000

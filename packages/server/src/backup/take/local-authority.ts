@@ -2,10 +2,10 @@
 // ever sends it to a client.
 import { dirname, join, resolve } from 'node:path'
 import type { BackupManifest } from '@coppice/protocol'
-import type { NamedCluster } from '../../base/operator.js'
-import { readClusterFile } from '../../host/cluster-file.js'
-import { readMachine } from '../../host/machine-file.js'
-import { ownCredentials } from '../../security/own-credentials.js'
+import type { NamedCluster } from '../../base/operator.ts'
+import { readClusterFile } from '../../host/cluster-file.ts'
+import { readMachine } from '../../host/machine-file.ts'
+import { ownCredentials } from '../../security/own-credentials.ts'
 
 /**
  * Returns the cluster's CA for the backup's manifest. `ca` is empty for a cluster without TLS. `authority`, which
@@ -16,7 +16,7 @@ export async function localAuthority(cluster: NamedCluster): Promise<Pick<Backup
   const credentials = ownCredentials(cluster)
   const ca = [...(cluster.ca ?? credentials?.rootFingerprints ?? [])]
   if (credentials?.rootFingerprints.some((each) => ca.includes(each)) !== true) return { ca }
-  const { Authority } = await import('../../security/authority/ca/authority.js')
+  const { Authority } = await import('../../security/authority/ca/authority.ts')
   // Search the parent directory too. A scheduled backup passes the replica's directory, which is a subdirectory of the
   // host's.
   for (const dir of [data, ...configDirsIn(data), ...configDirsIn(dirname(data))]) {

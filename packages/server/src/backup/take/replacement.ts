@@ -3,13 +3,13 @@
 import { statSync } from 'node:fs'
 import { clusterNameOf, type BackupHead, type BackupManifest } from '@coppice/protocol'
 import { BackupError } from '@coppice/replica/server'
-import { ExitError, EXIT, exitCodeOf } from '../../base/exit.js'
-import { missingGroups } from '../read/omissions.js'
-import { isDamage, withBackup, type ReadSettings } from '../read/open-backup.js'
-import { backupAt, isDirectory, isS3, PIPE } from '../storage/backup-file.js'
-import { ageFileProblem } from '../storage/age-problems.js'
-import { IdentityError, isAgeFile } from '../storage/encryption.js'
-import { notReplaced } from '../storage/not-replaced.js'
+import { ExitError, EXIT, exitCodeOf } from '../../base/exit.ts'
+import { missingGroups } from '../read/omissions.ts'
+import { isDamage, withBackup, type ReadSettings } from '../read/open-backup.ts'
+import { backupAt, isDirectory, isS3, PIPE } from '../storage/backup-file.ts'
+import { ageFileProblem } from '../storage/age-problems.ts'
+import { IdentityError, isAgeFile } from '../storage/encryption.ts'
+import { notReplaced } from '../storage/not-replaced.ts'
 
 /** Enough to recognize a backup. */
 const START_BYTES = 64

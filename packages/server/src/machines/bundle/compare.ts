@@ -2,7 +2,7 @@
 // on the rest of the bundle: esbuild writes paths relative to the working directory, and numbers every name that
 // collides with another (`guard2`).
 import { transform } from 'esbuild'
-import { installedPackageOf } from './compile.js'
+import { installedPackageOf } from './compile.ts'
 
 /** esbuild opens the code of each input file with a comment that names the file. */
 const FILE_COMMENT = /\n\n\/\/ (.+\.(?:[cm]?[jt]sx?|json|txt))(?=\n)/

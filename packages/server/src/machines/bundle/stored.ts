@@ -5,8 +5,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceFile } from '@coppice/runtime/internal/files'
 import * as z from 'zod'
-import { inferOwnFiles, isSameCode } from './compare.js'
-import { digestOf, installedPackageOf, type Bundle } from './compile.js'
+import { inferOwnFiles, isSameCode } from './compare.ts'
+import { digestOf, installedPackageOf, type Bundle } from './compile.ts'
 
 const manifestSchema = z.object({
   format: z.literal(1),

@@ -11,7 +11,7 @@ const PAUSE_MS = 500
 /** A request was sent, and its outcome is unknown. */
 class Unanswered extends Error {}
 
-/** @internal Whether an error of `askServer` is the server's final answer, which a retry would not change. */
+/** Whether an error of `askServer` is the server's final answer, which a retry would not change. */
 export function isRefusal({ cause }: Error): boolean {
   return cause instanceof ReplyError && cause.status !== 200 && cause.status < 500
 }
@@ -21,7 +21,7 @@ export function isUnanswered({ cause }: Error): boolean {
   return cause instanceof Unanswered
 }
 
-/** @internal Sends a JSON request. Rejects with an error that names the server. */
+/** Sends a JSON request. Rejects with an error that names the server. */
 export async function askServer<P extends JsonPath>(
   address: string,
   trust: Trust,
@@ -49,7 +49,6 @@ export async function askServer<P extends JsonPath>(
 /**
  * Tries the servers in turn until one succeeds, and retries temporary failures for up to `withinMs`. Rejects with the
  * errors of all servers.
- * @internal
  */
 export async function askFirst<T>(
   addresses: readonly string[],

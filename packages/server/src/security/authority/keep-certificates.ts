@@ -3,20 +3,20 @@
 import type { ConfigState } from '@coppice/protocol'
 import type { CertificateName, Credentials } from '@coppice/runtime'
 import { HttpError, questionOf, tokenlessRouter, type OnRequest, type TokenlessHandlers } from '@coppice/runtime/server'
-import { Authority } from './ca/authority.js'
-import { clientCertificateSchema } from './x509/client-certificate.js'
-import { readClientTrust } from './settings/client-trust.js'
-import { HandOver } from './ca/hand-over.js'
-import { answerJoin } from './issuing/join-answer.js'
-import { exchangeSchema, joinSchema, renewNowSchema, renewSchema } from './messages.js'
-import type { ClusterClient } from './ports.js'
-import { answerReissue, reissueSchema } from './issuing/reissue.js'
-import { answerRenew } from './issuing/renew-answer.js'
-import { currentNames } from './settings/names.js'
-import { Renewal } from './issuing/renewal.js'
-import { namesMessageSchema, SharedNames } from './settings/share-names.js'
+import { Authority } from './ca/authority.ts'
+import { clientCertificateSchema } from './x509/client-certificate.ts'
+import { readClientTrust } from './settings/client-trust.ts'
+import { HandOver } from './ca/hand-over.ts'
+import { answerJoin } from './issuing/join-answer.ts'
+import { exchangeSchema, joinSchema, renewNowSchema, renewSchema } from './messages.ts'
+import type { ClusterClient } from './ports.ts'
+import { answerReissue, reissueSchema } from './issuing/reissue.ts'
+import { answerRenew } from './issuing/renew-answer.ts'
+import { currentNames } from './settings/names.ts'
+import { Renewal } from './issuing/renewal.ts'
+import { namesMessageSchema, SharedNames } from './settings/share-names.ts'
 
-/** @internal The options of `keepCertificates`. */
+/** The options of `keepCertificates`. */
 export interface CertificatesOptions {
   /** The server's data directory, where a config server also stores the CA. */
   readonly dataDir: string
@@ -37,7 +37,7 @@ export interface CertificatesOptions {
   readonly log: (message: string) => void
 }
 
-/** @internal The running certificate management of a server. */
+/** The running certificate management of a server. */
 export interface KeptCertificates {
   /** The HTTP routes for `secureTransport`: joining, renewal and CA replication. */
   readonly requests: OnRequest
@@ -48,7 +48,7 @@ export interface KeptCertificates {
   close(): void
 }
 
-/** @internal Renews a server's certificate when it is due, and handles the certificate requests of other servers. */
+/** Renews a server's certificate when it is due, and handles the certificate requests of other servers. */
 export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
   const { dataDir, credentials, configServers, host, log } = options
   const authority = credentials.name.role === 'config' ? await Authority.open(dataDir) : undefined

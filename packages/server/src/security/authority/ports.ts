@@ -2,7 +2,7 @@
 import type { ConfigState } from '@coppice/protocol'
 import type { CertificateName } from '@coppice/runtime'
 
-/** @internal A server's client of its own cluster: an `AdminClient` that presents the server's certificate. */
+/** A server's client of its own cluster: an `AdminClient` that presents the server's certificate. */
 export interface ClusterClient {
   getGroup(): Promise<{ readonly state: ConfigState }>
   readonly tokens: {

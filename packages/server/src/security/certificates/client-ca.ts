@@ -1,7 +1,7 @@
 // Checks the CAs that an operator names for the client certificates of etcd's users.
 import { certificatesIn, type Credentials } from '@coppice/runtime'
 import { certificateProblem, issuerOfChain } from '@coppice/runtime/server'
-import { ExitError, EXIT } from '../../base/exit.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
 
 /** `name` identifies the PEM text in the error. */
 export function checkClientCa(pem: string, name: string): void {

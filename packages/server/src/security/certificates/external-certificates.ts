@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { replaceFile } from '@coppice/runtime/internal/files'
 import { Credentials, makeDirectory } from '@coppice/runtime'
 import * as z from 'zod'
-import { ExitError, EXIT } from '../../base/exit.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
 
 const pathsSchema = z.object({ ca: z.string(), cert: z.string(), key: z.string() })
 const fileIn = (dataDir: string): string => join(dataDir, 'tls', 'external.json')

@@ -1,7 +1,7 @@
 // Creates a cluster's CA on its first config server, and issues the certificates of that host.
 import { randomBytes } from 'node:crypto'
 import { Credentials, type AuthMode } from '@coppice/runtime'
-import { ExitError, EXIT, messageOf } from '../../base/exit.js'
+import { ExitError, EXIT, messageOf } from '../../base/exit.ts'
 
 export interface FirstServer {
   readonly role: 'config' | 'replica'
@@ -20,9 +20,9 @@ export async function certify(
   authMode: AuthMode,
   names: readonly string[] = [],
 ): Promise<Credentials[]> {
-  const { Authority } = await import('../authority/ca/authority.js')
-  const { changedNames, storeNames } = await import('../authority/settings/names.js')
-  const { newRequest } = await import('../authority/x509/request.js')
+  const { Authority } = await import('../authority/ca/authority.ts')
+  const { changedNames, storeNames } = await import('../authority/settings/names.ts')
+  const { newRequest } = await import('../authority/x509/request.ts')
   for (const { dataDir } of servers) storeNames(dataDir, changedNames([], names))
   const authority = await Authority.create(servers[0]!.dataDir, randomBytes(8).toString('hex'))
   return Promise.all(
@@ -36,7 +36,7 @@ export async function certify(
 
 /** Throws a usage error unless a certificate can carry these names. */
 export async function checkTlsSan(names: readonly string[]): Promise<void> {
-  const { changedNames } = await import('../authority/settings/names.js')
+  const { changedNames } = await import('../authority/settings/names.ts')
   try {
     changedNames([], names)
   } catch (error) {

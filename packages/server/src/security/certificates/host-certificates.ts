@@ -1,8 +1,8 @@
 // Maintains the certificates of those servers of a host that cannot do so themselves.
 import { join } from 'node:path'
 import { Credentials, type Channel, type Listener } from '@coppice/runtime'
-import { note } from '../../base/note.js'
-import type { Machine } from '../../host/machine-file.js'
+import { note } from '../../base/note.ts'
+import type { Machine } from '../../host/machine-file.ts'
 
 export class HostCertificates {
   readonly #configDir: string
@@ -28,7 +28,7 @@ export class HostCertificates {
    */
   async replaceOutdated(voters: readonly string[], idleAddress: string | undefined): Promise<void> {
     if (this.#config.roots === this.#replica.roots) return
-    const { reissueOutdated } = await import('../authority/issuing/reissue.js')
+    const { reissueOutdated } = await import('../authority/issuing/reissue.ts')
     const standIn = async (outdated: Credentials): Promise<Listener | undefined> => {
       if (outdated !== this.#config || idleAddress === undefined) return undefined
       const { secureTransport } = await import('@coppice/runtime/server')
@@ -40,14 +40,14 @@ export class HostCertificates {
 
   /** An idle config server does not run, but must have a valid certificate when it is started. */
   async renewIdle(voters: readonly string[]): Promise<void> {
-    const { renewIdle } = await import('../authority/issuing/renewal.js')
+    const { renewIdle } = await import('../authority/issuing/renewal.ts')
     await renewIdle(this.#config, this.#replica, voters)
   }
 
   /** Only voters hold the key of the CA. */
   async giveUpCa(voters: readonly string[]): Promise<void> {
-    const { Authority } = await import('../authority/ca/authority.js')
-    const { giveUpAuthority } = await import('../authority/ca/hand-over.js')
+    const { Authority } = await import('../authority/ca/authority.ts')
+    const { giveUpAuthority } = await import('../authority/ca/hand-over.ts')
     await giveUpAuthority(await Authority.open(this.#configDir), this.#replica, voters)
   }
 }

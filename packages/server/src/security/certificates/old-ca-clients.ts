@@ -1,10 +1,10 @@
 // Finds the clients that would be locked out if the old CA were dropped.
 import type { ConfigState } from '@coppice/protocol'
 import type { KnownClient } from '@coppice/protocol/internal/routes'
-import { askServers, serversOf } from '../../base/ask-servers.js'
-import type { Operator } from '../../base/operator.js'
-import { table } from '../../base/table.js'
-import { tokenNamesIn } from '../tokens/group-tokens.js'
+import { askServers, serversOf } from '../../base/ask-servers.ts'
+import type { Operator } from '../../base/operator.ts'
+import { table } from '../../base/table.ts'
+import { tokenNamesIn } from '../tokens/group-tokens.ts'
 
 /** A client that has not shown that it trusts the new CA. */
 export interface OldCaClient {

@@ -1,12 +1,12 @@
 // One step of the rotation of a cluster's CA, with the checks that keep it from locking clients out.
 import type { ConfigState } from '@coppice/protocol'
-import { EXIT, ExitError } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import { configStateOf, type Operator } from '../../base/operator.js'
-import type { Replacement } from '../authority/ca/replace-authority.js'
-import { ownCredentials } from '../own-credentials.js'
-import { urlOf } from '../tokens/cluster-url.js'
-import { oldCaClients, oldCaTable } from './old-ca-clients.js'
+import { EXIT, ExitError } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import { configStateOf, type Operator } from '../../base/operator.ts'
+import type { Replacement } from '../authority/ca/replace-authority.ts'
+import { ownCredentials } from '../own-credentials.ts'
+import { urlOf } from '../tokens/cluster-url.ts'
+import { oldCaClients, oldCaTable } from './old-ca-clients.ts'
 
 export interface RotateFlags {
   readonly dropOld?: boolean
@@ -25,7 +25,7 @@ export async function rotateCa(
       EXIT.usage,
       `--data: ${operator.data} is not the directory of a config server with a certificate; the CA is stored only on the hosts of config servers`,
     )
-  const { replaceAuthority } = await import('../authority/ca/replace-authority.js')
+  const { replaceAuthority } = await import('../authority/ca/replace-authority.ts')
   const state = await configStateOf(operator)
   const known = [...state.configServers, ...state.servers].map(({ id }) => id)
   // An unknown id causes only a warning, because an idle config server has a certificate although the config service

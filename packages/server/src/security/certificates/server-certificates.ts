@@ -1,10 +1,10 @@
 // Lists the certificates of a cluster's servers, and changes the additional names in them.
-import { EXIT, ExitError } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import { configStateOf, type Operator } from '../../base/operator.js'
-import type { ShownCertificate } from '../authority/x509/shown-certificate.js'
-import { requireCredentials, trustOf } from '../own-credentials.js'
-import { oldCaClients, type OldCaClient } from './old-ca-clients.js'
+import { EXIT, ExitError } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import { configStateOf, type Operator } from '../../base/operator.ts'
+import type { ShownCertificate } from '../authority/x509/shown-certificate.ts'
+import { requireCredentials, trustOf } from '../own-credentials.ts'
+import { oldCaClients, type OldCaClient } from './old-ca-clients.ts'
 
 /** A certificate, or a message that explains why none could be obtained. */
 export type FoundCertificate = ShownCertificate | string
@@ -17,7 +17,7 @@ export interface CertificateList {
 }
 
 export async function listCertificates(operator: Operator): Promise<CertificateList> {
-  const { shownCertificate } = await import('../authority/x509/shown-certificate.js')
+  const { shownCertificate } = await import('../authority/x509/shown-certificate.ts')
   const trust = trustOf(operator)
   if (trust === undefined)
     throw new ExitError(
@@ -56,7 +56,7 @@ export async function changeCertificateNames(
   change: NamesFlags,
 ): Promise<{ names: readonly string[]; missing: readonly string[] }> {
   const credentials = requireCredentials(operator)
-  const { changeNames } = await import('../authority/settings/share-names.js')
+  const { changeNames } = await import('../authority/settings/share-names.ts')
   const state = await configStateOf(operator)
   const configServers = state.configServers.map(({ address }) => address)
   const replicas = state.servers.map(({ address }) => address)

@@ -1,11 +1,11 @@
 // Shows and changes what a running cluster requires of the certificates of its users.
 import { certificatesIn, fingerprintOf } from '@coppice/runtime'
 import type { ClientTrust } from '@coppice/runtime/server'
-import { tryRoute } from '../../base/ask-http.js'
-import { EXIT, ExitError } from '../../base/exit.js'
-import { configStateOf, type Operator } from '../../base/operator.js'
-import { requireCredentials } from '../own-credentials.js'
-import { checkServerIsNoUser } from './client-ca.js'
+import { tryRoute } from '../../base/ask-http.ts'
+import { EXIT, ExitError } from '../../base/exit.ts'
+import { configStateOf, type Operator } from '../../base/operator.ts'
+import { requireCredentials } from '../own-credentials.ts'
+import { checkServerIsNoUser } from './client-ca.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 
@@ -30,7 +30,7 @@ export async function changeUserCas(
   readCa: (file: string, flag: string) => Promise<string>,
 ): Promise<UserCas> {
   const credentials = requireCredentials(operator)
-  const { changeClientTrust } = await import('../authority/settings/share-client-trust.js')
+  const { changeClientTrust } = await import('../authority/settings/share-client-trust.ts')
   const isKept = flags.add?.startsWith('sha256:') === true
   const added = flags.add === undefined || isKept ? '' : await readCa(flags.add, '--add')
   checkServerIsNoUser(credentials, added, '--add')

@@ -2,10 +2,10 @@
 // because they precede any protocol connection.
 import type { SecurityAnswer, ReplyOf } from '@coppice/protocol/internal/routes'
 import { ReplyError, type Trust } from '@coppice/runtime'
-import { askRoute, type HttpWay } from '../../base/ask-http.js'
-import { ASK_MS } from '../../base/ask-server.js'
-import { ExitError, EXIT } from '../../base/exit.js'
-import type { Reach } from '../../base/http-route.js'
+import { askRoute, type HttpWay } from '../../base/ask-http.ts'
+import { ASK_MS } from '../../base/ask-server.ts'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import type { Reach } from '../../base/http-route.ts'
 
 /** The timeout of a request, which is long enough for a busy server to generate its key. */
 const CHANGE_MS = 30_000

@@ -27,7 +27,7 @@ export class PendingRequest {
   }
 
   static async make(dataDir: string): Promise<PendingRequest> {
-    const { newRequest } = await import('../authority/x509/request.js')
+    const { newRequest } = await import('../authority/x509/request.ts')
     const { key, request } = await newRequest()
     makeDirectory(join(dataDir, 'tls'))
     writeFileSync(pathIn(dataDir), request)

@@ -1,8 +1,8 @@
 // The reasons not to secure a cluster yet: servers that are not ready, and clients that would be rejected.
 import type { AdminClient } from '@coppice/clerk'
-import { askServer } from '../../base/ask-server.js'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { isOpen, type ServerAuthMode } from './ask-security.js'
+import { askServer } from '../../base/ask-server.ts'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { isOpen, type ServerAuthMode } from './ask-security.ts'
 
 /** Throws if servers or clients would be locked out. The error names the servers and counts the clients. */
 export async function refuseLosses(admin: AdminClient, authModes: readonly ServerAuthMode[]): Promise<void> {

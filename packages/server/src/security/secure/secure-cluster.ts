@@ -6,15 +6,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseHostPort } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, Credentials, type AuthMode } from '@coppice/runtime'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import type { Operator } from '../../base/operator.js'
-import type { Authority } from '../authority/ca/authority.js'
-import { urlOf } from '../tokens/cluster-url.js'
-import { firstToken } from '../tokens/first-secrets.js'
-import { askSecurity, askOpen, isOpen, type ServerAuthMode } from './ask-security.js'
-import { requestIn } from './pending-request.js'
-import { refuseLosses } from './reasons-to-wait.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import type { Operator } from '../../base/operator.ts'
+import type { Authority } from '../authority/ca/authority.ts'
+import { urlOf } from '../tokens/cluster-url.ts'
+import { firstToken } from '../tokens/first-secrets.ts'
+import { askSecurity, askOpen, isOpen, type ServerAuthMode } from './ask-security.ts'
+import { requestIn } from './pending-request.ts'
+import { refuseLosses } from './reasons-to-wait.ts'
 
 const TIMEOUT_MS = 30_000
 const POLL_MS = 100
@@ -36,7 +36,7 @@ export async function secureCluster(
       EXIT.usage,
       `--data: ${dataDir} is not the directory of a config server that runs on this host; the cluster's CA must be stored in such a directory`,
     )
-  const { Authority } = await import('../authority/ca/authority.js')
+  const { Authority } = await import('../authority/ca/authority.ts')
   const authority =
     had === undefined ? await Authority.create(dataDir, randomBytes(8).toString('hex')) : await Authority.open(dataDir)
   if (had !== undefined) authority.requireIssuerOf(had.chain)
@@ -100,7 +100,7 @@ async function certifyAll(authority: Authority, authModes: readonly ServerAuthMo
 
 /** Makes each server that still accepts plain connections require TLS. */
 async function closeAll(credentials: Credentials, authModes: readonly ServerAuthMode[]): Promise<void> {
-  const { askServer } = await import('../authority/ask.js')
+  const { askServer } = await import('../authority/ask.ts')
   for (const { id, address, authMode } of authModes) {
     if (typeof authMode === 'string' || authMode.door !== 'both') continue
     await askServer(address, { credentials }, '/close', {}).catch((error: Error) => {

@@ -5,10 +5,10 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NewToken, Tokens, TokenSecret } from '@coppice/clerk/core'
 import { isName, type TokenInfo } from '@coppice/protocol'
-import { ExitError, EXIT } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import type { Operator } from '../../base/operator.js'
-import { ownCredentials } from '../own-credentials.js'
+import { ExitError, EXIT } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import type { Operator } from '../../base/operator.ts'
+import { ownCredentials } from '../own-credentials.ts'
 
 const TIMEOUT_MS = 10_000
 
@@ -76,7 +76,7 @@ async function issue(
   const taken = [caFile, certFile, keyFile].find((file) => existsSync(file))
   if (taken !== undefined) throw new ExitError(EXIT.usage, `${taken} already exists: choose another directory`)
   const id = isName(name) ? name : 'client'
-  const { requestClientCertificate } = await import('../authority/x509/client-certificate.js')
+  const { requestClientCertificate } = await import('../authority/x509/client-certificate.ts')
   const { key, chain, roots, token } = await requestClientCertificate(operator.configAddresses(), credentials, {
     id,
     lifetimeMs,

@@ -2,9 +2,9 @@
 import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { Credentials } from '@coppice/runtime'
-import { configStateOf, type Operator } from '../../base/operator.js'
-import { ownCredentials } from '../own-credentials.js'
-import { joinSecret, type JoinUses } from './first-secrets.js'
+import { configStateOf, type Operator } from '../../base/operator.ts'
+import { ownCredentials } from '../own-credentials.ts'
+import { joinSecret, type JoinUses } from './first-secrets.ts'
 
 /** Returns the cluster URL that applications need in addition to their token. */
 export function urlOf(

@@ -2,10 +2,10 @@
 // store the same name with the same secret.
 import type { TokenUsage, TokenInfo } from '@coppice/protocol'
 import type { TokenFingerprints } from '@coppice/protocol/internal/routes'
-import { askServers, serversOf } from '../../base/ask-servers.js'
-import { EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
-import { note } from '../../base/note.js'
-import { configStateOf, groupNames, type Operator } from '../../base/operator.js'
+import { askServers, serversOf } from '../../base/ask-servers.ts'
+import { EXIT, exitCodeOf, messageOf } from '../../base/exit.ts'
+import { note } from '../../base/note.ts'
+import { configStateOf, groupNames, type Operator } from '../../base/operator.ts'
 
 const TIMEOUT_MS = 10_000
 

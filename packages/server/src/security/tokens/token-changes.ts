@@ -2,9 +2,9 @@
 // other, so each function states what a failure in the middle leaves behind.
 import type { AdminClient } from '@coppice/clerk'
 import type { TokenInfo } from '@coppice/protocol'
-import { ExitError, EXIT, exitCodeOf, messageOf } from '../../base/exit.js'
-import { groupNames, type Operator } from '../../base/operator.js'
-import { groupsSharing } from './group-tokens.js'
+import { ExitError, EXIT, exitCodeOf, messageOf } from '../../base/exit.ts'
+import { groupNames, type Operator } from '../../base/operator.ts'
+import { groupsSharing } from './group-tokens.ts'
 
 const TIMEOUT_MS = 10_000
 

@@ -3,9 +3,9 @@
 // created or lost.
 import { CoppiceError, utf8Of, type Index, type Duration } from '@coppice/protocol'
 import { drainOf, type ClerkLike } from '@coppice/clerk/core'
-import { BANK_LOCK_PREFIX } from '../../core/store/locks/lock-record.js'
-import { encodeGetMany } from '../../core/wire/queries/queries.js'
-import { decodeManyReply } from '../../core/wire/replies/replies.js'
+import { BANK_LOCK_PREFIX } from '../../core/store/locks/lock-record.ts'
+import { encodeGetMany } from '../../core/wire/queries/queries.ts'
+import { decodeManyReply } from '../../core/wire/replies/replies.ts'
 import {
   ACCOUNT_PREFIX,
   bankError,
@@ -15,15 +15,15 @@ import {
   type CrashPoint,
   type Intent,
   type TransferResult,
-} from './bank-records.js'
-import { Budget, type Options } from '../calls/budget.js'
-import { textKv, type Kv, type KvEntry } from '../kv/kv.js'
-import type { HeldLock } from '../locks/lock.js'
-import { giveBackUnused } from '../locks/admission.js'
-import { acquireLocks } from '../locks/several-locks.js'
-import type { KvPorts } from '../ports.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
-import { isIntegerFrom } from '../values/integers.js'
+} from './bank-records.ts'
+import { Budget, type Options } from '../calls/budget.ts'
+import { textKv, type Kv, type KvEntry } from '../kv/kv.ts'
+import type { HeldLock } from '../locks/lock.ts'
+import { giveBackUnused } from '../locks/admission.ts'
+import { acquireLocks } from '../locks/several-locks.ts'
+import type { KvPorts } from '../ports.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import { isIntegerFrom } from '../values/integers.ts'
 
 /** Options of a bank. */
 export interface BankOptions {

@@ -24,12 +24,12 @@ import {
   KEEP_UNKNOWN,
   MAX_FORGET,
   type Forgotten,
-} from '../../core/wire/operations/cache-operations.js'
-import { STREAM_CACHES, topicOfHolder } from '../../core/wire/changes.js'
-import { giveUp, tryToFree, heldResourcesOf, FAREWELL_MS, type Send } from '../calls/held-resources.js'
-import { Budget } from '../calls/budget.js'
-import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
-import type { KvPorts } from '../ports.js'
+} from '../../core/wire/operations/cache-operations.ts'
+import { STREAM_CACHES, topicOfHolder } from '../../core/wire/changes.ts'
+import { giveUp, tryToFree, heldResourcesOf, FAREWELL_MS, type Send } from '../calls/held-resources.ts'
+import { Budget } from '../calls/budget.ts'
+import { paramsOf, safeTtlMs } from '../calls/safe-time.ts'
+import type { KvPorts } from '../ports.ts'
 
 /** The number of keep-alives per ttl. */
 const KEEPS = 3

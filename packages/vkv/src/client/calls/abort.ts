@@ -1,6 +1,6 @@
 // AbortSignal and AbortController for platforms without them.
 import type { AbortSignalLike } from '@coppice/protocol'
-import type { AbortHandle } from '../ports.js'
+import type { AbortHandle } from '../ports.ts'
 
 class PlainSignal implements AbortSignalLike {
   reason: unknown = undefined

@@ -10,9 +10,9 @@ import {
   type Duration,
 } from '@coppice/protocol'
 import { unlessUnreachable, type CallKind, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
-import { durationMs } from './duration.js'
-import { invalid, kindOf } from '../values/codecs.js'
-import type { KvPorts } from '../ports.js'
+import { durationMs } from './duration.ts'
+import { invalid, kindOf } from '../values/codecs.ts'
+import type { KvPorts } from '../ports.ts'
 
 /** Options of every call. */
 export interface Options {

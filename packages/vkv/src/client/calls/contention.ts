@@ -2,7 +2,7 @@
 // need about n requests for each success.
 import type { ClerkLike } from '@coppice/clerk/core'
 import { backoffMs, type Millis } from '@coppice/protocol'
-import type { Budget } from './budget.js'
+import type { Budget } from './budget.ts'
 
 const MAX_PAUSE_MS = 500
 /** Each lost attempt doubles the pause this many times. */

@@ -2,8 +2,8 @@
 // sessions and cache leases. On close, the local code that uses a resource is notified first, and the store afterwards.
 import { CoppiceError, Deadline, within, type Millis } from '@coppice/protocol'
 import { unlessUnreachable, WorkCount, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
-import type { Budget } from './budget.js'
-import { perClerk } from './per-clerk.js'
+import type { Budget } from './budget.ts'
+import { perClerk } from './per-clerk.ts'
 
 /** The longest time that a graceful close takes. Resources that were not released by then expire by their ttl. */
 export const FAREWELL_MS: Millis = 1_000

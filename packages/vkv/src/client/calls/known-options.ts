@@ -1,6 +1,6 @@
 // The options that each call knows. If a misspelt `ttl` were ignored, a key that should expire would stay forever.
 import { checkOptions as checkNames } from '@coppice/protocol'
-import { checkFunction, invalid, kindOf } from '../values/codecs.js'
+import { checkFunction, invalid, kindOf } from '../values/codecs.ts'
 
 const CALL = ['signal', 'timeout']
 const READ = [...CALL, 'consistency', 'from']

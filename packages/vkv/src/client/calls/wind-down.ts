@@ -1,8 +1,8 @@
 // The part of `db.drain()` that precedes the close: it waits until the application has stopped using the connection.
 import { Deadline, within } from '@coppice/protocol'
 import { drainOf, unlessUnreachable, type ClerkLike } from '@coppice/clerk/core'
-import { FAREWELL_MS, heldResourcesOf } from './held-resources.js'
-import type { KvPorts } from '../ports.js'
+import { FAREWELL_MS, heldResourcesOf } from './held-resources.ts'
+import type { KvPorts } from '../ports.ts'
 
 export async function windDown(clerk: ClerkLike, ports: KvPorts): Promise<void> {
   const drain = drainOf(clerk)

@@ -1,10 +1,10 @@
 // The etcd watchers of one clerk. Watchers with the same filter share a feed, so the replica sends a change once however
 // many there are. One that starts in the past or falls behind has another feed until it has caught up.
 import { CompactedError, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
-import { decodeEventFilter, encodeEventFilter, type EventFilter } from '../../core/wire/etcd/events.js'
-import { EventSource, type EventClerk } from './event-source.js'
-import type { FeedMemory } from './feed-memory.js'
-import { Feed, joined, type EntryEvents, type EventBatch, type FeedOwner, type FeedReader } from './feed.js'
+import { decodeEventFilter, encodeEventFilter, type EventFilter } from '../../core/wire/etcd/events.ts'
+import { EventSource, type EventClerk } from './event-source.ts'
+import type { FeedMemory } from './feed-memory.ts'
+import { Feed, joined, type EntryEvents, type EventBatch, type FeedOwner, type FeedReader } from './feed.ts'
 
 /** A fleet resumes at a few revisions, whose watchers arrive in any order. */
 const NEWEST_FEEDS = 16

@@ -11,11 +11,11 @@ import {
   type CoppiceError,
   type Index,
 } from '@coppice/protocol'
-import { STREAM_KEYS } from '../../core/wire/changes.js'
-import { CHANGE_UNRESOLVED, encodeEventFilter, writeEvent, type EventFilter } from '../../core/wire/etcd/events.js'
-import { commonPrefix, spanOf, type KeyRange, type Revision } from '../../core/wire/etcd/model.js'
-import { decodeEtcdReply, EtcdStatus, readEventsPage } from '../../core/wire/etcd/replies.js'
-import { encodeEtcdRequest, QUERY_ETCD_EVENTS } from '../../core/wire/etcd/requests.js'
+import { STREAM_KEYS } from '../../core/wire/changes.ts'
+import { CHANGE_UNRESOLVED, encodeEventFilter, writeEvent, type EventFilter } from '../../core/wire/etcd/events.ts'
+import { commonPrefix, spanOf, type KeyRange, type Revision } from '../../core/wire/etcd/model.ts'
+import { decodeEtcdReply, EtcdStatus, readEventsPage } from '../../core/wire/etcd/replies.ts'
+import { encodeEtcdRequest, QUERY_ETCD_EVENTS } from '../../core/wire/etcd/requests.ts'
 
 /** A source delivers about this many bytes, and then waits for `resume`. */
 const WINDOW_BYTES = 256 * 1024

@@ -1,10 +1,10 @@
 // The events of one source, for all watchers that have the same filter and are at about the same index. The fastest
 // watcher sets the pace. Events are kept until all have taken them, and a watcher that lags too far is dropped.
 import { firstWhere, Writer, type Index } from '@coppice/protocol'
-import type { EventFilter } from '../../core/wire/etcd/events.js'
-import type { Revision } from '../../core/wire/etcd/model.js'
-import { EventSource, type EventClerk, type EventSink } from './event-source.js'
-import type { FeedMemory } from './feed-memory.js'
+import type { EventFilter } from '../../core/wire/etcd/events.ts'
+import type { Revision } from '../../core/wire/etcd/model.ts'
+import { EventSource, type EventClerk, type EventSink } from './event-source.ts'
+import type { FeedMemory } from './feed-memory.ts'
 
 /** The size up to which entries are sent together. A larger entry is sent alone, in parts. */
 const BATCH_BYTES = 256 * 1024

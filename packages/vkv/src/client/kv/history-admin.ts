@@ -1,25 +1,22 @@
 // The calls about the key history that only the coppice command makes.
 import { DecodeError, type Index, type Millis } from '@coppice/protocol'
-import { encodePastOfKey, QUERY_GET_AT } from '../../core/wire/queries/past-queries.js'
-import { decodePastStatus } from '../../core/wire/replies/past-replies.js'
-import { encodePurgeHistory } from '../../core/wire/operations/purge-history.js'
-import { Budget } from '../calls/budget.js'
-import type { Db } from '../db.js'
-import { invalid } from '../values/codecs.js'
-import { boundsAgo, type IndexBounds } from './reads/past.js'
-import { submitOperation } from './writes/write-call.js'
+import { encodePastOfKey, QUERY_GET_AT } from '../../core/wire/queries/past-queries.ts'
+import { decodePastStatus } from '../../core/wire/replies/past-replies.ts'
+import { encodePurgeHistory } from '../../core/wire/operations/purge-history.ts'
+import { Budget } from '../calls/budget.ts'
+import type { Db } from '../db.ts'
+import { invalid } from '../values/codecs.ts'
+import { boundsAgo, type IndexBounds } from './reads/past.ts'
+import { submitOperation } from './writes/write-call.ts'
 
 type Connection = Pick<Db, 'clerk' | 'ports'>
 
-/** @internal Returns bounds on the entry that was the newest `ms` ago. */
+/** Returns bounds on the entry that was the newest `ms` ago. */
 export function indexesAgo({ clerk, ports }: Connection, ms: Millis): Promise<IndexBounds> {
   return boundsAgo(clerk, ms, new Budget(clerk, ports, {}), {})
 }
 
-/**
- * Drops the states before the one right after entry `before`, by default the newest entry. Returns that index.
- * @internal
- */
+/** Drops the states before the one right after entry `before`, by default the newest entry. Returns that index. */
 export async function purgeHistory(db: Connection, before?: Index): Promise<Index> {
   // Under load, the newest entry may share a complete block with later writes. The first purge ends the open block, so
   // the second one drops every block that was begun before it.

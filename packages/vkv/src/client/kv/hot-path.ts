@@ -19,9 +19,9 @@ import {
   type ReadOptions,
   type Space,
 } from '@coppice/clerk/core'
-import type { Budget } from '../calls/budget.js'
-import { PUT_HEAD_BYTES, writePutHead } from '../../core/wire/operations/operations.js'
-import { GET_HEAD_BYTES, writeGetHead } from '../../core/wire/queries/queries.js'
+import type { Budget } from '../calls/budget.ts'
+import { PUT_HEAD_BYTES, writePutHead } from '../../core/wire/operations/operations.ts'
+import { GET_HEAD_BYTES, writeGetHead } from '../../core/wire/queries/queries.ts'
 import {
   decodeWriteReply,
   FOUND_HEAD_BYTES,
@@ -29,12 +29,12 @@ import {
   WRITE_MERGEABLE,
   WRITE_OK,
   WRITE_OK_BYTES,
-} from '../../core/wire/replies/replies.js'
-import { bytesCodec, checkValue, nameText, placeCodec, valueBytes, type HotCodec } from '../values/codecs.js'
-import { ownEncoding, recordOf } from '../values/filled-defaults.js'
-import type { KeyLike } from './kv-types.js'
-import { refusal } from './writes/write-options.js'
-import type { View } from '../values/view.js'
+} from '../../core/wire/replies/replies.ts'
+import { bytesCodec, checkValue, nameText, placeCodec, valueBytes, type HotCodec } from '../values/codecs.ts'
+import { ownEncoding, recordOf } from '../values/filled-defaults.ts'
+import type { KeyLike } from './kv-types.ts'
+import { refusal } from './writes/write-options.ts'
+import type { View } from '../values/view.ts'
 
 /**
  * The size of the largest byte value that a put on the hot path accepts. The hot path holds a copy of the value for the

@@ -1,7 +1,7 @@
 // The part that a call for locks or a permit takes in a drain.
 import { drainOf, type ClerkLike } from '@coppice/clerk/core'
-import type { HeldLock } from './held-lock.js'
-import { isEndless, type WaitOptions } from './wait-rules.js'
+import type { HeldLock } from './held-lock.ts'
+import { isEndless, type WaitOptions } from './wait-rules.ts'
 
 /**
  * Runs an acquisition. A drain waits for it, unless its wait has no end. Such a wait fails with CLOSED when the work to

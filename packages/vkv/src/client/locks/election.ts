@@ -2,16 +2,16 @@
 // value. Candidates wait in the lock's queue.
 import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import { drainOf, endOfLateLoop, type ClerkLike } from '@coppice/clerk/core'
-import { plainAbort } from '../calls/abort.js'
-import { aborted, type Options } from '../calls/budget.js'
-import type { HoldState } from '../calls/hold.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
-import type { Kv } from '../kv/kv.js'
-import type { KvPorts } from '../ports.js'
-import { textBytes } from '../values/codecs.js'
-import { giveBackUnused } from './admission.js'
-import { acquireLock, type HeldLock, type LockOptions } from './lock.js'
-import { hasCode } from './wait-rules.js'
+import { plainAbort } from '../calls/abort.ts'
+import { aborted, type Options } from '../calls/budget.ts'
+import type { HoldState } from '../calls/hold.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import type { Kv } from '../kv/kv.ts'
+import type { KvPorts } from '../ports.ts'
+import { textBytes } from '../values/codecs.ts'
+import { giveBackUnused } from './admission.ts'
+import { acquireLock, type HeldLock, type LockOptions } from './lock.ts'
+import { hasCode } from './wait-rules.ts'
 
 /** Options of `elect`. */
 export interface ElectOptions extends LockOptions {

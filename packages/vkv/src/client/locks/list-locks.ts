@@ -1,15 +1,15 @@
 // Lists locks with their holders and waiters.
 import { copyOf, EMPTY_BYTES, utf8Of, type TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { QUEUE_SUFFIX } from '../../core/wire/operations/permit-names.js'
-import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.js'
-import { decodeWaiters, encodeWaiters } from '../../core/wire/queries/waiters.js'
-import { decodeRangeReply, type RangeEntry } from '../../core/wire/replies/replies.js'
-import { abortCheck, Budget, type Options } from '../calls/budget.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
-import type { KvPorts } from '../ports.js'
-import { lockInfoOf, withSemaphores, type LockInfo } from './lock-info.js'
-import { hasCode } from './wait-rules.js'
+import { QUEUE_SUFFIX } from '../../core/wire/operations/permit-names.ts'
+import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.ts'
+import { decodeWaiters, encodeWaiters } from '../../core/wire/queries/waiters.ts'
+import { decodeRangeReply, type RangeEntry } from '../../core/wire/replies/replies.ts'
+import { abortCheck, Budget, type Options } from '../calls/budget.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import type { KvPorts } from '../ports.ts'
+import { lockInfoOf, withSemaphores, type LockInfo } from './lock-info.ts'
+import { hasCode } from './wait-rules.ts'
 
 /** Options of the list of locks. */
 export interface ListLocksOptions extends Options {

@@ -6,7 +6,7 @@
 //   same round trip, unless another client is ahead in the store's queue.
 import type { Clock, Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { perClerk } from '../calls/per-clerk.js'
+import { perClerk } from '../calls/per-clerk.ts'
 
 /** All waiters watch once the line has stood still for this long, because a holder may have lost its lock unawares. */
 const STALL_MS = 250

@@ -2,11 +2,11 @@
 // that belongs to that waiter. The waiter watches this topic, unless its own connection is ahead of it (local-line.ts).
 import { isPermanent, Writer, whenAborted, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike, WatchHandle, WatchHandler } from '@coppice/clerk/core'
-import { CHANGE_LOCK_GRANTED, decodeLockChange, STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
-import { aborted } from '../calls/budget.js'
-import type { Holding } from './held-lock.js'
-import type { LinePlace } from './local-line.js'
-import type { KvPorts } from '../ports.js'
+import { CHANGE_LOCK_GRANTED, decodeLockChange, STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.ts'
+import { aborted } from '../calls/budget.ts'
+import type { Holding } from './held-lock.ts'
+import type { LinePlace } from './local-line.ts'
+import type { KvPorts } from '../ports.ts'
 
 export interface Grant {
   readonly fence: Index

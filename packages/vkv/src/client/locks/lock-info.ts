@@ -1,8 +1,8 @@
 // The entries of the list of locks, and how the locks of a semaphore are combined into one entry.
 import type { Index, TextPort } from '@coppice/protocol'
-import { decodeLock } from '../../core/store/locks/lock-record.js'
-import { parsePermit, QUEUE_SUFFIX, SWEEPER } from '../../core/wire/operations/permit-names.js'
-import type { RangeEntry } from '../../core/wire/replies/replies.js'
+import { decodeLock } from '../../core/store/locks/lock-record.ts'
+import { parsePermit, QUEUE_SUFFIX, SWEEPER } from '../../core/wire/operations/permit-names.ts'
+import type { RangeEntry } from '../../core/wire/replies/replies.ts'
 
 /** A lock as the store sees it. */
 export interface LockInfo {

@@ -1,7 +1,7 @@
 // The time for which a lock lasts after its last renewal.
 import type { Duration, Millis } from '@coppice/protocol'
-import { durationMs } from '../calls/duration.js'
-import { invalid } from '../values/codecs.js'
+import { durationMs } from '../calls/duration.ts'
+import { invalid } from '../values/codecs.ts'
 
 const DEFAULT_TTL_MS = 10_000
 /**

@@ -8,27 +8,27 @@ import {
   encodeLeave,
   encodeRenew,
   PLAIN_OWNER_PREFIX,
-} from '../../core/wire/operations/lock-operations.js'
-import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.js'
-import { decodeAcquireReply, decodeConfirmation, type AcquireReply } from '../../core/wire/replies/replies.js'
-import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
-import type { Budget, Options } from '../calls/budget.js'
-import type { SuspendOptions } from '../calls/hold.js'
-import { byteName } from '../../core/wire/byte-name.js'
-import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.js'
-import { admitted } from './admission.js'
-import { HeldLock, type Holding, type Taken } from './held-lock.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
-import { grantOf, type Grant } from './lock-grant.js'
-import type { KvPorts } from '../ports.js'
-import { LinePlace, type Demand } from './local-line.js'
-import { lockTtlMs } from './lock-ttl.js'
-import { takeOver } from './take-over.js'
-import type { Turn } from './turns.js'
-import { Failures, hasCode, waitBudget, waitMsOf } from './wait-rules.js'
-import { waitingOf, type WaitingSession } from './waiting-session.js'
+} from '../../core/wire/operations/lock-operations.ts'
+import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.ts'
+import { decodeAcquireReply, decodeConfirmation, type AcquireReply } from '../../core/wire/replies/replies.ts'
+import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.ts'
+import type { Budget, Options } from '../calls/budget.ts'
+import type { SuspendOptions } from '../calls/hold.ts'
+import { byteName } from '../../core/wire/byte-name.ts'
+import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.ts'
+import { admitted } from './admission.ts'
+import { HeldLock, type Holding, type Taken } from './held-lock.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import { grantOf, type Grant } from './lock-grant.ts'
+import type { KvPorts } from '../ports.ts'
+import { LinePlace, type Demand } from './local-line.ts'
+import { lockTtlMs } from './lock-ttl.ts'
+import { takeOver } from './take-over.ts'
+import type { Turn } from './turns.ts'
+import { Failures, hasCode, waitBudget, waitMsOf } from './wait-rules.ts'
+import { waitingOf, type WaitingSession } from './waiting-session.ts'
 
-export { HeldLock } from './held-lock.js'
+export { HeldLock } from './held-lock.ts'
 
 /** Options of acquiring a lock. */
 export interface LockOptions extends Options, SuspendOptions {
@@ -300,7 +300,6 @@ class Attempt {
   }
 }
 
-/** @internal */
 export const lockBusy = (message: string): CoppiceError =>
   new CoppiceError(message, { code: 'LOCK_BUSY', outcome: 'not-applied', retryable: true })
 

@@ -9,14 +9,14 @@ import {
   type Index,
 } from '@coppice/protocol'
 import { drainOf, endOfLateLoop, type ClerkLike, type WatchHandle, type Loop } from '@coppice/clerk/core'
-import { CHANGE_LOCK_HELD, CHANGE_LOCK_LEFT, CHANGE_LOCK_QUEUED, decodeLockChange } from '../../core/wire/changes.js'
-import { STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
-import { aborted, Budget, pause, type Options } from '../calls/budget.js'
-import { nameBytes } from '../values/codecs.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
-import type { KvPorts } from '../ports.js'
-import { readLock } from './read-lock.js'
-import { hasCode } from './wait-rules.js'
+import { CHANGE_LOCK_HELD, CHANGE_LOCK_LEFT, CHANGE_LOCK_QUEUED, decodeLockChange } from '../../core/wire/changes.ts'
+import { STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.ts'
+import { aborted, Budget, pause, type Options } from '../calls/budget.ts'
+import { nameBytes } from '../values/codecs.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import type { KvPorts } from '../ports.ts'
+import { readLock } from './read-lock.ts'
+import { hasCode } from './wait-rules.ts'
 
 /** The leader of an election. */
 export interface Leader {

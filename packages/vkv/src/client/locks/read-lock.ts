@@ -1,9 +1,9 @@
 // Reads the store's record of one lock, for clients that do not hold it.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
-import { decodeLock, FREE, type LockRecord } from '../../core/store/locks/lock-record.js'
-import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.js'
-import { decodeRangeReply } from '../../core/wire/replies/replies.js'
+import { decodeLock, FREE, type LockRecord } from '../../core/store/locks/lock-record.ts'
+import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries/queries.ts'
+import { decodeRangeReply } from '../../core/wire/replies/replies.ts'
 
 /** Returns the lock's record, and the first index whose changes the record does not include. */
 export async function readLock(

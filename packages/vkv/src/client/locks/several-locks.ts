@@ -1,16 +1,16 @@
 // Holds several locks at once. All clients take locks in the byte order of their names, so they cannot deadlock.
 import { Deadline, whenAborted, type AbortSignalLike } from '@coppice/protocol'
 import { observed, drainOf, type ClerkLike } from '@coppice/clerk/core'
-import { compareBytes } from '../../core/table/compare-bytes.js'
-import { MAX_GUARDS } from '../../core/wire/operation-parts.js'
-import { LazyAbort, plainAbort } from '../calls/abort.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
-import { textKv, type Kv } from '../kv/kv.js'
-import type { KvPorts } from '../ports.js'
-import { checkFunction, invalid, kindOf, nameBytes, nameText } from '../values/codecs.js'
-import { admitted, giveBackUnused } from './admission.js'
-import { lockRequest, requestLock, type HeldLock, type LockOptions } from './lock.js'
-import { hasCode, waitBudget, waitMsOf } from './wait-rules.js'
+import { compareBytes } from '../../core/table/compare-bytes.ts'
+import { MAX_GUARDS } from '../../core/wire/operation-parts.ts'
+import { LazyAbort, plainAbort } from '../calls/abort.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import { textKv, type Kv } from '../kv/kv.ts'
+import type { KvPorts } from '../ports.ts'
+import { checkFunction, invalid, kindOf, nameBytes, nameText } from '../values/codecs.ts'
+import { admitted, giveBackUnused } from './admission.ts'
+import { lockRequest, requestLock, type HeldLock, type LockOptions } from './lock.ts'
+import { hasCode, waitBudget, waitMsOf } from './wait-rules.ts'
 
 /** Options of `withLocks`. `wait` and `timeout` apply to all locks together. */
 export type LocksOptions = Omit<LockOptions, 'token' | 'suspend'>

@@ -3,16 +3,16 @@
 // holders by the fencing token, which stays the same in a takeover.
 import { CoppiceError, latestOf, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { encodeRenew } from '../../core/wire/operations/lock-operations.js'
-import { decodeDone } from '../../core/wire/replies/replies.js'
-import { heldResourcesOf, closedError } from '../calls/held-resources.js'
-import { Budget, type Options } from '../calls/budget.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
-import { invalid, nameBytes, shown } from '../values/codecs.js'
-import type { KvPorts } from '../ports.js'
-import { isIntegerFrom } from '../values/integers.js'
-import { HeldLock, type Holding } from './held-lock.js'
-import { readLock } from './read-lock.js'
+import { encodeRenew } from '../../core/wire/operations/lock-operations.ts'
+import { decodeDone } from '../../core/wire/replies/replies.ts'
+import { heldResourcesOf, closedError } from '../calls/held-resources.ts'
+import { Budget, type Options } from '../calls/budget.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import { invalid, nameBytes, shown } from '../values/codecs.ts'
+import type { KvPorts } from '../ports.ts'
+import { isIntegerFrom } from '../values/integers.ts'
+import { HeldLock, type Holding } from './held-lock.ts'
+import { readLock } from './read-lock.ts'
 
 /** Errors: LOCK_LOST if the lock is not held with this token, and those of any call. */
 export async function takeOver(

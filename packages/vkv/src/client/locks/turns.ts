@@ -2,8 +2,8 @@
 // which it has queued them, but a call may need several requests to get there. A call therefore sends nothing until
 // every earlier call has ended, or has sent the request that the store grants or queues.
 import type { ClerkLike } from '@coppice/clerk/core'
-import type { Budget } from '../calls/budget.js'
-import { perClerk } from '../calls/per-clerk.js'
+import type { Budget } from '../calls/budget.ts'
+import { perClerk } from '../calls/per-clerk.ts'
 
 /** The calls that hold up later ones, by semaphore, oldest first. No line is empty. */
 type Lines = Map<string, Turn[]>

@@ -2,9 +2,9 @@
 // repeated. That is safe even after an unknown outcome, because the store recognizes the owner id of an acquisition.
 import { backoffMs, CoppiceError, type Duration, type ErrorCode, type Millis, type Random } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { Budget, type Options } from '../calls/budget.js'
-import { durationMs } from '../calls/duration.js'
-import type { KvPorts } from '../ports.js'
+import { Budget, type Options } from '../calls/budget.ts'
+import { durationMs } from '../calls/duration.ts'
+import type { KvPorts } from '../ports.ts'
 
 /** The bounds of the pause between two attempts, which keeps a failure from repeating in a tight loop. */
 const MIN_PAUSE_MS = 100

@@ -2,15 +2,15 @@
 // session, so a thousand waiters need only one keep-alive.
 import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import { type ClerkLike } from '@coppice/clerk/core'
-import { encodeRelease } from '../../core/wire/operations/lock-operations.js'
-import { plainAbort } from '../calls/abort.js'
-import { tryToFree } from '../calls/held-resources.js'
-import type { Budget } from '../calls/budget.js'
-import type { Holding } from './held-lock.js'
-import type { KvPorts } from '../ports.js'
-import type { Session } from '../sessions/session.js'
-import { sessionsOf } from '../sessions/sessions.js'
-import { perClerk } from '../calls/per-clerk.js'
+import { encodeRelease } from '../../core/wire/operations/lock-operations.ts'
+import { plainAbort } from '../calls/abort.ts'
+import { tryToFree } from '../calls/held-resources.ts'
+import type { Budget } from '../calls/budget.ts'
+import type { Holding } from './held-lock.ts'
+import type { KvPorts } from '../ports.ts'
+import type { Session } from '../sessions/session.ts'
+import { sessionsOf } from '../sessions/sessions.ts'
+import { perClerk } from '../calls/per-clerk.ts'
 
 /**
  * The ttl of the session that lock waiters share, in ms. A crashed client is removed from the lock queues after this

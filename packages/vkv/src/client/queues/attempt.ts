@@ -1,15 +1,15 @@
 // One attempt at a job in a worker: the handler's call, its signal and its timeout, and the outcome for the store.
 import { CoppiceError, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import { callName } from '@coppice/clerk/core'
-import { STEP_COMPLETE } from '../../core/wire/operations/step-cursor.js'
-import { jobName, MAX_JOB_ERROR_BYTES } from '../../core/wire/queues/job-names.js'
-import { JOB_DONE, JOB_FAILED, JOB_RELEASED, type Claim, type JobReport } from '../../core/wire/queues/work.js'
-import { plainAbort } from '../calls/abort.js'
-import { Txn, type TxnResult } from '../kv/transactions/txn.js'
-import type { AbortHandle, KvPorts } from '../ports.js'
-import type { Session } from '../sessions/session.js'
-import { invalid, kindOf } from '../values/codecs.js'
-import type { QueuePart } from './job-steps.js'
+import { STEP_COMPLETE } from '../../core/wire/operations/step-cursor.ts'
+import { jobName, MAX_JOB_ERROR_BYTES } from '../../core/wire/queues/job-names.ts'
+import { JOB_DONE, JOB_FAILED, JOB_RELEASED, type Claim, type JobReport } from '../../core/wire/queues/work.ts'
+import { plainAbort } from '../calls/abort.ts'
+import { Txn, type TxnResult } from '../kv/transactions/txn.ts'
+import type { AbortHandle, KvPorts } from '../ports.ts'
+import type { Session } from '../sessions/session.ts'
+import { invalid, kindOf } from '../values/codecs.ts'
+import type { QueuePart } from './job-steps.ts'
 
 /** A job that a worker runs. */
 export interface Job<T = unknown, Signal = AbortSignalLike> {

@@ -3,16 +3,16 @@
 // through its watch, so an idle worker sends nothing.
 import { isPermanent, Reader, sameBytes, whenAborted, type Change, type Index } from '@coppice/protocol'
 import type { WatchHandle } from '@coppice/clerk/core'
-import { STREAM_QUEUES } from '../../core/wire/changes.js'
-import { jobName, topicOfWorker } from '../../core/wire/queues/job-names.js'
-import { encodeQueueQuery, QUERY_PAYLOAD } from '../../core/wire/queues/queue-queries.js'
-import { CHANGE_JOB_OFFERED, CHANGE_JOB_REVOKED, JOB_KEPT, JOB_RELEASED } from '../../core/wire/queues/work.js'
-import { decodeWorkReply, encodeWork, readClaim } from '../../core/wire/queues/work.js'
-import type { Claim, JobReport, RetryPolicy, WorkReply } from '../../core/wire/queues/work.js'
-import { decodeGetReply } from '../../core/wire/replies/replies.js'
-import { backOff } from '../recipes/waiting.js'
-import type { Session } from '../sessions/session.js'
-import { Attempt, type AttemptRules } from './attempt.js'
+import { STREAM_QUEUES } from '../../core/wire/changes.ts'
+import { jobName, topicOfWorker } from '../../core/wire/queues/job-names.ts'
+import { encodeQueueQuery, QUERY_PAYLOAD } from '../../core/wire/queues/queue-queries.ts'
+import { CHANGE_JOB_OFFERED, CHANGE_JOB_REVOKED, JOB_KEPT, JOB_RELEASED } from '../../core/wire/queues/work.ts'
+import { decodeWorkReply, encodeWork, readClaim } from '../../core/wire/queues/work.ts'
+import type { Claim, JobReport, RetryPolicy, WorkReply } from '../../core/wire/queues/work.ts'
+import { decodeGetReply } from '../../core/wire/replies/replies.ts'
+import { backOff } from '../recipes/waiting.ts'
+import type { Session } from '../sessions/session.ts'
+import { Attempt, type AttemptRules } from './attempt.ts'
 
 /** The worker, which outlasts its sessions. */
 export interface ClaimsOwner {

@@ -1,14 +1,14 @@
 // Turns calls on a queue into steps of a transaction. Names and payloads are checked here, before anything is sent.
 import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS, type Duration, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { STEP_ENQUEUE, type STEP_CANCEL, type STEP_RETRY } from '../../core/wire/operations/step-cursor.js'
-import type { Step } from '../../core/wire/operations/txn-operations.js'
-import { generatedId, jobName, MAX_JOB_ID_BYTES } from '../../core/wire/queues/job-names.js'
-import { durationMs } from '../calls/duration.js'
-import type { StepList } from '../kv/transactions/txn-steps.js'
-import { invalid, textBytes } from '../values/codecs.js'
-import { ownEncoding } from '../values/filled-defaults.js'
-import type { View } from '../values/view.js'
+import { STEP_ENQUEUE, type STEP_CANCEL, type STEP_RETRY } from '../../core/wire/operations/step-cursor.ts'
+import type { Step } from '../../core/wire/operations/txn-operations.ts'
+import { generatedId, jobName, MAX_JOB_ID_BYTES } from '../../core/wire/queues/job-names.ts'
+import { durationMs } from '../calls/duration.ts'
+import type { StepList } from '../kv/transactions/txn-steps.ts'
+import { invalid, textBytes } from '../values/codecs.ts'
+import { ownEncoding } from '../values/filled-defaults.ts'
+import type { View } from '../values/view.ts'
 
 /** Options of a new job. */
 export interface JobOptions {

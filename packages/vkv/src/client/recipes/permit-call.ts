@@ -1,15 +1,15 @@
 // The arguments and the deadlines of one call for a permit, which may take several attempts.
 import type { CoppiceError, Millis } from '@coppice/protocol'
 import { callName, type ClerkLike } from '@coppice/clerk/core'
-import { OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.js'
-import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/operations/permit-names.js'
-import type { Budget } from '../calls/budget.js'
-import { lockBusy, lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.js'
-import { Turn } from '../locks/turns.js'
-import { waitBudget, waitMsOf } from '../locks/wait-rules.js'
-import type { KvPorts } from '../ports.js'
-import { invalid } from '../values/codecs.js'
-import { isIntegerFrom } from '../values/integers.js'
+import { OP_ACQUIRE_PERMIT } from '../../core/wire/operations/operations.ts'
+import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/operations/permit-names.ts'
+import type { Budget } from '../calls/budget.ts'
+import { lockBusy, lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.ts'
+import { Turn } from '../locks/turns.ts'
+import { waitBudget, waitMsOf } from '../locks/wait-rules.ts'
+import type { KvPorts } from '../ports.ts'
+import { invalid } from '../values/codecs.ts'
+import { isIntegerFrom } from '../values/integers.ts'
 
 export class PermitCall {
   readonly clerk: ClerkLike

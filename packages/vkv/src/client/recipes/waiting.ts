@@ -1,7 +1,7 @@
 // How the recipes wait: for a change in the store, and between two attempts. Also how they report giving up.
 import { backoffMs, CoppiceError, whenAborted, type AbortSignalLike, type Change } from '@coppice/protocol'
 import { callName, type ClerkLike, type WatchFilter } from '@coppice/clerk/core'
-import { pause } from '../calls/budget.js'
+import { pause } from '../calls/budget.ts'
 
 const FIRST_RETRY_MS = 100
 const MAX_RETRY_MS = 5_000

@@ -3,14 +3,14 @@
 // client can see that the keys are gone.
 import { CoppiceError, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
 import { type CallOptions, type ClerkLike } from '@coppice/clerk/core'
-import { END_CLOSED } from '../../core/wire/changes.js'
-import { decodeDone } from '../../core/wire/replies/replies.js'
-import { encodeEndSession } from '../../core/wire/operations/session-operations.js'
-import { Budget, type Options } from '../calls/budget.js'
-import { Hold, type HoldState } from '../calls/hold.js'
-import { paramsOf, safeSessionMs } from '../calls/safe-time.js'
-import type { KvPorts } from '../ports.js'
-import { checkOptions, KNOWN } from '../calls/known-options.js'
+import { END_CLOSED } from '../../core/wire/changes.ts'
+import { decodeDone } from '../../core/wire/replies/replies.ts'
+import { encodeEndSession } from '../../core/wire/operations/session-operations.ts'
+import { Budget, type Options } from '../calls/budget.ts'
+import { Hold, type HoldState } from '../calls/hold.ts'
+import { paramsOf, safeSessionMs } from '../calls/safe-time.ts'
+import type { KvPorts } from '../ports.ts'
+import { checkOptions, KNOWN } from '../calls/known-options.ts'
 
 const ENDED = { code: 'SESSION_ENDED', outcome: 'unknown' } as const
 

@@ -1,7 +1,7 @@
 // Runs the function of an update, and encodes its result so that it alters only what the function has changed.
-import { checkValue, invalid, shown, type Comparing } from './codecs.js'
-import { recordOf } from './filled-defaults.js'
-import type { View } from './view.js'
+import { checkValue, invalid, shown, type Comparing } from './codecs.ts'
+import { recordOf } from './filled-defaults.ts'
+import type { View } from './view.ts'
 
 /** The function of an `update` returns this to delete the key. */
 export const DELETE: unique symbol = Symbol.for('coppice.delete')

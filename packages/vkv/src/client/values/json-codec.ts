@@ -1,11 +1,11 @@
 // The values of `kv.json()`. A value that JSON would silently change is refused.
 import { readJson } from '@coppice/mergeable/internal/helpers'
 import type { TextPort } from '@coppice/protocol'
-import { jsonTextOf } from '../../core/native/json/json-text.js'
-import { invalid, kindOf, type PlaceCodec } from './codecs.js'
-import { ValueProblem } from './invalid-value.js'
-import { editedJson } from './json-edit.js'
-import { differenceOf, isDate } from './same-value.js'
+import { jsonTextOf } from '../../core/native/json/json-text.ts'
+import { invalid, kindOf, type PlaceCodec } from './codecs.ts'
+import { ValueProblem } from './invalid-value.ts'
+import { editedJson } from './json-edit.ts'
+import { differenceOf, isDate } from './same-value.ts'
 
 export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
   const decode = (bytes: Uint8Array): T => readJson(jsonTextOf(bytes, text)) as T

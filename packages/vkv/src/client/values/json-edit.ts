@@ -2,11 +2,11 @@
 // its characters: fields that a schema does not declare, numbers that a double cannot hold, white space and line ends.
 import { readJson } from '@coppice/mergeable/internal/helpers'
 import type { TextPort } from '@coppice/protocol'
-import { jsonTextOf } from '../../core/native/json/json-text.js'
-import { editedText } from './codecs.js'
-import { ValueProblem, type ValuePath } from './invalid-value.js'
-import { differenceOf } from './same-value.js'
-import { fieldOf, isObject } from './value-paths.js'
+import { jsonTextOf } from '../../core/native/json/json-text.ts'
+import { editedText } from './codecs.ts'
+import { ValueProblem, type ValuePath } from './invalid-value.ts'
+import { differenceOf } from './same-value.ts'
+import { fieldOf, isObject } from './value-paths.ts'
 
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/.source
 const PUNCTUATION = new RegExp(`${STRING}|[[\\]{},]`, 'g')

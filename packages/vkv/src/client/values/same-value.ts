@@ -1,7 +1,7 @@
 // Compares decoded values. Comparing their JSON texts would not work, because the order of fields does not matter, 1.0
 // equals 1, and a Date has the same text as a string.
-import type { ValuePath } from './invalid-value.js'
-import { fieldOf } from './value-paths.js'
+import type { ValuePath } from './invalid-value.ts'
+import { fieldOf } from './value-paths.ts'
 
 /** The differences that do not count. */
 interface Tolerated {

@@ -1,5 +1,5 @@
 // Reads the parts of a value by their paths.
-import type { ValuePath } from './invalid-value.js'
+import type { ValuePath } from './invalid-value.ts'
 
 export const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null

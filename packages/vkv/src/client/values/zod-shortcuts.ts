@@ -1,6 +1,6 @@
 // Finds work that a schema of zod 4 does not need. The shortcuts change no result: each value is still parsed and compared.
-import { dateOf } from './schema.js'
-import { isObject } from './value-paths.js'
+import { dateOf } from './schema.ts'
+import { isObject } from './value-paths.ts'
 
 type Revive = (data: unknown) => unknown
 

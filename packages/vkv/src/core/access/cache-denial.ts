@@ -9,9 +9,9 @@ import {
   OP_CACHE_KEEP,
   OP_CACHE_LEASE,
   OP_CACHE_OPEN,
-} from '../wire/operations/cache-operations.js'
-import { readU16 } from '../wire/operation-parts.js'
-import { nameDenial, scopeDenial, unknown } from './denials.js'
+} from '../wire/operations/cache-operations.ts'
+import { readU16 } from '../wire/operation-parts.ts'
+import { nameDenial, scopeDenial, unknown } from './denials.ts'
 
 /** Returns why the token may not run the valid cache operation at `start`, or undefined if it may. */
 export function cacheDenial(b: Uint8Array, start: number, allowed: Allowed): NotAllowed | undefined {

@@ -1,12 +1,12 @@
 // Building blocks for authorization (PROTOCOL 10). The message of a denial states either the missing scope, or the key
 // or lock name that lies outside the token's prefixes.
 import type { Allowed, NotAllowed, UserRanges } from '@coppice/replica'
-import { beginsWith, compareBytes } from '../table/compare-bytes.js'
-import { readU16 } from '../wire/operation-parts.js'
-import { keyBehindPrefix } from '../wire/queries/queries.js'
-import type { Span } from '../wire/etcd/model.js'
-import { covers } from './key-intervals.js'
-import { meantFrom } from './records-of-keys.js'
+import { beginsWith, compareBytes } from '../table/compare-bytes.ts'
+import { readU16 } from '../wire/operation-parts.ts'
+import { keyBehindPrefix } from '../wire/queries/queries.ts'
+import type { Span } from '../wire/etcd/model.ts'
+import { covers } from './key-intervals.ts'
+import { meantFrom } from './records-of-keys.ts'
 
 /** Messages truncate a name to this many bytes. */
 const SHOWN_BYTES = 64

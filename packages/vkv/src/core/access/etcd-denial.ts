@@ -3,10 +3,10 @@
 // state of a lease are in etcd/lease-access.ts.
 import { EMPTY_BYTES, Writer } from '@coppice/protocol'
 import type { Allowed, NotAllowed } from '@coppice/replica'
-import { spanOf, type KeyRange, type RequestOp, type TxnRequest } from '../wire/etcd/model.js'
-import * as etcd from '../wire/etcd/requests.js'
-import { writeKey } from '../wire/operation-parts.js'
-import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound } from './denials.js'
+import { spanOf, type KeyRange, type RequestOp, type TxnRequest } from '../wire/etcd/model.ts'
+import * as etcd from '../wire/etcd/requests.ts'
+import { writeKey } from '../wire/operation-parts.ts'
+import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound } from './denials.ts'
 
 /** The maximum length, in bytes, of a range bound that `namesDenial` accepts. */
 const MAX_BOUND_BYTES = 0xffff

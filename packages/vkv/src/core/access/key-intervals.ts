@@ -1,6 +1,6 @@
 // Looks up keys and ranges in the intervals that a user's roles allow (PROTOCOL 10).
 import type { KeyInterval } from '@coppice/replica'
-import { compareKeys, type Span } from '../wire/etcd/model.js'
+import { compareKeys, type Span } from '../wire/etcd/model.ts'
 
 /** Returns the interval that contains the key. `intervals` must be sorted and disjoint. */
 export function intervalWith(intervals: readonly KeyInterval[], key: Uint8Array): KeyInterval | undefined {

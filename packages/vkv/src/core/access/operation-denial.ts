@@ -4,15 +4,15 @@
 // Sessions have numeric IDs, which prefixes cannot restrict, so each session belongs to the token that opened it
 // (lifetimes/owners.ts).
 import type { Allowed, NotAllowed } from '@coppice/replica'
-import { END_REVOKED } from '../wire/changes.js'
-import { readU16 } from '../wire/operation-parts.js'
-import { OP_COND_PUT, OP_DELETE, type ParsedOperation } from '../wire/operations/operations.js'
-import { PERMIT_SUFFIX_CHARS } from '../wire/operations/permit-names.js'
-import { eachRevokedKey } from '../wire/operations/revoke-leases.js'
-import { STEP_ENQUEUE, STEP_GET } from '../wire/operations/step-cursor.js'
-import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/operations/txn-operations.js'
-import { queueOfWork } from '../wire/queues/work.js'
-import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.js'
+import { END_REVOKED } from '../wire/changes.ts'
+import { readU16 } from '../wire/operation-parts.ts'
+import { OP_COND_PUT, OP_DELETE, type ParsedOperation } from '../wire/operations/operations.ts'
+import { PERMIT_SUFFIX_CHARS } from '../wire/operations/permit-names.ts'
+import { eachRevokedKey } from '../wire/operations/revoke-leases.ts'
+import { STEP_ENQUEUE, STEP_GET } from '../wire/operations/step-cursor.ts'
+import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/operations/txn-operations.ts'
+import { queueOfWork } from '../wire/queues/work.ts'
+import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.ts'
 
 /** An increment needs the read scope too, because the reply reveals the number. */
 export function incrementDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {

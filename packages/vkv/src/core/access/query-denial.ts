@@ -2,18 +2,18 @@
 // of any range. The `read` scope is enough to inspect locks and sessions, because observing a leader should not require
 // the right to become the leader.
 import type { Allowed, NotAllowed, UserRanges } from '@coppice/replica'
-import { ID_BYTES } from '../table/expiry-index.js'
-import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_QUEUES, STREAM_SESSIONS } from '../wire/changes.js'
-import { decodeEventFilter } from '../wire/etcd/events.js'
-import { spanOf } from '../wire/etcd/model.js'
-import { readU16 } from '../wire/operation-parts.js'
+import { ID_BYTES } from '../table/expiry-index.ts'
+import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_QUEUES, STREAM_SESSIONS } from '../wire/changes.ts'
+import { decodeEventFilter } from '../wire/etcd/events.ts'
+import { spanOf } from '../wire/etcd/model.ts'
+import { readU16 } from '../wire/operation-parts.ts'
 import {
   QUERY_CHANGED,
   QUERY_GET_AT,
   QUERY_INDEX_AGO,
   QUERY_RANGE_AT,
   QUERY_VERSIONS,
-} from '../wire/queries/past-queries.js'
+} from '../wire/queries/past-queries.ts'
 import {
   keyBehindPrefix,
   QUERY_COUNT,
@@ -27,12 +27,12 @@ import {
   QUERY_RANGE,
   TABLE_KEYS,
   TABLE_SESSIONS,
-} from '../wire/queries/queries.js'
-import { QUERY_WAITERS } from '../wire/queries/waiters.js'
-import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../wire/queues/queue-queries.js'
-import { QUERY_QUOTAS } from '../wire/quotas.js'
-import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.js'
-import { guardsDenial } from './operation-denial.js'
+} from '../wire/queries/queries.ts'
+import { QUERY_WAITERS } from '../wire/queries/waiters.ts'
+import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../wire/queues/queue-queries.ts'
+import { QUERY_QUOTAS } from '../wire/quotas.ts'
+import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.ts'
+import { guardsDenial } from './operation-denial.ts'
 
 /** Returns why the token may not run the valid query in [start, end), or undefined if it may. */
 export function queryDenial(b: Uint8Array, start: number, end: number, allowed: Allowed): NotAllowed | undefined {

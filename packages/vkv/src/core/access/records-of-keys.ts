@@ -1,7 +1,7 @@
 // A side key is the key in which the etcd gateway of 0.2.0 stores the metadata of another key. Its name is
 // `\0etcd/key/` followed by the described key. Authorization treats a side key like the described key, so that a token
 // restricted to prefixes can write both keys in one transaction.
-import { compareBytes } from '../table/compare-bytes.js'
+import { compareBytes } from '../table/compare-bytes.ts'
 
 /** `\0etcd/key/` */
 export const RECORD_PREFIX = Uint8Array.from([0, 0x65, 0x74, 0x63, 0x64, 0x2f, 0x6b, 0x65, 0x79, 0x2f])

@@ -1,9 +1,9 @@
 // Evaluates the comparisons of an etcd transaction.
 import { EMPTY_BYTES, type Millis } from '@coppice/protocol'
 import type { Job, NamedValue } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import type { ValueOrder } from '../store/value-orders.js'
-import { batchesOf, StoredKeyValue } from '../store/stored-value.js'
+import type { KeyStore } from '../store/key-store.ts'
+import type { ValueOrder } from '../store/value-orders.ts'
+import { batchesOf, StoredKeyValue } from '../store/stored-value.ts'
 import {
   compareKeys,
   CompareResult,
@@ -12,9 +12,9 @@ import {
   type Compare,
   type KeyMeta,
   type KeyValue,
-} from '../wire/etcd/model.js'
-import { currentParts } from './parts.js'
-import { keyValueOf, metaOf, type SpanScan, type VisitKey, type VisitRecord } from './views.js'
+} from '../wire/etcd/model.ts'
+import { currentParts } from './parts.ts'
+import { keyValueOf, metaOf, type SpanScan, type VisitKey, type VisitRecord } from './views.ts'
 
 /** A query holds this many values from the disk in memory. Further ones are compared in the background. */
 export const MAX_QUERY_READS = 16

@@ -1,14 +1,14 @@
 // The direct path of the most frequent etcd read: one key that is unchanged since the revision that is read.
 // The path needs no view and no job, and its result is always that of the general path.
 import type { Writer } from '@coppice/protocol'
-import type { KeyStore } from '../store/key-store.js'
-import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'
-import { isFiltered, type RangeRequest } from '../wire/etcd/model.js'
-import { EtcdStatus, RESULT_RANGE, writeKeyValues } from '../wire/etcd/replies.js'
-import { QUERY_ETCD_TXN, type EtcdRequest } from '../wire/etcd/requests.js'
-import { oldestRevision } from './read.js'
-import { checkRevision } from './txn.js'
-import { currentKey } from './views.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { COPIED_BYTES_SHIFT, countWork } from '../table/work.ts'
+import { isFiltered, type RangeRequest } from '../wire/etcd/model.ts'
+import { EtcdStatus, RESULT_RANGE, writeKeyValues } from '../wire/etcd/replies.ts'
+import { QUERY_ETCD_TXN, type EtcdRequest } from '../wire/etcd/requests.ts'
+import { oldestRevision } from './read.ts'
+import { checkRevision } from './txn.ts'
+import { currentKey } from './views.ts'
 
 /** The general path decides whether a larger value fits into a reply. */
 const MAX_VALUE_BYTES = 64 * 1024

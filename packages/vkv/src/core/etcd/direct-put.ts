@@ -2,11 +2,11 @@
 // needs no draft and no job. It handles only success, and its result is always that of the general path.
 import type { Index, Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import type { PutRequest, TxnRequest } from '../wire/etcd/model.js'
-import { EtcdStatus, RESULT_PUT, writeKeyValues } from '../wire/etcd/replies.js'
-import { holdsFor, needsDisk } from './comparisons.js'
-import { currentKey } from './views.js'
+import type { KeyStore } from '../store/key-store.ts'
+import type { PutRequest, TxnRequest } from '../wire/etcd/model.ts'
+import { EtcdStatus, RESULT_PUT, writeKeyValues } from '../wire/etcd/replies.ts'
+import { holdsFor, needsDisk } from './comparisons.ts'
+import { currentKey } from './views.ts'
 
 /**
  * Applies the transaction and writes its reply, or returns false and does nothing. The bytes of `txn` must be views of

@@ -2,9 +2,9 @@
 // writes applied. The store itself changes only in `commit`, so a transaction that is rejected halfway changes nothing.
 import { Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import { keysFrom } from '../table/keys-from.js'
-import { countWork } from '../table/work.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { keysFrom } from '../table/keys-from.ts'
+import { countWork } from '../table/work.ts'
 import {
   compareKeys,
   spanContains,
@@ -12,11 +12,11 @@ import {
   type PutRequest,
   type Revision,
   type Span,
-} from '../wire/etcd/model.js'
-import { isReserved } from '../wire/etcd/reserved-keys.js'
-import { KEPT_TTL } from '../wire/operations/step-cursor.js'
-import { currentKey, currentView, scanOverlaid, type SpanView, type VisitKey } from './views.js'
-import { loadValue, StoredKeyValue } from '../store/stored-value.js'
+} from '../wire/etcd/model.ts'
+import { isReserved } from '../wire/etcd/reserved-keys.ts'
+import { KEPT_TTL } from '../wire/operations/step-cursor.ts'
+import { currentKey, currentView, scanOverlaid, type SpanView, type VisitKey } from './views.ts'
+import { loadValue, StoredKeyValue } from '../store/stored-value.ts'
 
 /** A span stands for the deletion of all keys that it has when the earlier writes have been made. */
 type Write = PutRequest | Span

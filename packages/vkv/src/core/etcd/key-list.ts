@@ -1,14 +1,14 @@
 // Writes the keys of a range's result, in one of the forms of replies.ts. A current key goes from its record to the reply
 // without an object in between, and the size of a large value comes from its reference.
 import { writeU32, writeU53, type Writer } from '@coppice/protocol'
-import { keyAfter } from '../store/history/range-search.js'
-import type { KeyStore } from '../store/key-store.js'
-import { StoredKeyValue } from '../store/stored-value.js'
-import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'
-import { limitOf, ListForm, type KeyMeta, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
-import { beginProtobuf, endProtobuf, KVS_FIELD, protobufBytes } from '../wire/etcd/protobuf.js'
-import { beginKeyValue, KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.js'
-import { metaOf, type VisitKey, type VisitRecord } from './views.js'
+import { keyAfter } from '../store/history/range-search.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { StoredKeyValue } from '../store/stored-value.ts'
+import { COPIED_BYTES_SHIFT, countWork } from '../table/work.ts'
+import { limitOf, ListForm, type KeyMeta, type KeyValue, type RangeRequest } from '../wire/etcd/model.ts'
+import { beginProtobuf, endProtobuf, KVS_FIELD, protobufBytes } from '../wire/etcd/protobuf.ts'
+import { beginKeyValue, KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.ts'
+import { metaOf, type VisitKey, type VisitRecord } from './views.ts'
 
 export class KeyList {
   /** The limit has left out at least one key. */

@@ -2,10 +2,10 @@
 // lease. A token uses the leases that it owns (lifetimes/owners.ts).
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { KeyInterval, QueryCaller } from '@coppice/replica'
-import { intervalWith } from '../access/key-intervals.js'
-import type { KeyStore } from '../store/key-store.js'
-import { someStep } from '../wire/etcd/model.js'
-import { OP_ETCD_KEEP_ALIVE, OP_ETCD_REVOKE, OP_ETCD_TXN, type EtcdRequest } from '../wire/etcd/requests.js'
+import { intervalWith } from '../access/key-intervals.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { someStep } from '../wire/etcd/model.ts'
+import { OP_ETCD_KEEP_ALIVE, OP_ETCD_REVOKE, OP_ETCD_TXN, type EtcdRequest } from '../wire/etcd/requests.ts'
 
 /** Whether the operation is a user's, and renews, revokes or attaches a lease with a key that the user may not write. */
 export function usesForeignLease(request: EtcdRequest, store: KeyStore): boolean {

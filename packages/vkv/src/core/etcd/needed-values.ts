@@ -2,8 +2,8 @@
 // single values on which its result could depend are named for both branches. Those of its reply are named for the likely one.
 import { MAX_ETCD_WRITE_REPLY_BYTES } from '@coppice/protocol'
 import type { NamedValue, ValueBatch } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import { batchesOf, StoredKeyValue } from '../store/stored-value.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { batchesOf, StoredKeyValue } from '../store/stored-value.ts'
 import {
   comparatorOf,
   compareKeys,
@@ -15,12 +15,12 @@ import {
   SortTarget,
   spanContains,
   spanOf,
-} from '../wire/etcd/model.js'
-import type { Compare, KeyValue, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.js'
-import { accepts, compareInMemory, holdsFor, isOrdering, MAX_QUERY_READS } from './comparisons.js'
-import { currentParts, partsOf } from './parts.js'
-import { passesFilters } from './key-list.js'
-import { metaOf, scanTable } from './views.js'
+} from '../wire/etcd/model.ts'
+import type { Compare, KeyValue, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.ts'
+import { accepts, compareInMemory, holdsFor, isOrdering, MAX_QUERY_READS } from './comparisons.ts'
+import { currentParts, partsOf } from './parts.ts'
+import { passesFilters } from './key-list.ts'
+import { metaOf, scanTable } from './views.ts'
 
 /** Twice the number of large values that fit into a reply. */
 const MAX_SORTED_KEYS = 100_000

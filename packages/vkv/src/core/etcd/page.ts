@@ -2,7 +2,7 @@
 // compacted its revision in the meantime.
 import { MAX_ETCD_READ_BYTES, MAX_PAGE_BYTES, type Millis, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
+import type { KeyStore } from '../store/key-store.ts'
 import {
   isSortedInPages,
   ListForm,
@@ -10,13 +10,13 @@ import {
   type Compare,
   type RangeRequest,
   type Revision,
-} from '../wire/etcd/model.js'
-import { EtcdStatus } from '../wire/etcd/replies.js'
-import { Comparisons } from './comparisons.js'
-import { currentParts, FirstParts } from './parts.js'
-import { pastView, type PastView } from './past-view.js'
-import { select } from './select.js'
-import { currentView } from './views.js'
+} from '../wire/etcd/model.ts'
+import { EtcdStatus } from '../wire/etcd/replies.ts'
+import { Comparisons } from './comparisons.ts'
+import { currentParts, FirstParts } from './parts.ts'
+import { pastView, type PastView } from './past-view.ts'
+import { select } from './select.ts'
+import { currentView } from './views.ts'
 
 /** The gateway may decode a page in one step, which takes a few milliseconds for this many keys. */
 const MAX_PAGE_KEYS = 4_096

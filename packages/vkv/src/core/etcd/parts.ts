@@ -1,8 +1,8 @@
 // Divides a span of keys into parts that are quick to visit. A long scan pauses between two parts (PROTOCOL 5 R10).
-import type { KeyStore } from '../store/key-store.js'
-import type { Table } from '../table/table.js'
-import type { Span } from '../wire/etcd/model.js'
-import { currentView, firstRecordAfter, type SpanScan } from './views.js'
+import type { KeyStore } from '../store/key-store.ts'
+import type { Table } from '../table/table.ts'
+import type { Span } from '../wire/etcd/model.ts'
+import { currentView, firstRecordAfter, type SpanScan } from './views.ts'
 
 const KEYS_PER_PART = 256
 /** Entries and other reads wait for a query, so it visits about as many keys as one slice can. */

@@ -1,17 +1,17 @@
 // The keys as the etcd API showed them at an earlier revision: the current keys that have not changed since, overlaid
 // with the states that a search of the journal has found.
 import { firstWhere, type Index } from '@coppice/protocol'
-import { readMeta } from '../store/etcd-state.js'
-import { KeyState } from '../store/history/key-state.js'
-import type { RangeSearch } from '../store/history/range-search.js'
-import type { Searches } from '../store/history/searches.js'
-import type { KeyStore } from '../store/key-store.js'
-import { StoredKeyValue } from '../store/stored-value.js'
-import type { Table } from '../table/table.js'
-import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.js'
-import { isReserved } from '../wire/etcd/reserved-keys.js'
-import { KEY_MISSING } from '../wire/replies/past-replies.js'
-import { currentParts, partsOf, type Part } from './parts.js'
+import { readMeta } from '../store/etcd-state.ts'
+import { KeyState } from '../store/history/key-state.ts'
+import type { RangeSearch } from '../store/history/range-search.ts'
+import type { Searches } from '../store/history/searches.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { StoredKeyValue } from '../store/stored-value.ts'
+import type { Table } from '../table/table.ts'
+import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.ts'
+import { isReserved } from '../wire/etcd/reserved-keys.ts'
+import { KEY_MISSING } from '../wire/replies/past-replies.ts'
+import { currentParts, partsOf, type Part } from './parts.ts'
 import {
   asKeyValues,
   countKeys,
@@ -21,7 +21,7 @@ import {
   scanTable,
   type Override,
   type SpanScan,
-} from './views.js'
+} from './views.ts'
 
 /** A search that began this many keys before a page is not worth reusing, because they would have to be counted. */
 const MAX_KEYS_BEFORE_PAGE = 16_384

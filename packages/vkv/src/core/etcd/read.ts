@@ -2,27 +2,27 @@
 // state, they read the etcd metadata from the ordinary keys and sessions in which earlier releases stored it.
 import { MAX_ETCD_WRITE_REPLY_BYTES, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { Job, QueryCaller } from '@coppice/replica'
-import { legacyLeases } from '../store/migrations/etcd-legacy.js'
-import type { KeyStore } from '../store/key-store.js'
-import { BOUND_KEY } from '../store/lifetimes/session-table.js'
-import { writeInt64 } from '../wire/etcd/int64.js'
-import type { Revision } from '../wire/etcd/model.js'
-import { EtcdStatus } from '../wire/etcd/replies.js'
+import { legacyLeases } from '../store/migrations/etcd-legacy.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { BOUND_KEY } from '../store/lifetimes/session-table.ts'
+import { writeInt64 } from '../wire/etcd/int64.ts'
+import type { Revision } from '../wire/etcd/model.ts'
+import { EtcdStatus } from '../wire/etcd/replies.ts'
 import {
   QUERY_ETCD_EVENTS,
   QUERY_ETCD_LEASE,
   QUERY_ETCD_LEASES,
   QUERY_ETCD_PAGE,
   QUERY_ETCD_TXN,
-} from '../wire/etcd/requests.js'
-import type { EtcdRequest, EventsQuery } from '../wire/etcd/requests.js'
-import { isReserved } from '../wire/etcd/reserved-keys.js'
-import { QUEUED_PAUSE_MS } from '../wire/replies/past-replies.js'
-import { writeReply } from './apply.js'
-import { writeEvents } from './events.js'
-import { mayInspect } from './lease-access.js'
-import { writePage } from './page.js'
-import { TxnEvaluation } from './txn.js'
+} from '../wire/etcd/requests.ts'
+import type { EtcdRequest, EventsQuery } from '../wire/etcd/requests.ts'
+import { isReserved } from '../wire/etcd/reserved-keys.ts'
+import { QUEUED_PAUSE_MS } from '../wire/replies/past-replies.ts'
+import { writeReply } from './apply.ts'
+import { writeEvents } from './events.ts'
+import { mayInspect } from './lease-access.ts'
+import { writePage } from './page.ts'
+import { TxnEvaluation } from './txn.ts'
 
 /** Returns the newest entry that the answer depends on. `lastIndex` is the newest applied entry. */
 export function* readEtcd(

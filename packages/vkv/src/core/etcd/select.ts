@@ -1,7 +1,7 @@
 // Applies the filters, the sort order and the limit of a range request to the keys of a span, and writes the result.
 import type { Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
+import type { KeyStore } from '../store/key-store.ts'
 import {
   comparatorOf,
   limitOf,
@@ -10,11 +10,11 @@ import {
   type KeyMeta,
   type KeyValue,
   type RangeRequest,
-} from '../wire/etcd/model.js'
-import { KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.js'
-import { KeyList, passesFilters } from './key-list.js'
-import { sortSlowly } from './sort-by-value.js'
-import { keyValueOf, type SpanScan, type VisitKey, type VisitRecord } from './views.js'
+} from '../wire/etcd/model.ts'
+import { KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.ts'
+import { KeyList, passesFilters } from './key-list.ts'
+import { sortSlowly } from './sort-by-value.ts'
+import { keyValueOf, type SpanScan, type VisitKey, type VisitRecord } from './views.ts'
 
 export type Selection = Pick<KeyList, 'more' | 'next' | 'overflows'>
 

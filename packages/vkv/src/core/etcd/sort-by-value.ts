@@ -1,12 +1,12 @@
 // Sorts keys whose comparison may read their values from the disk (PROTOCOL 7 V3).
 import { MAX_ETCD_READ_BYTES } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import { countWork, FIND_WORK } from '../table/work.js'
-import { limitOf, spanOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
-import { MAX_QUERY_READS } from './comparisons.js'
-import { currentParts } from './parts.js'
-import { loadValue } from '../store/stored-value.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { countWork, FIND_WORK } from '../table/work.ts'
+import { limitOf, spanOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.ts'
+import { MAX_QUERY_READS } from './comparisons.ts'
+import { currentParts } from './parts.ts'
+import { loadValue } from '../store/stored-value.ts'
 
 /**
  * The gateway sorts many values from the disk, because its reads delay no entry. A gateway that names no form may

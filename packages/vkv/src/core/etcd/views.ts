@@ -1,11 +1,11 @@
 // Views of the keys as the etcd API shows them: now, at an earlier revision, or in the middle of a transaction. The
 // last two views are built by overlaying the current keys with a sorted list of differences.
-import type { KeyStore } from '../store/key-store.js'
-import { StoredKeyValue, StoredValue } from '../store/stored-value.js'
-import { compareBytes } from '../table/compare-bytes.js'
-import type { Table } from '../table/table.js'
-import { compareKeys, type KeyMeta, type KeyValue, type Span } from '../wire/etcd/model.js'
-import { isReserved, RESERVED_END, RESERVED_START } from '../wire/etcd/reserved-keys.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { StoredKeyValue, StoredValue } from '../store/stored-value.ts'
+import { compareBytes } from '../table/compare-bytes.ts'
+import type { Table } from '../table/table.ts'
+import { compareKeys, type KeyMeta, type KeyValue, type Span } from '../wire/etcd/model.ts'
+import { isReserved, RESERVED_END, RESERVED_START } from '../wire/etcd/reserved-keys.ts'
 
 /**
  * A callback that receives each key of a scan, and returns false to end the scan. The bytes of `kv` are valid until the

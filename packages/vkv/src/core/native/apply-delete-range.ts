@@ -2,11 +2,11 @@
 // at one index, and watchers receive an event for each key.
 import { MAX_VALUE_BYTES, Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import { refusesFenced } from '../store/locks/lock-record.js'
-import type { ParsedDeleteRange } from '../wire/operations/delete-range.js'
-import { readU16, writeU16 } from '../wire/operation-parts.js'
-import { WRITE_BLOCKED, WRITE_OK } from '../wire/replies/replies.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { refusesFenced } from '../store/locks/lock-record.ts'
+import type { ParsedDeleteRange } from '../wire/operations/delete-range.ts'
+import { readU16, writeU16 } from '../wire/operation-parts.ts'
+import { WRITE_BLOCKED, WRITE_OK } from '../wire/replies/replies.ts'
 
 /**
  * Maximum number of keys that one log entry deletes. Deleting this many keys blocks the state machine for a few

@@ -2,10 +2,10 @@
 // watches, its caches and the conditions on its version all see the change.
 import { messageWriter, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import { refusesFenced } from '../store/locks/lock-record.js'
-import type { ParsedOperation } from '../wire/operations/operations.js'
-import { WRITE_MERGEABLE, WRITE_OK } from '../wire/replies/replies.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { refusesFenced } from '../store/locks/lock-record.ts'
+import type { ParsedOperation } from '../wire/operations/operations.ts'
+import { WRITE_MERGEABLE, WRITE_OK } from '../wire/replies/replies.ts'
 
 /** Applies a change of a TTL that was parsed from `b`. */
 export function applyExpire(

@@ -2,13 +2,13 @@
 // missing key counts as 0 and is created with the operation's TTL. An existing key keeps its expiry time.
 import { Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import { refusesFenced } from '../store/locks/lock-record.js'
-import type { Table } from '../table/table.js'
-import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from '../wire/operations/increment.js'
-import type { ParsedOperation } from '../wire/operations/operations.js'
-import { WRITE_MERGEABLE } from '../wire/replies/replies.js'
-import { KEPT_TTL } from '../wire/operations/step-cursor.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { refusesFenced } from '../store/locks/lock-record.ts'
+import type { Table } from '../table/table.ts'
+import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from '../wire/operations/increment.ts'
+import type { ParsedOperation } from '../wire/operations/operations.ts'
+import { WRITE_MERGEABLE } from '../wire/replies/replies.ts'
+import { KEPT_TTL } from '../wire/operations/step-cursor.ts'
 
 /** Maximum length of a safe integer as text, including the sign. */
 export const MAX_DIGITS = 17

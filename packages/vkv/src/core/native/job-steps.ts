@@ -1,11 +1,11 @@
 // Applies the steps of a transaction that concern jobs (PROTOCOL 9, rules Q1 and Q3).
 import { readU53, sameBytes, type Index } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
-import type { KeyStore } from '../store/key-store.js'
-import type { Jobs } from '../store/queues/jobs.js'
-import { DEAD } from '../store/queues/queue-rows.js'
-import { ascii } from '../wire/etcd/reserved-keys.js'
-import { readU16 } from '../wire/operation-parts.js'
+import type { KeyStore } from '../store/key-store.ts'
+import type { Jobs } from '../store/queues/jobs.ts'
+import { DEAD } from '../store/queues/queue-rows.ts'
+import { ascii } from '../wire/etcd/reserved-keys.ts'
+import { readU16 } from '../wire/operation-parts.ts'
 import {
   STEP_CANCEL,
   STEP_COMPLETE,
@@ -13,9 +13,9 @@ import {
   STEP_PUT,
   STEP_RETRY,
   type StepCursor,
-} from '../wire/operations/step-cursor.js'
-import type { ParsedTxn } from '../wire/operations/txn-operations.js'
-import { generatedId, hasFutureId, jobName, queueOf } from '../wire/queues/job-names.js'
+} from '../wire/operations/step-cursor.ts'
+import type { ParsedTxn } from '../wire/operations/txn-operations.ts'
+import { generatedId, hasFutureId, jobName, queueOf } from '../wire/queues/job-names.ts'
 
 /** The size up to which a transaction that completes a job is accepted however full the store is. */
 const SMALL_COMPLETION_BYTES = 1_024

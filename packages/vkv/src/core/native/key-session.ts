@@ -2,8 +2,8 @@
 //
 //   u53 session · u53 its ttl · i64 etcd lease (0: none)        empty if the key has no session
 import { readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
-import type { KeyStore } from '../store/key-store.js'
-import { getInt64, setInt64 } from '../wire/etcd/int64.js'
+import type { KeyStore } from '../store/key-store.ts'
+import { getInt64, setInt64 } from '../wire/etcd/int64.ts'
 
 export function writeKeySession(store: KeyStore, key: Uint8Array, start: number, end: number, out: Writer): void {
   const id = store.lifetimes.sessionOf(key, start, end)

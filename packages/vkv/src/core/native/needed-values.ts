@@ -1,16 +1,16 @@
 // Finds the values of the value files that a native operation reads (PROTOCOL 7 V3).
 import { MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
 import { ValueNotLoaded, type NamedValue, type NeededValue } from '@coppice/replica'
-import { MAX_LEASED_VALUE_BYTES } from '../store/cache-leases.js'
-import type { KeyStore } from '../store/key-store.js'
-import type { Table } from '../table/table.js'
-import { LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.js'
-import { OP_EXPIRE } from '../wire/operations/expire.js'
-import { jsonConditionsOf } from '../wire/operations/json-conditions.js'
-import { OP_MERGE } from '../wire/operations/merge-operations.js'
-import { readU16 } from '../wire/operation-parts.js'
-import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation } from '../wire/operations/operations.js'
-import { STEP_GET } from '../wire/operations/step-cursor.js'
+import { MAX_LEASED_VALUE_BYTES } from '../store/cache-leases.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import type { Table } from '../table/table.ts'
+import { LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.ts'
+import { OP_EXPIRE } from '../wire/operations/expire.ts'
+import { jsonConditionsOf } from '../wire/operations/json-conditions.ts'
+import { OP_MERGE } from '../wire/operations/merge-operations.ts'
+import { readU16 } from '../wire/operation-parts.ts'
+import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation } from '../wire/operations/operations.ts'
+import { STEP_GET } from '../wire/operations/step-cursor.ts'
 import {
   OP_TXN,
   OP_TXN_TIMED,
@@ -19,10 +19,10 @@ import {
   VALUE_LIKE,
   VALUE_NOT_EQUAL,
   VALUE_NOT_LIKE,
-} from '../wire/operations/txn-operations.js'
-import { firstFailed } from './apply-txn.js'
-import { longestMatch } from './replay/value-pattern.js'
-import { MAX_PARSED_BYTES } from './json/json-comparer.js'
+} from '../wire/operations/txn-operations.ts'
+import { firstFailed } from './apply-txn.ts'
+import { longestMatch } from './replay/value-pattern.ts'
+import { MAX_PARSED_BYTES } from './json/json-comparer.ts'
 
 /** A merge reaches its limit of work before it has read more than this. */
 const MAX_MERGED_BYTES = 256 * 1024 * 1024

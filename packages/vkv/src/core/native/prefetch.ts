@@ -1,11 +1,11 @@
 // Loads the keys of a batch into the CPU cache before the batch runs. In a large table, each lookup misses the cache
 // twice, and the CPU waits for one miss at a time. It overlaps the misses of a short loop whose reads are independent.
 import { readU32 } from '@coppice/protocol'
-import { hashKey } from '../table/hash-index.js'
-import type { Table } from '../table/table.js'
-import { readU16 } from '../wire/operation-parts.js'
-import { OP_COND_PUT, OP_PUT } from '../wire/operations/operations.js'
-import { QUERY_GET } from '../wire/queries/queries.js'
+import { hashKey } from '../table/hash-index.ts'
+import type { Table } from '../table/table.ts'
+import { readU16 } from '../wire/operation-parts.ts'
+import { OP_COND_PUT, OP_PUT } from '../wire/operations/operations.ts'
+import { QUERY_GET } from '../wire/queries/queries.ts'
 
 /** A table with fewer keys stays in the cache anyway. */
 export const MIN_PREFETCH_KEYS = 32_768

@@ -1,10 +1,10 @@
 // Answers range and count queries (PROTOCOL 4). A range query returns one page of keys, in ascending or descending
 // order. It also returns the newest log index on which the page depends, which may be the index of a delete.
 import { MAX_PAGE_BYTES, readU32, writeU32, type Index, type Millis, type Writer } from '@coppice/protocol'
-import type { Table } from '../table/table.js'
-import { readU16 } from '../wire/operation-parts.js'
-import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_SIZES, RANGE_TTL } from '../wire/queries/queries.js'
-import { writeOmitted } from '../wire/replies/replies.js'
+import type { Table } from '../table/table.ts'
+import { readU16 } from '../wire/operation-parts.ts'
+import { RANGE_BEHIND_START, RANGE_KEYS_ONLY, RANGE_REVERSE, RANGE_SIZES, RANGE_TTL } from '../wire/queries/queries.ts'
+import { writeOmitted } from '../wire/replies/replies.ts'
 
 /** Returns the remaining TTL of the key b[start, end) in ms, or 0 if it has none. */
 export type TtlMsOf = (b: Uint8Array, start: number, end: number) => Millis

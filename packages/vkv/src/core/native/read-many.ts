@@ -1,10 +1,10 @@
 // Answers a query for several keys (PROTOCOL 4). All values are read at one log index. Returns the newest log index on
 // which the result depends.
 import { MAX_PAGE_BYTES, writeU32, type Index, type Writer } from '@coppice/protocol'
-import { brokenGuard, fenceOf } from '../store/locks/lock-record.js'
-import type { Table } from '../table/table.js'
-import { readU16, writeU16 } from '../wire/operation-parts.js'
-import type { TtlMsOf } from './range.js'
+import { brokenGuard, fenceOf } from '../store/locks/lock-record.ts'
+import type { Table } from '../table/table.ts'
+import { readU16, writeU16 } from '../wire/operation-parts.ts'
+import type { TtlMsOf } from './range.ts'
 
 /** Answers the validated query at `start`. TTLs are included only if `ttlMsOf` is given. */
 export function readMany(

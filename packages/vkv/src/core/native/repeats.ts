@@ -3,17 +3,17 @@
 // checks for such an operation before it admits the same client's next write.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { RepeatRules } from '@coppice/replica'
-import type { CacheLeases } from '../store/cache-leases.js'
-import type { Table } from '../table/table.js'
-import { isCacheOperation, LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.js'
-import { isRangeUnfinished, OP_DELETE_RANGE } from '../wire/operations/delete-range.js'
-import { OP_ONCE } from '../wire/operations/idempotency.js'
-import { jsonConditionsOf } from '../wire/operations/json-conditions.js'
-import { OP_COND_PUT, ParsedOperation } from '../wire/operations/operations.js'
-import { OP_TXN, OP_TXN_TIMED } from '../wire/operations/txn-operations.js'
-import { WRITE_BLOCKED, WRITE_UNDECIDED } from '../wire/replies/replies.js'
-import { eachWrittenKey } from '../wire/operations/written-keys.js'
-import { MAX_PARSED_BYTES } from './json/json-comparer.js'
+import type { CacheLeases } from '../store/cache-leases.ts'
+import type { Table } from '../table/table.ts'
+import { isCacheOperation, LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/operations/cache-operations.ts'
+import { isRangeUnfinished, OP_DELETE_RANGE } from '../wire/operations/delete-range.ts'
+import { OP_ONCE } from '../wire/operations/idempotency.ts'
+import { jsonConditionsOf } from '../wire/operations/json-conditions.ts'
+import { OP_COND_PUT, ParsedOperation } from '../wire/operations/operations.ts'
+import { OP_TXN, OP_TXN_TIMED } from '../wire/operations/txn-operations.ts'
+import { WRITE_BLOCKED, WRITE_UNDECIDED } from '../wire/replies/replies.ts'
+import { eachWrittenKey } from '../wire/operations/written-keys.ts'
+import { MAX_PARSED_BYTES } from './json/json-comparer.ts'
 
 /** The first bytes of the operations that may have a condition on a value. */
 const MAY_COMPARE = [OP_COND_PUT, OP_TXN, OP_TXN_TIMED, OP_ONCE]

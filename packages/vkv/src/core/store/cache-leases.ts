@@ -19,8 +19,8 @@ import {
   readOrdered,
   writeOrdered,
   type ExpiryIndex,
-} from '../table/expiry-index.js'
-import { Table } from '../table/table.js'
+} from '../table/expiry-index.ts'
+import { Table } from '../table/table.ts'
 import {
   KEEP_DONE,
   KEEP_REVOKED,
@@ -36,11 +36,11 @@ import {
   OP_CACHE_KEEP,
   OP_CACHE_LEASE,
   OP_CACHE_OPEN,
-} from '../wire/operations/cache-operations.js'
-import { LEASE_REVOKED, STREAM_CACHES } from '../wire/changes.js'
-import { readU16 } from '../wire/operation-parts.js'
-import { WRITE_BLOCKED } from '../wire/replies/replies.js'
-import type { Owners } from './lifetimes/owners.js'
+} from '../wire/operations/cache-operations.ts'
+import { LEASE_REVOKED, STREAM_CACHES } from '../wire/changes.ts'
+import { readU16 } from '../wire/operation-parts.ts'
+import { WRITE_BLOCKED } from '../wire/replies/replies.ts'
+import type { Owners } from './lifetimes/owners.ts'
 
 /** Limits for the caches of one token. */
 const MAX_HOLDERS = 10_000

@@ -7,12 +7,12 @@
 //
 // A key that was written once has no row in `revisions`: its log index determines all three numbers.
 import { readU53, Writer, writeU53, type Index } from '@coppice/protocol'
-import { writeOrdered } from '../table/expiry-index.js'
-import { Table } from '../table/table.js'
-import { getInt64, setInt64 } from '../wire/etcd/int64.js'
-import type { KeyMeta, Revision } from '../wire/etcd/model.js'
-import { applySideRecord, legacyRecordOf, legacyCompaction, sideKeyOf } from './migrations/etcd-legacy.js'
-import type { Lifetimes } from './lifetimes/lifetimes.js'
+import { writeOrdered } from '../table/expiry-index.ts'
+import { Table } from '../table/table.ts'
+import { getInt64, setInt64 } from '../wire/etcd/int64.ts'
+import type { KeyMeta, Revision } from '../wire/etcd/model.ts'
+import { applySideRecord, legacyRecordOf, legacyCompaction, sideKeyOf } from './migrations/etcd-legacy.ts'
+import type { Lifetimes } from './lifetimes/lifetimes.ts'
 
 const SETTINGS_KEY = Uint8Array.of(0)
 const BY_ID = 0

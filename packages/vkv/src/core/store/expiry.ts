@@ -17,15 +17,15 @@ import {
   readOrdered,
   writeOrdered,
   type ExpiryIndex,
-} from '../table/expiry-index.js'
-import { CHANGE_SESSION_END, END_EXPIRED, STREAM_SESSIONS } from '../wire/changes.js'
-import type { CacheLeases } from './cache-leases.js'
-import type { EtcdState } from './etcd-state.js'
-import type { IdempotencyTable } from './lifetimes/idempotency-table.js'
-import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.js'
-import type { LockTable } from './locks/lock-table.js'
-import type { Jobs } from './queues/jobs.js'
-import type { Workers } from './queues/workers.js'
+} from '../table/expiry-index.ts'
+import { CHANGE_SESSION_END, END_EXPIRED, STREAM_SESSIONS } from '../wire/changes.ts'
+import type { CacheLeases } from './cache-leases.ts'
+import type { EtcdState } from './etcd-state.ts'
+import type { IdempotencyTable } from './lifetimes/idempotency-table.ts'
+import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.ts'
+import type { LockTable } from './locks/lock-table.ts'
+import type { Jobs } from './queues/jobs.ts'
+import type { Workers } from './queues/workers.ts'
 
 /**
  * Maximum number of expirations per tick. The last session that a tick expires can take the tick over this limit,

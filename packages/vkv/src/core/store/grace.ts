@@ -4,10 +4,10 @@
 //   u8 TROUBLE → u53 for each field of `TroubleTimes`
 //   the value of a holder's row in the expiry index: nothing, or u53 ttl · [u53 its own deadline in serving time]
 import { EMPTY_BYTES, readU53, writeU53, type Index, type Millis, type ShortTrouble } from '@coppice/protocol'
-import type { ExpiryIndex } from '../table/expiry-index.js'
-import type { Table } from '../table/table.js'
-import { keptUntil, MAX_GRACE_MS, NO_TROUBLE, OUTAGE_FROM_MS, withLateRenewal, withTrouble } from './trouble-times.js'
-import type { TroubleTimes } from './trouble-times.js'
+import type { ExpiryIndex } from '../table/expiry-index.ts'
+import type { Table } from '../table/table.ts'
+import { keptUntil, MAX_GRACE_MS, NO_TROUBLE, OUTAGE_FROM_MS, withLateRenewal, withTrouble } from './trouble-times.ts'
+import type { TroubleTimes } from './trouble-times.ts'
 
 const TROUBLE = Uint8Array.of(0xfd)
 const FIELDS = Object.keys(NO_TROUBLE) as (keyof TroubleTimes)[]

@@ -1,9 +1,8 @@
 // A key with everything that an export needs to write it again elsewhere.
 import { copyOf, type BytesPort, type Index, type Millis } from '@coppice/protocol'
-import { KEY_MERGEABLE } from '../wire/replies/past-replies.js'
-import { KeyState, type Keys } from './history/key-state.js'
+import { KEY_MERGEABLE } from '../wire/replies/past-replies.ts'
+import { KeyState, type Keys } from './history/key-state.ts'
 
-/** @internal */
 export interface KeyRecord {
   readonly key: Uint8Array
   readonly value: Uint8Array

@@ -1,10 +1,10 @@
 // Lets a replica move, verify and repair the large values of keys and the large payloads of jobs (PROTOCOL 7 V3, V5). The
 // replica knows a payload by its job's name, as it knows a value by its key.
 import type { ValueCursor, ValueRef, ValueTable } from '@coppice/replica'
-import { ETCD_FORMAT, locateValues, MERGING_FORMAT, QUEUES_FORMAT } from '../table/capture.js'
-import type { Table } from '../table/table.js'
-import type { KeyStore } from './key-store.js'
-import { STREAM_KEYS } from '../wire/changes.js'
+import { ETCD_FORMAT, locateValues, MERGING_FORMAT, QUEUES_FORMAT } from '../table/capture.ts'
+import type { Table } from '../table/table.ts'
+import type { KeyStore } from './key-store.ts'
+import { STREAM_KEYS } from '../wire/changes.ts'
 
 /** One step of a walk ends after this many keys or bytes, which takes a few milliseconds. */
 const STEP_KEYS = 4_096

@@ -10,11 +10,11 @@
 // are those of vkv/4 to vkv/6. Retention depends only on the log: on counts, indexes and lengths.
 import { KEPT_ENTRIES, KEPT_VERSIONS, readU32, readU53, Writer, type BytesPort, type Index } from '@coppice/protocol'
 import { applyDelta, composeDeltas, type Delta, deltaOf } from '@coppice/mergeable/core'
-import { compareBytes } from '../table/compare-bytes.js'
-import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.js'
-import { Table } from '../table/table.js'
-import { readU16, writeU16 } from '../wire/operation-parts.js'
-import { Trail } from './trail.js'
+import { compareBytes } from '../table/compare-bytes.ts'
+import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.ts'
+import { Table } from '../table/table.ts'
+import { readU16, writeU16 } from '../wire/operation-parts.ts'
+import { Trail } from './trail.ts'
 
 const FORM_DELTA = 0
 const FORM_TEXT = 1

@@ -4,12 +4,12 @@
 //
 //   u8 QUOTA · prefix → u53 limit        stored in the `settings` table
 import { firstWhere, readU53, writeU53, type Index } from '@coppice/protocol'
-import { compareBytes } from '../table/compare-bytes.js'
-import { PrefixTree } from '../table/prefix-tree.js'
-import type { Table } from '../table/table.js'
-import { compareKeys } from '../wire/etcd/model.js'
-import { countedBytes, MAX_QUOTAS, type ListedQuota } from '../wire/quotas.js'
-import { QUOTA_CHANGED, QUOTA_NOT_FOUND, QUOTA_TOO_MANY } from '../wire/quotas.js'
+import { compareBytes } from '../table/compare-bytes.ts'
+import { PrefixTree } from '../table/prefix-tree.ts'
+import type { Table } from '../table/table.ts'
+import { compareKeys } from '../wire/etcd/model.ts'
+import { countedBytes, MAX_QUOTAS, type ListedQuota } from '../wire/quotas.ts'
+import { QUOTA_CHANGED, QUOTA_NOT_FOUND, QUOTA_TOO_MANY } from '../wire/quotas.ts'
 
 const QUOTA = Uint8Array.of(1)
 /** The number of existing keys that one log entry or one query counts for new quotas. */

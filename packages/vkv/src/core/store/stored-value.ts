@@ -1,8 +1,8 @@
 // A value in the value files, which is read only if its bytes are needed (PROTOCOL 7 V3).
 import { CHANGE_HEADER_BYTES, changeTopicEnd, readU53, type Writer } from '@coppice/protocol'
 import { UNDO, type Job, type Journal, type NamedValue, type ValueStore } from '@coppice/replica'
-import type { KeyValue } from '../wire/etcd/model.js'
-import type { Table } from '../table/table.js'
+import type { KeyValue } from '../wire/etcd/model.ts'
+import type { Table } from '../table/table.ts'
 
 /** The values that a scan holds in memory together. */
 const BATCH_BYTES = 4 * 1024 * 1024

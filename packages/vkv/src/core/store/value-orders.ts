@@ -3,7 +3,7 @@
 // The primary also notes here the results for a write whose values it has loaded ahead.
 import type { Millis } from '@coppice/protocol'
 import { bufferFor, type NamedValue, type ValueStore } from '@coppice/replica'
-import { compareKeys } from '../wire/etcd/model.js'
+import { compareKeys } from '../wire/etcd/model.ts'
 
 /** The values that are read together. */
 const BATCH_BYTES = 256 * 1024

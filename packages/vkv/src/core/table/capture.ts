@@ -21,10 +21,10 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import type { Gap, StateCapture, StateLoader, ValueRef, ValueTable } from '@coppice/replica'
-import { CopyOnWriteBuffer } from './copy-on-write-buffer.js'
-import { MAX_WORDWISE_BYTES } from './slab.js'
-import type { Table } from './table.js'
-import { TableWalk } from './table-walk.js'
+import { CopyOnWriteBuffer } from './copy-on-write-buffer.ts'
+import { MAX_WORDWISE_BYTES } from './slab.ts'
+import type { Table } from './table.ts'
+import { TableWalk } from './table-walk.ts'
 
 const HEADER = 255
 const NOTHING = 254

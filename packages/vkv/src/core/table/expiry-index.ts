@@ -4,7 +4,7 @@
 //
 //   key: u64 time, big-endian · u8 kind · name          value: nothing, or see store/grace.ts
 import { copyRange, EMPTY_BYTES, MAX_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
-import type { Table } from './table.js'
+import type { Table } from './table.ts'
 
 /** A key with a TTL. The name is the key. */
 export const EXPIRY_KEY = 0

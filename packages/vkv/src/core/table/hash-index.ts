@@ -3,7 +3,7 @@
 // M (PROTOCOL 7). Each cell stores the key's hash, so growth and removal need not read any record. The number of shards
 // is small so that their headers stay in the CPU caches. A lookup then costs one cache miss for the cell and one for
 // the record.
-import type { Slab } from './slab.js'
+import type { Slab } from './slab.ts'
 
 const SHARD_BITS = 8
 const SHARDS = 1 << SHARD_BITS

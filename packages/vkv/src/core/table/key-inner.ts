@@ -1,7 +1,7 @@
 // An inner node of the B+tree: children[i] holds the keys ≥ separators[i − 1] and < separators[i]. As in a leaf, a
 // search compares four bytes of each separator, and reads a whole separator only to break a tie.
-import { compareBytes } from './compare-bytes.js'
-import { headOf, type Leaf } from './key-leaf.js'
+import { compareBytes } from './compare-bytes.ts'
+import { headOf, type Leaf } from './key-leaf.ts'
 
 export const INNER_CHILDREN = 64
 

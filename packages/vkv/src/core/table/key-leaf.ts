@@ -2,8 +2,8 @@
 // that follow the leaf's common prefix. A search compares those bytes and reads a record only to break a tie, because
 // in a large store each record that is read costs a CPU cache miss.
 import type { Index } from '@coppice/protocol'
-import { compareBytes } from './compare-bytes.js'
-import { RECORD_HEADER, type Slab } from './slab.js'
+import { compareBytes } from './compare-bytes.ts'
+import { RECORD_HEADER, type Slab } from './slab.ts'
 
 export const LEAF_HANDLES = 128
 

@@ -3,11 +3,11 @@
 // moves. Each leaf stores the log index of the last delete in its interval, so that a range result depends only on
 // nearby deletes (PROTOCOL 4, "deletes and ranges included").
 import { assert, type Index } from '@coppice/protocol'
-import { compareBytes } from './compare-bytes.js'
-import { Inner } from './key-inner.js'
-import { compareKey, Leaf, LEAF_HANDLES } from './key-leaf.js'
-import { RECORD_HEADER, type Slab } from './slab.js'
-import { countWork, VISIT_WORK } from './work.js'
+import { compareBytes } from './compare-bytes.ts'
+import { Inner } from './key-inner.ts'
+import { compareKey, Leaf, LEAF_HANDLES } from './key-leaf.ts'
+import { RECORD_HEADER, type Slab } from './slab.ts'
+import { countWork, VISIT_WORK } from './work.ts'
 
 type Node = Leaf | Inner
 

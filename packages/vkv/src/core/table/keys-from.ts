@@ -1,5 +1,5 @@
 // Iterates over keys while the table changes. A scan cannot, because it holds a position in a leaf.
-import type { Table } from './table.js'
+import type { Table } from './table.ts'
 
 /** The number of keys that one scan collects. */
 const BATCH_KEYS = 64

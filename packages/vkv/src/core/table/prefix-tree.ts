@@ -1,8 +1,8 @@
 // A radix tree that finds the items whose prefixes a key begins with. The cost of each call depends on the length of the
 // key, and not on the number of items.
 import { EMPTY_BYTES } from '@coppice/protocol'
-import { beginsWith } from './compare-bytes.js'
-import { COMPARED_BYTES_SHIFT, countWork, VISIT_WORK } from './work.js'
+import { beginsWith } from './compare-bytes.ts'
+import { COMPARED_BYTES_SHIFT, countWork, VISIT_WORK } from './work.ts'
 
 /** Invariant: every node except the root has an item, or at least two children. */
 export interface PrefixNode<Item> {

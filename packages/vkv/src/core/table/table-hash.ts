@@ -3,8 +3,8 @@
 // just before the record changes if that happens first.
 import type { BytesPort, Index } from '@coppice/protocol'
 import type { StateHashing } from '@coppice/replica'
-import type { Table } from './table.js'
-import { TableWalk } from './table-walk.js'
+import type { Table } from './table.ts'
+import { TableWalk } from './table-walk.ts'
 
 /** The bytes of keys and values hashed in one slice, which takes about a millisecond. */
 const SLICE_BYTES = 512 * 1024

@@ -3,7 +3,7 @@
 // before the walk has reached it, the old record is copied first. Records that were written after the starting index
 // are skipped.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
-import type { Table } from './table.js'
+import type { Table } from './table.ts'
 
 /** Maximum number of records that one call examines, including those skipped as too new. */
 const MAX_VISITS = 1_024

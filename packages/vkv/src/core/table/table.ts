@@ -4,11 +4,11 @@
 // value files (PROTOCOL 7 V1), which changes no result of any method.
 import { assert, copyOfRange, copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { NamedValue, ValueRef, ValueStore } from '@coppice/replica'
-import { HashIndex, hashKey } from './hash-index.js'
-import { compareBytes } from './compare-bytes.js'
-import { KeyOrder } from './key-order.js'
-import { MAX_SLOT_BYTES, RECORD_HEADER, Slab } from './slab.js'
-import { CHANGE_WORK, COMPARED_BYTES_SHIFT, COPIED_BYTES_SHIFT, countWork, FIND_WORK } from './work.js'
+import { HashIndex, hashKey } from './hash-index.ts'
+import { compareBytes } from './compare-bytes.ts'
+import { KeyOrder } from './key-order.ts'
+import { MAX_SLOT_BYTES, RECORD_HEADER, Slab } from './slab.ts'
+import { CHANGE_WORK, COMPARED_BYTES_SHIFT, COPIED_BYTES_SHIFT, countWork, FIND_WORK } from './work.ts'
 
 /** The number of hash bits that select a bucket of `#deletedByHash`. */
 const DELETED_BITS = 12

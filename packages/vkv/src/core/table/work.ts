@@ -14,7 +14,7 @@ export function countWork(units: number): void {
   counter[0]! += units
 }
 
-/** @internal The units of work that all tables of this process have done. */
+/** The units of work that all tables of this process have done. */
 export function workDone(): number {
   return counter[0]!
 }

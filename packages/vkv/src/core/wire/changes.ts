@@ -7,9 +7,9 @@
 //   locks:     the topic is u16 n · name · owner, so that a watch can cover one owner or a whole lock;
 //              holder changes: u53 fence · u8 inherited · holder's value; queue changes: no payload
 import { Reader, type Index, type Writer } from '@coppice/protocol'
-import { ID_BYTES, writeOrdered } from '../table/expiry-index.js'
+import { ID_BYTES, writeOrdered } from '../table/expiry-index.ts'
 
-/** @internal The stream of key changes. The topic is the key. */
+/** The stream of key changes. The topic is the key. */
 export const STREAM_KEYS = 0
 /** The stream of lock changes. The topic begins with the lock's name. */
 export const STREAM_LOCKS = 1
@@ -20,11 +20,11 @@ export const STREAM_CACHES = 3
 /** The stream of the changes for the workers of queues (queues/work.ts). */
 export const STREAM_QUEUES = 4
 
-/** @internal Key change: the key was written, and the payload is its value. */
+/** Key change: the key was written, and the payload is its value. */
 export const CHANGE_PUT = 0
-/** @internal Key change: the key was deleted. */
+/** Key change: the key was deleted. */
 export const CHANGE_DELETE = 1
-/** @internal Key change: the key was deleted because its TTL ran out or its session ended. */
+/** Key change: the key was deleted because its TTL ran out or its session ended. */
 export const CHANGE_EXPIRE = 2
 
 /** Cache change: the lease on the key in the payload was revoked, because a writer is waiting for it. */

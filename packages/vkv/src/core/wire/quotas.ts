@@ -4,8 +4,8 @@
 //   set:   u8 82 · u53 limit (0 removes the quota) · u16 n · prefix    reply: u8 status
 //   list:  u8 30 · [u8 1]       reply: (u53 limit · u53 used · u8 is still counting · u16 n · prefix) …
 import { Reader, Writer } from '@coppice/protocol'
-import { keyEnd, readU16, writeKey } from './operation-parts.js'
-import { wholeNumber } from './whole-number.js'
+import { keyEnd, readU16, writeKey } from './operation-parts.ts'
+import { wholeNumber } from './whole-number.ts'
 
 export const OP_SET_QUOTA = 82
 export const QUERY_QUOTAS = 30
@@ -23,7 +23,7 @@ export const QUOTA_DENIED = 102
 /** The bytes that a key counts besides its name and its value. They are roughly the memory that the store needs for a key. */
 const KEY_OVERHEAD_BYTES = 100
 
-/** @internal The bytes that a key counts towards each quota whose prefix it has. */
+/** The bytes that a key counts towards each quota whose prefix it has. */
 export function countedBytes(keyBytes: number, valueBytes: number): number {
   return keyBytes + valueBytes + KEY_OVERHEAD_BYTES
 }

@@ -3,12 +3,12 @@
 // so that listings and watches can report the original key.
 import { CoppiceError, MAX_VALUE_BYTES, type Index } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
-import type { Kv } from '../../client/kv/kv.js'
-import type { Watch } from '../../client/kv/watch.js'
-import { bytesCodec } from '../../client/values/codecs.js'
-import { MAX_TXN_PARTS } from '../../core/wire/operations/txn-operations.js'
-import { isHashedKey, keptBeginning, storedKey } from './stored-key.js'
-import { hasExpired, storedTtl } from './stored-ttl.js'
+import type { Kv } from '../../client/kv/kv.ts'
+import type { Watch } from '../../client/kv/watch.ts'
+import { bytesCodec } from '../../client/values/codecs.ts'
+import { MAX_TXN_PARTS } from '../../core/wire/operations/txn-operations.ts'
+import { isHashedKey, keptBeginning, storedKey } from './stored-key.ts'
+import { hasExpired, storedTtl } from './stored-ttl.ts'
 
 /** An entry for `AdapterStore.setMany`. */
 export interface AdapterEntry {

@@ -1,6 +1,6 @@
 // Arrays as commands saw them before log format 5 (see draft.ts).
-import { isObject, StateError } from '../../data/data.js'
-import type { Wrapping } from './wrapping.js'
+import { isObject, StateError } from '../../data/data.ts'
+import type { Wrapping } from './wrapping.ts'
 
 export const legacyArray = (target: unknown[], draft: Wrapping): object => new Proxy(target, new Handler(target, draft))
 

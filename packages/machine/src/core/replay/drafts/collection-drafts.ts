@@ -1,6 +1,6 @@
 // Maps and Sets as commands saw them before log format 5 (see draft.ts).
-import { illFormed, isAtom, isWellFormed, notAtom } from '../../data/data.js'
-import type { Wrapping } from './wrapping.js'
+import { illFormed, isAtom, isWellFormed, notAtom } from '../../data/data.ts'
+import type { Wrapping } from './wrapping.ts'
 
 function checkKey(key: unknown): void {
   if (typeof key === 'string' && !isWellFormed(key)) throw illFormed('', key)

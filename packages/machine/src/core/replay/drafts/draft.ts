@@ -3,13 +3,13 @@
 // wraps the views of a Transaction, which provides atomicity. Do not correct or reword anything here: the error
 // messages are part of the replicated state.
 import { sameBytes } from '@coppice/protocol'
-import { copyBytes } from '../../data/bytes.js'
-import { copyOf } from '../../data/copy.js'
-import { illFormed, isObject, isWellFormed, notData, putOwn, StateError, type Data } from '../../data/data.js'
-import { dateOf, isDate } from '../../data/dates.js'
-import { legacyArray } from './array-draft.js'
-import { LegacyMap, LegacySet } from './collection-drafts.js'
-import { legacyObject } from './object-draft.js'
+import { copyBytes } from '../../data/bytes.ts'
+import { copyOf } from '../../data/copy.ts'
+import { illFormed, isObject, isWellFormed, notData, putOwn, StateError, type Data } from '../../data/data.ts'
+import { dateOf, isDate } from '../../data/dates.ts'
+import { legacyArray } from './array-draft.ts'
+import { LegacyMap, LegacySet } from './collection-drafts.ts'
+import { legacyObject } from './object-draft.ts'
 
 type Container = unknown[] | Record<string, unknown> | Map<unknown, unknown>
 

@@ -1,6 +1,6 @@
 // Plain objects as commands saw them before log format 5 (see draft.ts).
-import { putOwn, StateError } from '../../data/data.js'
-import type { Wrapping } from './wrapping.js'
+import { putOwn, StateError } from '../../data/data.ts'
+import type { Wrapping } from './wrapping.ts'
 
 type Properties = Record<string, unknown>
 

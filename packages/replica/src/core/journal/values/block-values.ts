@@ -1,8 +1,8 @@
 // Names the large values of a journal block, so that other replicas can find their copies (PROTOCOL 7 V3).
 import { CHANGE_HEADER_BYTES, changeTopicEnd, DecodeError, readU53, sameBytes, type Index } from '@coppice/protocol'
-import { scanRecords, UNDO } from '../record.js'
-import type { Gap } from './packing.js'
-import type { NamedGap, NamedValue } from './ports.js'
+import { scanRecords, UNDO } from '../record.ts'
+import type { Gap } from './packing.ts'
+import type { NamedGap, NamedValue } from './ports.ts'
 
 /** A value ends either the change that wrote it, or the undo part of the change that replaced it. */
 function forEachValueEnd(block: Uint8Array, visit: (end: number, key: Uint8Array, version: Index) => void): void {

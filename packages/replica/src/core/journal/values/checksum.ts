@@ -1,7 +1,7 @@
 // Computes the CRC-32 of bytes from the CRCs of their parts, so that a hash or a block's checksum needs no value from the
 // disk (PROTOCOL 7 V1). A CRC is a polynomial over GF(2), and appending n bytes multiplies it by x^(8n).
 import type { BytesPort } from '@coppice/protocol'
-import type { Gap } from './packing.js'
+import type { Gap } from './packing.ts'
 
 /** In this bit order, the highest bit is the coefficient of x^0. */
 const POLYNOMIAL = 0xedb8_8320 | 0

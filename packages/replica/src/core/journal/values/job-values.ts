@@ -6,11 +6,11 @@
 //   must have the same result on every member, so it waits for as long as the value is missing. A query fails instead.
 // - It only copies the value into its reply. `writeTo` then leaves a gap, which `completeReply` fills afterwards.
 import { assert, type Index, type Writer } from '@coppice/protocol'
-import { VALUES } from '../../tuning.js'
-import type { NamedGap, NamedValue, NeededValue } from './ports.js'
-import { ReplyGaps } from './reply-gaps.js'
-import { DamagedValueError, ValueNotLoaded } from './value-errors.js'
-import { bufferFor, type ValueLoader } from './value-loader.js'
+import { VALUES } from '../../tuning.ts'
+import type { NamedGap, NamedValue, NeededValue } from './ports.ts'
+import { ReplyGaps } from './reply-gaps.ts'
+import { DamagedValueError, ValueNotLoaded } from './value-errors.ts'
+import { bufferFor, type ValueLoader } from './value-loader.ts'
 
 /** Work that may pause. It must not be continued while `isWaiting` is true. */
 type Waiting<Result> = Generator<void, Result, void>

@@ -1,9 +1,9 @@
 // Decides which values reclaiming must keep (PROTOCOL 7 V4): those that the committed snapshot or its journal names, and
 // all later ones. The store on disk and the simulator's store both run this code, and only execute its reads.
-import type { JournalMark } from '../mark.js'
-import type { BlockRequest } from '../requests.js'
-import { gapsOf, gapsOfBlock, isPacked, listBytesOf, type ValueRef } from './packing.js'
-import type { ValueMark } from './ports.js'
+import type { JournalMark } from '../mark.ts'
+import type { BlockRequest } from '../requests.ts'
+import { gapsOf, gapsOfBlock, isPacked, listBytesOf, type ValueRef } from './packing.ts'
+import type { ValueMark } from './ports.ts'
 
 /** The list of a packed block usually fits into this many bytes. */
 const LIST_BYTES = 8_192

@@ -14,14 +14,14 @@ const GAP_BYTES = 20
 /** Packing never makes bytes longer if every value has at least this length. */
 export const MIN_PACKED_VALUE_BYTES = HEAD_BYTES + GAP_BYTES
 
-/** @internal A value in the value files. Its address is the number of bytes that were appended before it. */
+/** A value in the value files. Its address is the number of bytes that were appended before it. */
 export interface ValueRef {
   readonly address: number
   readonly length: number
   readonly crc: number
 }
 
-/** @internal The place of a value within other bytes. */
+/** The place of a value within other bytes. */
 export interface Gap extends ValueRef {
   readonly at: number
 }

@@ -1,15 +1,14 @@
 // The interfaces of the value store to its host and to the state machine (PROTOCOL 7 V1 to V5).
 import type { Index } from '@coppice/protocol'
-import type { Gap, ValueRef } from './packing.js'
+import type { Gap, ValueRef } from './packing.ts'
 
 /**
  * Says that later requests will want the neighbors of a request's values, so that reading ahead pays: probably in a list
  * of a range, and certainly in a copy, a backup or a check of all values.
- * @internal
  */
 export type Scan = 'range' | 'all'
 
-/** @internal One operation on the value files. The host executes all except reads in order. */
+/** One operation on the value files. The host executes all except reads in order. */
 export type ValueRequest =
   /** Appends whole values. It may fail for lack of space, and is then repeated. Any other failure stops the replica. */
   | { readonly op: 'appendValues'; readonly address: number; readonly parts: readonly Uint8Array[] }
@@ -33,7 +32,6 @@ export type SendRequest = (request: ValueRequest, then: (error: string | undefin
 /**
  * Synchronous access to the value files. A verified read is a pure function of its reference, so no result depends on
  * whether a value came from here or from a request.
- * @internal
  */
 export interface ValueDisk {
   /** The address at which a new core appends. */
@@ -48,7 +46,6 @@ export interface ValueDisk {
   read(value: ValueRef, into: Uint8Array, at: number, mayWait: boolean): boolean
 }
 
-/** @internal */
 export interface ValueOptions {
   readonly disk: ValueDisk
   /** Default: VALUES.cacheBytes. */
@@ -59,7 +56,7 @@ export interface ValueOptions {
   readonly bufferBytes?: number | undefined
 }
 
-/** @internal What a snapshot needs of the value files, beside the values that its chunks and its journal name. */
+/** What a snapshot needs of the value files, beside the values that its chunks and its journal name. */
 export interface ValueMark {
   /** The values that were added after the snapshot have addresses from here on. */
   readonly end: number
@@ -69,41 +66,39 @@ export interface ValueMark {
   readonly open: readonly (readonly [address: number, length: number])[]
 }
 
-/** @internal A value, with the name by which other members find it. */
+/** A value, with the name by which other members find it. */
 export interface NamedValue extends ValueRef {
   readonly key: Uint8Array
   readonly version: Index
 }
 
-/** @internal */
 export interface NamedGap extends NamedValue, Gap {}
 
-/** @internal A value on which a result depends. */
+/** A value on which a result depends. */
 export interface NeededValue extends NamedValue {
   /** Bytes of the entry that have the value's length and CRC. They count as a copy if no replica has one. */
   readonly operand?: Uint8Array | undefined
 }
 
-/** @internal A value that begins `tail` bytes before the end of the reply to the entry `index`. */
+/** A value that begins `tail` bytes before the end of the reply to the entry `index`. */
 export interface PlaceInReply {
   readonly index: Index
   readonly tail: number
 }
 
-/** @internal Some of the values that an operation reads. */
+/** Some of the values that an operation reads. */
 export interface ValueBatch {
   readonly values: readonly NamedValue[]
   /** True for a part of a range. Its values should be loaded before the next batch is asked for. */
   readonly isScan: boolean
 }
 
-/** @internal The last key that a walk has visited; undefined before the first step, and again after the last. */
+/** The last key that a walk has visited; undefined before the first step, and again after the last. */
 export type ValueCursor = Uint8Array | undefined
 
 /**
  * The large values of a state machine. Only `deleteIf` changes the replicated state, and each method does a bounded amount of work.
  * Only `locate` and `find` may be called while an entry or a query is paused.
- * @internal
  */
 export interface ValueTable {
   /** The stream of the changes whose topics are the keys. */

@@ -2,7 +2,7 @@
 // (PROTOCOL 7 V3). They are apart from the cache, so no scan displaces the values of gets. An answer is kept only when its
 // scan comes again within a few others, so the pages of a long list are never kept.
 import { copyRange, sameBytes } from '@coppice/protocol'
-import type { NamedGap } from './ports.js'
+import type { NamedGap } from './ports.ts'
 
 const MAX_SCANS = 16
 

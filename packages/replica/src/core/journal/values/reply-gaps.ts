@@ -1,8 +1,8 @@
 // The values that the reply in progress still lacks (PROTOCOL 7 V3). A state machine only reserves their space, so the
 // replica can choose when to read them, and reads nothing for a result that is discarded.
 import { assert, type Writer } from '@coppice/protocol'
-import type { NamedGap, NamedValue } from './ports.js'
-import { namedGapAt } from './value-loader.js'
+import type { NamedGap, NamedValue } from './ports.ts'
+import { namedGapAt } from './value-loader.ts'
 
 export class ReplyGaps {
   /** The writer of the reply. Its owner must call `take` after each entry or query that has left gaps. */

@@ -1,7 +1,7 @@
 // Decides which value files a cycle of reclaiming removes or rewrites, and which of their bytes stay (PROTOCOL 7 V4). The
 // store on disk and the simulator's store both run this code, and only move the bytes.
 import { assert, firstWhere } from '@coppice/protocol'
-import { bytesIn } from './packing.js'
+import { bytesIn } from './packing.ts'
 
 /** A mark is one number, offset × LENGTHS + length, so that marks take little memory and sort by offset. */
 const LENGTHS = 2 ** 25

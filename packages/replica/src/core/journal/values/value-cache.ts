@@ -1,6 +1,6 @@
 // The recently read values, within a limit (PROTOCOL 7 V3). There are two generations, and a hit moves a value into the
 // younger one. Buffers are never reused, so a reader may keep one.
-import type { Gap } from './packing.js'
+import type { Gap } from './packing.ts'
 
 /** The memory of a buffer's objects and of its entry in a map. */
 const ENTRY_BYTES = 256

@@ -1,12 +1,12 @@
 // Finds the bytes of a large value (PROTOCOL 7 V3): in memory, then on the local disk, and then at another replica. Every
 // copy is verified against the reference, so no result depends on where it came from.
 import { assert } from '@coppice/protocol'
-import { VALUES } from '../../tuning.js'
-import { bytesIn, type ValueRef } from './packing.js'
-import type { NamedGap, NamedValue, ValueDisk } from './ports.js'
-import { RepeatedScans } from './repeated-scans.js'
-import { ValueCache } from './value-cache.js'
-import type { ValueStore } from './value-store.js'
+import { VALUES } from '../../tuning.ts'
+import { bytesIn, type ValueRef } from './packing.ts'
+import type { NamedGap, NamedValue, ValueDisk } from './ports.ts'
+import { RepeatedScans } from './repeated-scans.ts'
+import { ValueCache } from './value-cache.ts'
+import type { ValueStore } from './value-store.ts'
 
 /** The memory for repeated scans, as a part of that of the cache. */
 const SCANS_PART = 1 / 4
@@ -25,7 +25,7 @@ export const namedGapAt = (at: number, { address, length, crc, key, version }: N
   version,
 })
 
-/** @internal Places values one after another in a new buffer. `views` has the bytes of each, once the gaps are filled. */
+/** Places values one after another in a new buffer. `views` has the bytes of each, once the gaps are filled. */
 export function bufferFor(values: readonly NamedValue[]): { into: Uint8Array; gaps: NamedGap[]; views: Uint8Array[] } {
   const into = new Uint8Array(bytesIn(values))
   const gaps: NamedGap[] = []

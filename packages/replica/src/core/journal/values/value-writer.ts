@@ -1,9 +1,9 @@
 // Appends values to the value files in batches (PROTOCOL 7 V2). A value stays in memory until it has been written. It
 // need not be durable before the next snapshot, because the log has it too.
 import { assert, copyRange, firstWhere } from '@coppice/protocol'
-import { VALUES } from '../../tuning.js'
-import type { ValueRef } from './packing.js'
-import type { SendRequest } from './ports.js'
+import { VALUES } from '../../tuning.ts'
+import type { ValueRef } from './packing.ts'
+import type { SendRequest } from './ports.ts'
 
 /** Consecutive whole values. */
 interface Batch {

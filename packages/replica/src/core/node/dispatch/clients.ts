@@ -1,8 +1,8 @@
 // Dispatches the messages of clients to the responsible parts.
 import type { ClientToReplica, ConnectionId } from '@coppice/protocol'
-import type { Parts } from '../../parts/parts.js'
-import type { Services } from '../../services/services.js'
-import { onControlRequest } from './control-requests.js'
+import type { Parts } from '../../parts/parts.ts'
+import type { Services } from '../../services/services.ts'
+import { onControlRequest } from './control-requests.ts'
 
 type Needs = Pick<
   Services,

@@ -2,10 +2,10 @@
 // time and the state's hash.
 import { NO_STATUS } from '@coppice/protocol'
 import type { ClientToReplica, ConnectionId, Millis } from '@coppice/protocol'
-import type { TimeRange } from '../../services/time/true-time.js'
-import type { Parts } from '../../parts/parts.js'
-import type { Services } from '../../services/services.js'
-import { statusOf } from '../status.js'
+import type { TimeRange } from '../../services/time/true-time.ts'
+import type { Parts } from '../../parts/parts.ts'
+import type { Services } from '../../services/services.ts'
+import { statusOf } from '../status.ts'
 
 type Needs = Pick<
   Services,

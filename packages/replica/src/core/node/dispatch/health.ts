@@ -1,8 +1,8 @@
 // Passes the host's periodic measurements on to the services and parts that use them.
 import type { NodeId } from '@coppice/protocol'
-import type { ReplicaInput } from '../../io.js'
-import type { Parts } from '../../parts/parts.js'
-import type { Services } from '../../services/services.js'
+import type { ReplicaInput } from '../../io.ts'
+import type { Parts } from '../../parts/parts.ts'
+import type { Services } from '../../services/services.ts'
 
 type Needs = Pick<Services, 'disk' | 'log' | 'recovered' | 'space' | 'state' | 'step' | 'time'>
 

@@ -1,10 +1,10 @@
 // A replica that cannot validate a token itself, such as a spare, asks the members of its group (PROTOCOL 10). The
 // first conclusive verdict is used, and is not cached.
 import type { ConfigToReplica, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
-import type { Refusal } from '../../state/tokens/permit.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { ACCESS } from '../../tuning.js'
+import type { Refusal } from '../../state/tokens/permit.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { ACCESS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 type Verdict = Extract<ReplicaToConfig, { kind: 'access' }>

@@ -3,14 +3,14 @@
 // a read, the replica must first confirm that its epoch is current, either with a lease that is valid after the request
 // arrived or by pinging the other members.
 import type { ConfigToReplica, ConnectionId, Index, NodeId, ReplicaToClient, Scope } from '@coppice/protocol'
-import type { Lease } from '../lease.js'
-import type { Ping } from '../reads/ping.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { OtherMembers } from './other-members.js'
-import { FREE } from '../../state/tokens/permit.js'
-import type { Permit } from '../../state/tokens/permit.js'
-import { ACCESS } from '../../tuning.js'
+import type { Lease } from '../lease.ts'
+import type { Ping } from '../reads/ping.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { OtherMembers } from './other-members.ts'
+import { FREE } from '../../state/tokens/permit.ts'
+import type { Permit } from '../../state/tokens/permit.ts'
+import { ACCESS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'access' | 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 type Question = Extract<ConfigToReplica, { kind: 'askAccess' }>

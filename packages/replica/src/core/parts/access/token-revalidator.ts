@@ -2,12 +2,12 @@
 // this in the same step in which it receives the token change, and therefore before it acknowledges the change.
 // The replica also tells the caller, because an idle one would not notice.
 import type { ConnectionId, Millis } from '@coppice/protocol'
-import type { ReadReplies } from '../reads/read-replies.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import type { Watches } from '../watches/watches.js'
-import { ACCESS } from '../../tuning.js'
-import type { Questions } from './questions.js'
+import type { ReadReplies } from '../reads/read-replies.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import type { Watches } from '../watches/watches.ts'
+import { ACCESS } from '../../tuning.ts'
+import type { Questions } from './questions.ts'
 
 type Needs = Pick<Services, 'access' | 'options' | 'role' | 'scheduler' | 'state' | 'step' | 'time'>
 

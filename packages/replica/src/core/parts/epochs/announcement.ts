@@ -1,11 +1,11 @@
 // ANNOUNCE (PROTOCOL 2.2): the recipient connects to the members of the next epoch, and the primary tells its clerks
 // to do the same. No connection then has to be opened while writes are stopped.
 import type { ConfigToReplica, Epoch } from '@coppice/protocol'
-import type { Questions } from '../access/questions.js'
-import type { ClerkUpkeep } from '../writes/clerk-upkeep.js'
-import type { Membership } from './membership.js'
-import type { Services } from '../../services/services.js'
-import { UPKEEP } from '../../tuning.js'
+import type { Questions } from '../access/questions.ts'
+import type { ClerkUpkeep } from '../writes/clerk-upkeep.ts'
+import type { Membership } from './membership.ts'
+import type { Services } from '../../services/services.ts'
+import { UPKEEP } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'role' | 'step'>
 type Announce = Extract<ConfigToReplica, { kind: 'announce' }>

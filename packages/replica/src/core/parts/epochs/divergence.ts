@@ -1,8 +1,8 @@
 // What a replica does with entries that its group's log lacks (PROTOCOL M6, M10). If it knows that they were committed,
 // it keeps its whole store and stops. Otherwise it sets them aside, and continues with the group's log.
 import type { Index } from '@coppice/protocol'
-import type { DiskWrite } from '../../stored.js'
-import type { Services } from '../../services/services.js'
+import type { DiskWrite } from '../../stored.ts'
+import type { Services } from '../../services/services.ts'
 
 type Needs = Pick<Services, 'log' | 'role' | 'step'>
 

@@ -3,12 +3,12 @@
 // and admits them in order once it has become the primary. Safety does not depend on the drain. A drain ends
 // automatically unless the config leader renews it.
 import type { ConfigToReplica, Epoch, Millis, NodeId } from '@coppice/protocol'
-import type { Inbox } from '../inbox/inbox.js'
-import type { Replication } from '../writes/replication.js'
-import type { Sealing } from './seal.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { REPORTS } from '../../tuning.js'
+import type { Inbox } from '../inbox/inbox.ts'
+import type { Replication } from '../writes/replication.ts'
+import type { Sealing } from './seal.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { REPORTS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'log' | 'options' | 'role' | 'step'>
 type DrainMessage = Extract<ConfigToReplica, { kind: 'drain' }>

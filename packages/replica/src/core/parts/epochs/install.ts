@@ -4,17 +4,17 @@
 // run when the config leader repeats the ENTER.
 import { GENESIS_LINEAGE, GENESIS_NEXT, epochAt } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Index, Lineage, NodeId, ReplicaToConfig } from '@coppice/protocol'
-import type { Backup } from '../writes/backup.js'
-import type { Fetch } from '../transfer/fetch.js'
-import type { ReplicaMeta } from '../../stored.js'
-import type { Lease } from '../lease.js'
-import { lineageBelow } from '../../storage/log/lineage.js'
-import { planDelta } from '../../storage/log/plan-delta.js'
-import type { DeltaPlan } from '../../storage/log/plan-delta.js'
-import { truncation } from './divergence.js'
-import type { Membership } from './membership.js'
-import type { Sealing } from './seal.js'
-import type { Services } from '../../services/services.js'
+import type { Backup } from '../writes/backup.ts'
+import type { Fetch } from '../transfer/fetch.ts'
+import type { ReplicaMeta } from '../../stored.ts'
+import type { Lease } from '../lease.ts'
+import { lineageBelow } from '../../storage/log/lineage.ts'
+import { planDelta } from '../../storage/log/plan-delta.ts'
+import type { DeltaPlan } from '../../storage/log/plan-delta.ts'
+import { truncation } from './divergence.ts'
+import type { Membership } from './membership.ts'
+import type { Sealing } from './seal.ts'
+import type { Services } from '../../services/services.ts'
 
 type Needs = Pick<
   Services,

@@ -3,14 +3,14 @@
 // A removed member does the same on probation (S5), but copies no snapshot, because it may be too sick ever to finish.
 import { lastOf, SHORT_ROUND_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Index, Lineage, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
-import type { Fetch } from '../transfer/fetch.js'
-import type { Install } from './install.js'
-import { reportFork, truncation } from './divergence.js'
-import { commonEnd, lineageBelow } from '../../storage/log/lineage.js'
-import { refusalOfRestored } from '../../storage/restored.js'
-import { segmentStart } from '../../storage/log/plan-delta.js'
-import type { Membership } from './membership.js'
-import type { Services } from '../../services/services.js'
+import type { Fetch } from '../transfer/fetch.ts'
+import type { Install } from './install.ts'
+import { reportFork, truncation } from './divergence.ts'
+import { commonEnd, lineageBelow } from '../../storage/log/lineage.ts'
+import { refusalOfRestored } from '../../storage/restored.ts'
+import { segmentStart } from '../../storage/log/plan-delta.ts'
+import type { Membership } from './membership.ts'
+import type { Services } from '../../services/services.ts'
 
 type Needs = Pick<Services, 'disk' | 'lifecycle' | 'log' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
 type LearnMessage = Extract<ConfigToReplica, { kind: 'learn' }>

@@ -1,10 +1,10 @@
 // A server that is shutting down announces this in its reports, and waits until the group continues without it
 // (PROTOCOL 2). The group then does not have to wait for the failure detector.
 import { CHANGE_LOG_BYTES } from '@coppice/protocol'
-import type { Reporter } from '../health/report.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { HISTORY, REPORTS } from '../../tuning.js'
+import type { Reporter } from '../health/report.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { HISTORY, REPORTS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'options' | 'recovered' | 'role' | 'step' | 'time'>
 

@@ -2,14 +2,14 @@
 // that the replica's epoch is active, or that a newer epoch has replaced it.
 import { assert } from '@coppice/protocol'
 import type { ConfigServerEntry, Configuration, NodeId } from '@coppice/protocol'
-import type { Backup } from '../writes/backup.js'
-import type { Lease } from '../lease.js'
-import type { PendingReplies } from '../writes/pending-replies.js'
-import type { Primary } from '../writes/primary.js'
-import { movedMessage } from '../writes/replies.js'
-import type { Sealing } from './seal.js'
-import type { SearchingClerks } from './searching-clerks.js'
-import type { Services } from '../../services/services.js'
+import type { Backup } from '../writes/backup.ts'
+import type { Lease } from '../lease.ts'
+import type { PendingReplies } from '../writes/pending-replies.ts'
+import type { Primary } from '../writes/primary.ts'
+import { movedMessage } from '../writes/replies.ts'
+import type { Sealing } from './seal.ts'
+import type { SearchingClerks } from './searching-clerks.ts'
+import type { Services } from '../../services/services.ts'
 
 type Needs = Pick<Services, 'counts' | 'disk' | 'due' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
 

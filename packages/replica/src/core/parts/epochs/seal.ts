@@ -2,12 +2,12 @@
 // older ones. The promise is made durable before the replica answers, except at a drained primary. The log stays
 // unchanged until ENTER.
 import type { ConfigToReplica, Epoch, MemberTime, NodeId } from '@coppice/protocol'
-import type { Backup } from '../writes/backup.js'
-import type { Lease } from '../lease.js'
-import type { Reads } from '../reads/reads.js'
-import type { Replication } from '../writes/replication.js'
-import type { Services } from '../../services/services.js'
-import type { Snapshots } from '../snapshots/snapshots.js'
+import type { Backup } from '../writes/backup.ts'
+import type { Lease } from '../lease.ts'
+import type { Reads } from '../reads/reads.ts'
+import type { Replication } from '../writes/replication.ts'
+import type { Services } from '../../services/services.ts'
+import type { Snapshots } from '../snapshots/snapshots.ts'
 
 type Needs = Pick<Services, 'disk' | 'due' | 'lifecycle' | 'log' | 'options' | 'role' | 'step' | 'time' | 'versions'>
 type SealMessage = Extract<ConfigToReplica, { kind: 'seal' }>

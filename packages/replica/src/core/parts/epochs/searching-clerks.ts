@@ -2,9 +2,9 @@
 // than they would ask again.
 import type { Configuration, ConnectionId, Millis } from '@coppice/protocol'
 import { setNewest } from '@coppice/protocol'
-import type { Questions } from '../access/questions.js'
-import type { Services } from '../../services/services.js'
-import { SEARCHES } from '../../tuning.js'
+import type { Questions } from '../access/questions.ts'
+import type { Services } from '../../services/services.ts'
+import { SEARCHES } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'step'>
 

@@ -2,13 +2,13 @@
 // and a snapshot if that log is gone. It needs only the configuration, and no member waits for it or buffers for it.
 import { backoffMs, isRelocation, MAX_CURRENT_LAG_MS, roomOf } from '@coppice/protocol'
 import type { Configuration, Index, Millis } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { refusalOfRestored } from '../../storage/restored.js'
-import { STANDBY } from '../../tuning.js'
-import type { Fetch, Goal } from '../transfer/fetch.js'
-import type { Install } from './install.js'
-import { leastSnapshot, type Learning } from './learn.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { refusalOfRestored } from '../../storage/restored.ts'
+import { STANDBY } from '../../tuning.ts'
+import type { Fetch, Goal } from '../transfer/fetch.ts'
+import type { Install } from './install.ts'
+import { leastSnapshot, type Learning } from './learn.ts'
 
 type Needs = Pick<
   Services,

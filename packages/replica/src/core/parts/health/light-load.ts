@@ -1,8 +1,8 @@
 // Decides whether a member with work may report as rarely as a quiescent one (PROTOCOL 2). Frequent reports renew its
 // lease, and expose a frozen member early during steady writes. With a few writes a second they serve neither purpose.
 import { CURRENT_MS, type Millis, type Report } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import { REPORTS } from '../../tuning.js'
+import type { Services } from '../../services/services.ts'
+import { REPORTS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'options' | 'role' | 'step'>
 

@@ -2,10 +2,10 @@
 // host runs this beside it. A core that is stuck for any other reason falls silent.
 import { CURRENT_MS, Recent } from '@coppice/protocol'
 import type { GroupName, Millis, NodeId } from '@coppice/protocol'
-import type { ReplicaEffect } from '../../io.js'
-import { HEALTH } from '../../tuning.js'
+import type { ReplicaEffect } from '../../io.ts'
+import { HEALTH } from '../../tuning.ts'
 
-/** @internal The host's view of a core that user code may block. */
+/** The host's view of a core that user code may block. */
 export class MachineWaits {
   readonly #configServers = new Set<NodeId>()
   readonly #held = new Recent()

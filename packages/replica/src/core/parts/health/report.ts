@@ -2,16 +2,16 @@
 // A replica sends its reports to the config leader, or to all config servers until the leader is known.
 import { backoffMs, IDLE_REPORTS_PER_FAIL_MS, SLOWEST_BYTES_PER_MS, epochAt } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Report } from '@coppice/protocol'
-import { segmentStart } from '../../storage/log/plan-delta.js'
-import { reportFork } from '../epochs/divergence.js'
-import { type Lease } from '../lease.js'
-import type { Replication } from '../writes/replication.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { LightLoad } from './light-load.js'
-import type { Timing } from './timing.js'
-import type { WritesByZone } from '../writes/writes-by-zone.js'
-import { REPORTS } from '../../tuning.js'
+import { segmentStart } from '../../storage/log/plan-delta.ts'
+import { reportFork } from '../epochs/divergence.ts'
+import { type Lease } from '../lease.ts'
+import type { Replication } from '../writes/replication.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { LightLoad } from './light-load.ts'
+import type { Timing } from './timing.ts'
+import type { WritesByZone } from '../writes/writes-by-zone.ts'
+import { REPORTS } from '../../tuning.ts'
 
 type Needs = Pick<
   Services,

@@ -1,6 +1,6 @@
 // Logs when this server runs low on space, and when its group stops or resumes accepting operations that need space.
 import { shortageOf } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
+import type { Services } from '../../services/services.ts'
 
 type Needs = Pick<Services, 'role' | 'space' | 'step'>
 

@@ -1,11 +1,11 @@
 // Obtains a lease before a member answers a status request, because health checks consider a member without one
 // unhealthy (PROTOCOL 3). That lease is brief and not renewed, so monitoring prolongs no failover.
 import type { Millis } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { READS } from '../../tuning.js'
-import type { Lease } from '../lease.js'
-import type { Reporter } from './report.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { READS } from '../../tuning.ts'
+import type { Lease } from '../lease.ts'
+import type { Reporter } from './report.ts'
 
 type Needs = Pick<Services, 'role' | 'scheduler' | 'step'>
 

@@ -2,16 +2,16 @@
 // history, and after it has found damage. It works from the newest doubtful block to the oldest, so the files themselves
 // show a restarted replica where to continue. A repair drops nothing: a block that it cannot get stays as it is.
 import { assert, CHANGE_LOG_BYTES, type Millis } from '@coppice/protocol'
-import { clearLoss, type Block } from '../../journal/mark.js'
-import type { Position } from '../../journal/record.js'
-import { BulkPace } from '../../services/bulk-pace.js'
-import { BulkProgress } from '../../services/bulk-progress.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { HISTORY } from '../../tuning.js'
-import { runSteps } from '../scrub/routine.js'
-import type { BlockFetcher } from './block-fetcher.js'
-import { PackedCopy, type CopyNeeds } from './packed-copy.js'
+import { clearLoss, type Block } from '../../journal/mark.ts'
+import type { Position } from '../../journal/record.ts'
+import { BulkPace } from '../../services/bulk-pace.ts'
+import { BulkProgress } from '../../services/bulk-progress.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { HISTORY } from '../../tuning.ts'
+import { runSteps } from '../scrub/routine.ts'
+import type { BlockFetcher } from './block-fetcher.ts'
+import { PackedCopy, type CopyNeeds } from './packed-copy.ts'
 
 type Needs = CopyNeeds & Pick<Services, 'commits' | 'due' | 'options' | 'role' | 'scheduler' | 'step'>
 

@@ -1,14 +1,14 @@
 // Sends a chunk of one of the journal's blocks, or of a value, to a replica that lacks it (PROTOCOL 7 H1, V3).
 import { CHUNK_BYTES } from '@coppice/protocol'
 import type { Index, NodeId } from '@coppice/protocol'
-import type { Journal } from '../../journal/journal.js'
-import type { Block } from '../../journal/mark.js'
-import { Outline } from '../../journal/outline.js'
-import { bytesIn, isPacked, packedBytesOf } from '../../journal/values/packing.js'
-import type { Services } from '../../services/services.js'
-import type { CopyPace } from '../transfer/copy-pace.js'
-import type { ValueSource } from '../values/value-source.js'
-import type { FetchSnapshot, Name } from './block-fetcher.js'
+import type { Journal } from '../../journal/journal.ts'
+import type { Block } from '../../journal/mark.ts'
+import { Outline } from '../../journal/outline.ts'
+import { bytesIn, isPacked, packedBytesOf } from '../../journal/values/packing.ts'
+import type { Services } from '../../services/services.ts'
+import type { CopyPace } from '../transfer/copy-pace.ts'
+import type { ValueSource } from '../values/value-source.ts'
+import type { FetchSnapshot, Name } from './block-fetcher.ts'
 
 type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'role' | 'step'>
 /** Receives bytes that begin with the requested chunk, or nothing if this replica has no intact copy. */

@@ -2,16 +2,16 @@
 // values of newer blocks. The history is copied from its newest block to its oldest, so the block that has replaced a value
 // is here before the one that wrote it.
 import type { Index } from '@coppice/protocol'
-import type { Block } from '../../journal/mark.js'
-import type { Position } from '../../journal/record.js'
-import type { JournalDone } from '../../journal/requests.js'
-import { namesOf } from '../../journal/values/block-values.js'
-import { crcWithGaps } from '../../journal/values/checksum.js'
-import { isPacked, MIN_PACKED_VALUE_BYTES, unpackBlock, type ValueRef } from '../../journal/values/packing.js'
-import type { NamedValue } from '../../journal/values/ports.js'
-import type { Services } from '../../services/services.js'
-import { HISTORY } from '../../tuning.js'
-import { waitFor, type Steps } from '../scrub/routine.js'
+import type { Block } from '../../journal/mark.ts'
+import type { Position } from '../../journal/record.ts'
+import type { JournalDone } from '../../journal/requests.ts'
+import { namesOf } from '../../journal/values/block-values.ts'
+import { crcWithGaps } from '../../journal/values/checksum.ts'
+import { isPacked, MIN_PACKED_VALUE_BYTES, unpackBlock, type ValueRef } from '../../journal/values/packing.ts'
+import type { NamedValue } from '../../journal/values/ports.ts'
+import type { Services } from '../../services/services.ts'
+import { HISTORY } from '../../tuning.ts'
+import { waitFor, type Steps } from '../scrub/routine.ts'
 
 export type HeldNeeds = Pick<Services, 'bytes' | 'counts' | 'recovered' | 'rules' | 'space'>
 

@@ -1,10 +1,10 @@
 // Copies a span of missing history without expanding its large values (PROTOCOL 7 H2). It fetches the blocks in their packed
 // form, and then only the values that this replica lacks. Each of those is appended to the value files once.
-import type { Block } from '../../journal/mark.js'
-import type { Position } from '../../journal/record.js'
-import type { JournalDone } from '../../journal/requests.js'
-import { namesOf } from '../../journal/values/block-values.js'
-import { joinCrcs } from '../../journal/values/checksum.js'
+import type { Block } from '../../journal/mark.ts'
+import type { Position } from '../../journal/record.ts'
+import type { JournalDone } from '../../journal/requests.ts'
+import { namesOf } from '../../journal/values/block-values.ts'
+import { joinCrcs } from '../../journal/values/checksum.ts'
 import {
   bytesIn,
   gapAt,
@@ -13,13 +13,13 @@ import {
   packedBytesOf,
   unpackBlock,
   type ValueRef,
-} from '../../journal/values/packing.js'
-import type { NamedGap } from '../../journal/values/ports.js'
-import type { Services } from '../../services/services.js'
-import { HISTORY } from '../../tuning.js'
-import { waitFor, type Steps } from '../scrub/routine.js'
-import type { BlockFetcher } from './block-fetcher.js'
-import { HeldValues, type HeldNeeds } from './held-values.js'
+} from '../../journal/values/packing.ts'
+import type { NamedGap } from '../../journal/values/ports.ts'
+import type { Services } from '../../services/services.ts'
+import { HISTORY } from '../../tuning.ts'
+import { waitFor, type Steps } from '../scrub/routine.ts'
+import type { BlockFetcher } from './block-fetcher.ts'
+import { HeldValues, type HeldNeeds } from './held-values.ts'
 
 export type CopyNeeds = HeldNeeds & Pick<Services, 'retention' | 'state'>
 

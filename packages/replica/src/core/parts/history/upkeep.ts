@@ -1,7 +1,7 @@
 // Connects the journal to a running core (PROTOCOL 7). It passes the journal's requests to the host.
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import type { JournalIo } from '../../journal/journal-io.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import type { JournalIo } from '../../journal/journal-io.ts'
 
 type Needs = Pick<Services, 'recovered' | 'role' | 'scheduler' | 'step'>
 

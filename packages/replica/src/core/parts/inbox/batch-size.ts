@@ -1,7 +1,7 @@
 // The number of requests that a state machine in another process runs at once (PROTOCOL 5 R10). Their cost is unknown
 // until they have run, so the size follows the processor time of the last batch.
 import type { Millis } from '@coppice/protocol'
-import { BATCH } from '../../tuning.js'
+import { BATCH } from '../../tuning.ts'
 
 export class BatchSize {
   size: number = BATCH.initial

@@ -1,18 +1,18 @@
 // Decides when a client's write or read is handled (PROTOCOL 5 R9, R10). It is handled at once if nothing stands in its
 // way. Otherwise it waits in the queue, where it has no log index and can still be cancelled or rejected.
 import type { ClientToReplica, ConnectionId, Millis, ReadsMessage, RequestsMessage } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { BATCH, INBOX, READS, WINDOW } from '../../tuning.js'
-import type { Reads } from '../reads/reads.js'
-import type { Primary } from '../writes/primary.js'
-import type { Proposer } from '../writes/proposer.js'
-import { leadingRenewals } from '../writes/renewals.js'
-import { refusedMessage } from '../writes/replies.js'
-import { BatchSize } from './batch-size.js'
-import { bytesOf, countOf, endOf, partOf, type WriteMessage } from './messages.js'
-import { Queue, type Lane, type Reason } from './queue.js'
-import { fits } from './write-window.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { BATCH, INBOX, READS, WINDOW } from '../../tuning.ts'
+import type { Reads } from '../reads/reads.ts'
+import type { Primary } from '../writes/primary.ts'
+import type { Proposer } from '../writes/proposer.ts'
+import { leadingRenewals } from '../writes/renewals.ts'
+import { refusedMessage } from '../writes/replies.ts'
+import { BatchSize } from './batch-size.ts'
+import { bytesOf, countOf, endOf, partOf, type WriteMessage } from './messages.ts'
+import { Queue, type Lane, type Reason } from './queue.ts'
+import { fits } from './write-window.ts'
 
 type Needs = Pick<
   Services,

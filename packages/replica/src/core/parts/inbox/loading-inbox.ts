@@ -1,8 +1,8 @@
 // The inbox of a replica whose core is being loaded. Messages from servers can be dropped meanwhile, because servers
 // retransmit. A client on a healthy connection does not.
 import type { ConnectionId, RefusedMessage } from '@coppice/protocol'
-import type { ReplicaInput } from '../../io.js'
-import { Queue } from './queue.js'
+import type { ReplicaInput } from '../../io.ts'
+import { Queue } from './queue.ts'
 
 export type ClientInput = Extract<ReplicaInput, { kind: 'client' | 'clientGone' }>
 

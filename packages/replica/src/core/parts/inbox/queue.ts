@@ -12,8 +12,8 @@ import type {
   RefusedMessage,
   RequestsMessage,
 } from '@coppice/protocol'
-import { INBOX } from '../../tuning.js'
-import { bytesOf, continues, countOf, endOf, firstOf, joined, partOf, retained } from './messages.js'
+import { INBOX } from '../../tuning.ts'
+import { bytesOf, continues, countOf, endOf, firstOf, joined, partOf, retained } from './messages.ts'
 
 /** The reason for which the first message of a lane waits. */
 export type Reason =

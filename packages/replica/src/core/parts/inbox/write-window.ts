@@ -1,7 +1,7 @@
 // How many writes the primary admits (PROTOCOL 5 R6, R9). Only as much work enters the log as the members commit within
 // a short time, so a renewal, a heartbeat or a failover never waits behind a backlog.
 import { AdaptiveWindow, MAX_RECORD_BYTES, MAX_VALUE_BYTES, type Index, type Millis } from '@coppice/protocol'
-import { WINDOW } from '../../tuning.js'
+import { WINDOW } from '../../tuning.ts'
 
 export class WriteWindow {
   latency = newWindow()

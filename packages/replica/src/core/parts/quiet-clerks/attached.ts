@@ -1,11 +1,11 @@
 // The clerks whose only connection leads to this member (PROTOCOL 6, rule K2). The member tells them of new epochs, and
 // names another member when it can no longer serve them.
 import type { Configuration, ConnectionId, Epoch, Millis, NodeId } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { QUIET_CLERKS } from '../../tuning.js'
-import type { Questions } from '../access/questions.js'
-import type { Leaving } from '../epochs/leaving.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { QUIET_CLERKS } from '../../tuning.ts'
+import type { Questions } from '../access/questions.ts'
+import type { Leaving } from '../epochs/leaving.ts'
 
 type Needs = Pick<Services, 'options' | 'role' | 'scheduler' | 'step'>
 

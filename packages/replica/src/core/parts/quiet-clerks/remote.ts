@@ -1,10 +1,10 @@
 // Gives each clerk whose messages another member forwards a connection id at the primary (PROTOCOL 6, rule K3). The
 // rest of the core then checks its token, orders its requests and answers them like those of any other client.
 import type { ConnectionId, ForwardMessage, Millis, Sender } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import { QUIET_CLERKS } from '../../tuning.js'
-import type { Inbox } from '../inbox/inbox.js'
-import type { TokenRevalidator } from '../access/token-revalidator.js'
+import type { Services } from '../../services/services.ts'
+import { QUIET_CLERKS } from '../../tuning.ts'
+import type { Inbox } from '../inbox/inbox.ts'
+import type { TokenRevalidator } from '../access/token-revalidator.ts'
 
 type Needs = Pick<Services, 'access' | 'role' | 'scheduler' | 'step'>
 

@@ -2,9 +2,9 @@
 // 2.6). A read then waits for the next epoch, which is only a few messages away. If the read were rejected instead, the
 // clerk would retry at another member, be rejected there too, and then back off.
 import type { Millis } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import { INBOX } from '../../tuning.js'
-import type { Lease } from '../lease.js'
+import type { Services } from '../../services/services.ts'
+import { INBOX } from '../../tuning.ts'
+import type { Lease } from '../lease.ts'
 
 type Needs = Pick<Services, 'recovered' | 'role' | 'step'>
 

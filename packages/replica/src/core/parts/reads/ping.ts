@@ -2,9 +2,9 @@
 // that it is not sealed and that the epoch is active. A round counts for a request only if the round started after the
 // request arrived. Requests share rounds: a request that arrives during one round waits for the next.
 import type { Millis, NodeId, PingMessage, PongMessage, Sender } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { READS } from '../../tuning.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { READS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 

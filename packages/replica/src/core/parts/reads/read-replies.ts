@@ -2,10 +2,10 @@
 // committed in the same epoch. The reads that wait are limited in number and size.
 import { MAX_WAITING_READ_BYTES, MAX_WAITING_READS, ownOps } from '@coppice/protocol'
 import type { ConnectionId, Epoch, Index, Millis, ReadsMessage, RefusalReason } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import type { Refusal } from '../../state/tokens/permit.js'
-import { refusedMessage } from '../writes/replies.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import type { Refusal } from '../../state/tokens/permit.ts'
+import { refusedMessage } from '../writes/replies.ts'
 
 export type ReplyNeeds = Pick<Services, 'access' | 'counts' | 'options' | 'role' | 'scheduler' | 'step'>
 

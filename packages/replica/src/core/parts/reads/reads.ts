@@ -3,14 +3,14 @@
 // on are committed in the same epoch. A replica without a lease first proves that its epoch is current, with a ping
 // round or a log entry.
 import type { ConnectionId, Index, Millis, ReadsMessage } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import type { Lease } from '../lease.js'
-import type { Proposer } from '../writes/proposer.js'
-import { ColdReads, type Hold } from './cold-reads.js'
-import { EpochGap } from './epoch-gap.js'
-import { Ping, type PingOutcome } from './ping.js'
-import { Queries, type QueryNeeds } from './queries.js'
-import { ReadReplies } from './read-replies.js'
+import type { Services } from '../../services/services.ts'
+import type { Lease } from '../lease.ts'
+import type { Proposer } from '../writes/proposer.ts'
+import { ColdReads, type Hold } from './cold-reads.ts'
+import { EpochGap } from './epoch-gap.ts'
+import { Ping, type PingOutcome } from './ping.ts'
+import { Queries, type QueryNeeds } from './queries.ts'
+import { ReadReplies } from './read-replies.ts'
 
 type Needs = QueryNeeds & Pick<Services, 'lag' | 'random'>
 

@@ -1,6 +1,6 @@
 // Supplies a backup file with intact copies of what is damaged on the local disk (PROTOCOL 7 H1, V3).
-import type { ReplicaInput } from '../../io.js'
-import type { Services } from '../../services/services.js'
+import type { ReplicaInput } from '../../io.ts'
+import type { Services } from '../../services/services.ts'
 
 export function loadForBackup(
   s: Pick<Services, 'recovered' | 'step'>,

@@ -1,17 +1,17 @@
 // Repairs the blocks of the journal whose own bytes are intact, but which name damaged values (PROTOCOL 7 H1, V3). The
 // values are fetched one by one, because each member's copy of the block may lack other ones. The block is then stored
 // whole. If no server has a value, the block stays as it is (V7).
-import type { LocalBlock, LocalBlocks } from '../../journal/block-reader.js'
-import type { Block } from '../../journal/mark.js'
-import type { JournalDone } from '../../journal/requests.js'
-import { namesOf } from '../../journal/values/block-values.js'
-import { crcWithGaps } from '../../journal/values/checksum.js'
-import type { Gap } from '../../journal/values/packing.js'
-import { BulkPace } from '../../services/bulk-pace.js'
-import type { Services } from '../../services/services.js'
-import { SCRUB } from '../../tuning.js'
-import type { BlockFetcher, WaitsFor } from '../history/block-fetcher.js'
-import { betweenEntries, Routine, waitFor, type Steps } from './routine.js'
+import type { LocalBlock, LocalBlocks } from '../../journal/block-reader.ts'
+import type { Block } from '../../journal/mark.ts'
+import type { JournalDone } from '../../journal/requests.ts'
+import { namesOf } from '../../journal/values/block-values.ts'
+import { crcWithGaps } from '../../journal/values/checksum.ts'
+import type { Gap } from '../../journal/values/packing.ts'
+import { BulkPace } from '../../services/bulk-pace.ts'
+import type { Services } from '../../services/services.ts'
+import { SCRUB } from '../../tuning.ts'
+import type { BlockFetcher, WaitsFor } from '../history/block-fetcher.ts'
+import { betweenEntries, Routine, waitFor, type Steps } from './routine.ts'
 
 type Needs = Pick<Services, 'bytes' | 'commits' | 'counts' | 'due' | 'recovered' | 'role' | 'state' | 'step'>
 

@@ -2,19 +2,19 @@
 // A pass reads the log, the snapshot, the state's values and the history, in this order. Each check takes the cursor of its
 // piece, and returns that of the next.
 import { readU53, type Index } from '@coppice/protocol'
-import type { LocalBlocks } from '../../journal/block-reader.js'
-import { clearLoss, type Block } from '../../journal/mark.js'
-import type { Position } from '../../journal/record.js'
-import type { JournalDone } from '../../journal/requests.js'
-import type { ScrubCursor, ScrubRequest } from '../../journal/scrub-ports.js'
-import { crcWithGaps } from '../../journal/values/checksum.js'
-import { bytesIn, gapAt, gapsOf, type Gap, type ValueRef } from '../../journal/values/packing.js'
-import type { NamedValue, Scan } from '../../journal/values/ports.js'
-import type { ValueStore } from '../../journal/values/value-store.js'
-import type { Services } from '../../services/services.js'
-import { SCRUB } from '../../tuning.js'
-import type { Snapshots } from '../snapshots/snapshots.js'
-import { betweenEntries, waitFor, type Steps } from './routine.js'
+import type { LocalBlocks } from '../../journal/block-reader.ts'
+import { clearLoss, type Block } from '../../journal/mark.ts'
+import type { Position } from '../../journal/record.ts'
+import type { JournalDone } from '../../journal/requests.ts'
+import type { ScrubCursor, ScrubRequest } from '../../journal/scrub-ports.ts'
+import { crcWithGaps } from '../../journal/values/checksum.ts'
+import { bytesIn, gapAt, gapsOf, type Gap, type ValueRef } from '../../journal/values/packing.ts'
+import type { NamedValue, Scan } from '../../journal/values/ports.ts'
+import type { ValueStore } from '../../journal/values/value-store.ts'
+import type { Services } from '../../services/services.ts'
+import { SCRUB } from '../../tuning.ts'
+import type { Snapshots } from '../snapshots/snapshots.ts'
+import { betweenEntries, waitFor, type Steps } from './routine.ts'
 
 export type CheckNeeds = Pick<
   Services,

@@ -1,6 +1,6 @@
 // Runs background work that is written as one function, although it waits for the disk, for peers and for time.
 import type { Millis } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
+import type { Services } from '../../services/services.ts'
 
 export type Steps<T = void> = Generator<(resume: () => void) => void, T, void>
 

@@ -1,18 +1,18 @@
 // Finds damage before the data is needed (PROTOCOL 7 V6). A pass reads the whole store. It is usually spread over up to a
 // day, in a short burst every minute. It is urgent if `verify` waits for it, or if any damage has been found.
 import { GENESIS_NEXT, type Millis, type ScrubReport, type StatusCondition } from '@coppice/protocol'
-import type { FileDamage, ScrubProgress } from '../../journal/scrub-ports.js'
-import { BulkPace } from '../../services/bulk-pace.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { HISTORY, SCRUB } from '../../tuning.js'
-import type { Backfill } from '../history/backfill.js'
-import type { BlockFetcher } from '../history/block-fetcher.js'
-import type { Snapshots } from '../snapshots/snapshots.js'
-import { BlockRepair } from './block-repair.js'
-import { Checks, FIRST_PIECE, type CheckNeeds } from './checks.js'
-import { Routine, type Steps } from './routine.js'
-import { ValueRepair } from './value-repair.js'
+import type { FileDamage, ScrubProgress } from '../../journal/scrub-ports.ts'
+import { BulkPace } from '../../services/bulk-pace.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { HISTORY, SCRUB } from '../../tuning.ts'
+import type { Backfill } from '../history/backfill.ts'
+import type { BlockFetcher } from '../history/block-fetcher.ts'
+import type { Snapshots } from '../snapshots/snapshots.ts'
+import { BlockRepair } from './block-repair.ts'
+import { Checks, FIRST_PIECE, type CheckNeeds } from './checks.ts'
+import { Routine, type Steps } from './routine.ts'
+import { ValueRepair } from './value-repair.ts'
 
 type Needs = CheckNeeds & Pick<Services, 'commits' | 'disk' | 'options' | 'scheduler'>
 

@@ -1,7 +1,7 @@
 // Paces the writing of a snapshot (PROTOCOL 7) to the growth of the log, so that the snapshot causes little load at any
 // moment but is complete before the next one is due.
 import type { Millis } from '@coppice/protocol'
-import { SNAPSHOT } from '../../tuning.js'
+import { SNAPSHOT } from '../../tuning.ts'
 
 export class CapturePace {
   readonly #begunAt: Millis

@@ -1,8 +1,8 @@
 // Decides how much log justifies a snapshot (PROTOCOL 7). A snapshot costs time in proportion to the state, and saves a
 // restart the replay of the log. Replay costs time for each byte and, above all, for each entry.
 import { SNAPSHOT_EVERY_BYTES } from '@coppice/protocol'
-import type { ReplicaOptions } from '../../options.js'
-import { SNAPSHOT } from '../../tuning.js'
+import type { ReplicaOptions } from '../../options.ts'
+import { SNAPSHOT } from '../../tuning.ts'
 
 type Intervals = Pick<ReplicaOptions, 'snapshotEveryBytes' | 'snapshotEveryEntries'>
 

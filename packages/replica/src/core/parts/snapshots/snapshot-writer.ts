@@ -1,13 +1,13 @@
 // Writes one snapshot (PROTOCOL 5, 7): the state at one index, piece by piece, while entries continue to be applied.
 import type { Index, Millis } from '@coppice/protocol'
-import type { DiskWrite, SnapshotHeader } from '../../stored.js'
-import { encodeSummaries } from '../../journal/summary.js'
-import { isPacked } from '../../journal/values/packing.js'
-import type { Services } from '../../services/services.js'
-import { lineageBelow } from '../../storage/log/lineage.js'
-import { StateImage } from '../../storage/snapshot/state-image.js'
-import { SNAPSHOT } from '../../tuning.js'
-import type { CapturePace } from './capture-pace.js'
+import type { DiskWrite, SnapshotHeader } from '../../stored.ts'
+import { encodeSummaries } from '../../journal/summary.ts'
+import { isPacked } from '../../journal/values/packing.ts'
+import type { Services } from '../../services/services.ts'
+import { lineageBelow } from '../../storage/log/lineage.ts'
+import { StateImage } from '../../storage/snapshot/state-image.ts'
+import { SNAPSHOT } from '../../tuning.ts'
+import type { CapturePace } from './capture-pace.ts'
 
 export type WriterNeeds = Pick<
   Services,

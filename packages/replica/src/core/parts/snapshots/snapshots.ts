@@ -2,15 +2,15 @@
 // its index is committed in the same epoch, so it never contains entries that may be discarded.
 import { MAX_CURRENT_LAG_MS, SNAPSHOT_EVERY_BYTES } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
-import type { DiskWrite, SnapshotHeader } from '../../stored.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { SNAPSHOT, SPACE } from '../../tuning.js'
-import type { Replication } from '../writes/replication.js'
-import { CapturePace } from './capture-pace.js'
-import { decide, ruleOf, type Demand, type Reason } from './demands.js'
-import { intervalBytes, isWorthEarlySnapshot, type Replay } from './snapshot-schedule.js'
-import { NO_VALUES, SnapshotWriter, type WriterNeeds } from './snapshot-writer.js'
+import type { DiskWrite, SnapshotHeader } from '../../stored.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { SNAPSHOT, SPACE } from '../../tuning.ts'
+import type { Replication } from '../writes/replication.ts'
+import { CapturePace } from './capture-pace.ts'
+import { decide, ruleOf, type Demand, type Reason } from './demands.ts'
+import { intervalBytes, isWorthEarlySnapshot, type Replay } from './snapshot-schedule.ts'
+import { NO_VALUES, SnapshotWriter, type WriterNeeds } from './snapshot-writer.ts'
 
 type Needs = WriterNeeds &
   Pick<Services, 'activity' | 'counts' | 'due' | 'options' | 'retention' | 'scheduler' | 'step' | 'supervision'>

@@ -1,10 +1,10 @@
 // Holds each piece of a log, a snapshot or the history that this replica supplies until it is due (PROTOCOL 5 R11).
 import { CURRENT_MS } from '@coppice/protocol'
 import type { LogChunkMessage, Millis, NodeId, SnapshotChunkMessage } from '@coppice/protocol'
-import { BulkPace } from '../../services/bulk-pace.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { BULK } from '../../tuning.js'
+import { BulkPace } from '../../services/bulk-pace.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { BULK } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'commits' | 'disk' | 'log' | 'options' | 'role' | 'scheduler' | 'step'>
 type Piece = LogChunkMessage | SnapshotChunkMessage

@@ -1,9 +1,9 @@
 // The member's side of the standbys that follow it (PROTOCOL 2.9, F1). It keeps only their names, and tells each of them
 // once when more entries are committed, so that an idle group needs no frequent polling.
 import type { NodeId } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import { WATCHES } from '../../tuning.js'
-import type { Reporter } from '../health/report.js'
+import type { Services } from '../../services/services.ts'
+import { WATCHES } from '../../tuning.ts'
+import type { Reporter } from '../health/report.ts'
 
 type Needs = Pick<Services, 'activity' | 'role' | 'step'>
 

@@ -1,10 +1,10 @@
 // Writes the journal that arrives with a snapshot (PROTOCOL 5) into new files. The replica's own journal stays intact
 // until the snapshot is installed. Those of its blocks that the new journal lists too are kept (H2).
 import { DecodeError, Reader } from '@coppice/protocol'
-import type { JournalIo } from '../../journal/journal-io.js'
-import type { Journal } from '../../journal/journal.js'
-import { decodeMark, encodeMark, markFrom, storedEnd, type Block, type JournalMark } from '../../journal/mark.js'
-import type { Position } from '../../journal/record.js'
+import type { JournalIo } from '../../journal/journal-io.ts'
+import type { Journal } from '../../journal/journal.ts'
+import { decodeMark, encodeMark, markFrom, storedEnd, type Block, type JournalMark } from '../../journal/mark.ts'
+import type { Position } from '../../journal/record.ts'
 
 export class IncomingJournal {
   /** The number of chunks that have arrived, and the size of the mark and the records in them. */

@@ -2,8 +2,8 @@
 // is in flight at a time, and chunks may arrive in any order. Only missing chunks are requested again, with the same
 // request id, so that the source recognizes the retry.
 import { assert, RangeCounter, TRANSFER_WINDOW_BYTES, TRANSFER_WRITING_BYTES } from '@coppice/protocol'
-import type { SnapshotOrigin } from '../../stored.js'
-import { TRANSFER } from '../../tuning.js'
+import type { SnapshotOrigin } from '../../stored.ts'
+import { TRANSFER } from '../../tuning.ts'
 
 export class IncomingSnapshot {
   /** The name under which the snapshot is stored on this replica's disk. */

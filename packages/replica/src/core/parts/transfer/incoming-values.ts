@@ -1,10 +1,10 @@
 // Writes the large values of a snapshot that is being fetched to the value files (PROTOCOL 7 V2).
 import { DecodeError } from '@coppice/protocol'
-import { isPacked } from '../../journal/values/packing.js'
-import type { ValueMark } from '../../journal/values/ports.js'
-import type { Services } from '../../services/services.js'
-import { ChunkPacker, NEEDS_VALUE_FILES } from '../../storage/snapshot/chunk-packer.js'
-import { VALUES } from '../../tuning.js'
+import { isPacked } from '../../journal/values/packing.ts'
+import type { ValueMark } from '../../journal/values/ports.ts'
+import type { Services } from '../../services/services.ts'
+import { ChunkPacker, NEEDS_VALUE_FILES } from '../../storage/snapshot/chunk-packer.ts'
+import { VALUES } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'log' | 'options' | 'recovered' | 'rules' | 'step'>
 

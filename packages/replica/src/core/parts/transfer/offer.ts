@@ -1,14 +1,14 @@
 // A stored snapshot together with its history, as one sequence of chunks (PROTOCOL 5, 7). The stored chunks come first.
 // The others are made from the journal when they are requested.
 import { CHUNK_BYTES, firstWhere, Writer, type BytesPort } from '@coppice/protocol'
-import type { SnapshotHeader } from '../../stored.js'
-import type { Extent } from '../../journal/block-reader.js'
-import { encodeMark, markFrom, storedEnd, type Block, type JournalMark } from '../../journal/mark.js'
-import { PortableHistory } from '../../journal/portable.js'
-import type { Position } from '../../journal/record.js'
-import { PIECE_JOURNAL } from '../../journal/pieces.js'
-import { crcWithGaps } from '../../journal/values/checksum.js'
-import type { Gap } from '../../journal/values/packing.js'
+import type { SnapshotHeader } from '../../stored.ts'
+import type { Extent } from '../../journal/block-reader.ts'
+import { encodeMark, markFrom, storedEnd, type Block, type JournalMark } from '../../journal/mark.ts'
+import { PortableHistory } from '../../journal/portable.ts'
+import type { Position } from '../../journal/record.ts'
+import { PIECE_JOURNAL } from '../../journal/pieces.ts'
+import { crcWithGaps } from '../../journal/values/checksum.ts'
+import type { Gap } from '../../journal/values/packing.ts'
 
 export interface Offer {
   /** The snapshot on the disk. */

@@ -3,13 +3,13 @@
 // states are never in memory together.
 import { assert } from '@coppice/protocol'
 import type { BytesPort } from '@coppice/protocol'
-import { TokenTable } from '../../state/tokens/token-table.js'
-import type { Journal } from '../../journal/journal.js'
-import { ClerkTable } from '../../state/exactly-once.js'
-import type { Rebuilt, SnapshotHeader } from '../../stored.js'
-import { SnapshotLoader } from '../../storage/snapshot/snapshot-loader.js'
-import type { StateMachine } from '../../state/state-machine.js'
-import { Versions } from '../../state/versions.js'
+import { TokenTable } from '../../state/tokens/token-table.ts'
+import type { Journal } from '../../journal/journal.ts'
+import { ClerkTable } from '../../state/exactly-once.ts'
+import type { Rebuilt, SnapshotHeader } from '../../stored.ts'
+import { SnapshotLoader } from '../../storage/snapshot/snapshot-loader.ts'
+import type { StateMachine } from '../../state/state-machine.ts'
+import { Versions } from '../../state/versions.ts'
 
 export class Rebuild {
   readonly #machine: StateMachine

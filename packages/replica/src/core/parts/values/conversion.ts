@@ -2,13 +2,13 @@
 // come from the store of an earlier release, or from the time before the files were in use. Nothing durable refers to
 // the new copies until the next snapshot, so after a crash the conversion simply begins again.
 import type { Millis } from '@coppice/protocol'
-import type { ValueCursor } from '../../journal/values/ports.js'
-import type { ValueStore } from '../../journal/values/value-store.js'
-import { BulkPace } from '../../services/bulk-pace.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { SNAPSHOT, VALUES } from '../../tuning.js'
-import type { Snapshots } from '../snapshots/snapshots.js'
+import type { ValueCursor } from '../../journal/values/ports.ts'
+import type { ValueStore } from '../../journal/values/value-store.ts'
+import { BulkPace } from '../../services/bulk-pace.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { SNAPSHOT, VALUES } from '../../tuning.ts'
+import type { Snapshots } from '../snapshots/snapshots.ts'
 
 type Needs = Pick<
   Services,

@@ -1,10 +1,10 @@
 // Names the values of the entries behind one that waits for the disk (PROTOCOL 7 V3). The primary has loaded them in large
 // reads, so a backup that read them one by one would fall behind until it held up all commits.
 import { entriesOf, Reader, readRun, readU32, RECORD_HEADER_BYTES, type Index } from '@coppice/protocol'
-import { bytesIn } from '../../journal/values/packing.js'
-import type { NamedValue } from '../../journal/values/ports.js'
-import type { Services } from '../../services/services.js'
-import { SLICE, VALUES } from '../../tuning.js'
+import { bytesIn } from '../../journal/values/packing.ts'
+import type { NamedValue } from '../../journal/values/ports.ts'
+import type { Services } from '../../services/services.ts'
+import { SLICE, VALUES } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'due' | 'recovered' | 'rules'>
 

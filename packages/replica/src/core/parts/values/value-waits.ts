@@ -1,11 +1,11 @@
 // Connects the loader of large values to a running core (PROTOCOL 7 V3): to the other replicas, and to the passing of time.
 import type { Millis } from '@coppice/protocol'
-import type { NamedValue } from '../../journal/values/ports.js'
-import type { Services } from '../../services/services.js'
-import { VALUES } from '../../tuning.js'
-import type { BlockFetcher } from '../history/block-fetcher.js'
-import type { LoadAhead } from '../writes/load-ahead.js'
-import { UpcomingValues } from './upcoming-values.js'
+import type { NamedValue } from '../../journal/values/ports.ts'
+import type { Services } from '../../services/services.ts'
+import { VALUES } from '../../tuning.ts'
+import type { BlockFetcher } from '../history/block-fetcher.ts'
+import type { LoadAhead } from '../writes/load-ahead.ts'
+import { UpcomingValues } from './upcoming-values.ts'
 
 type Needs = Pick<Services, 'due' | 'recovered' | 'rules' | 'step'>
 

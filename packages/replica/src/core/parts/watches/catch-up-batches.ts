@@ -1,9 +1,9 @@
 // Collects the changes of watches that catch up together. A block of the journal has only a few for each of them, and a
 // message costs more than its bytes. Flow control counts the changes as sent, which bounds their memory.
 import { WATCH_BATCH_BYTES, type Index, type Millis, type Ops } from '@coppice/protocol'
-import { WATCHES } from '../../tuning.js'
-import { joinChanges } from './join-changes.js'
-import type { Watch } from './watch.js'
+import { WATCHES } from '../../tuning.ts'
+import { joinChanges } from './join-changes.ts'
+import type { Watch } from './watch.ts'
 
 type Send = (watch: Watch, changes: Ops, next: Index) => void
 

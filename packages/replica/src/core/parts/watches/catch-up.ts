@@ -2,12 +2,12 @@
 // that is furthest behind, so any number of watches cost about two passes over the journal. The remaining turns go
 // round, so a watch that lags a little does not wait for one that lags a lot.
 import { firstWhere, type BytesPort } from '@coppice/protocol'
-import type { JournalIo } from '../../journal/journal-io.js'
-import type { Journal } from '../../journal/journal.js'
-import type { Position } from '../../journal/record.js'
-import { Scan, type Meter } from './scan.js'
-import type { Watch } from './watch.js'
-import { WATCHES } from '../../tuning.js'
+import type { JournalIo } from '../../journal/journal-io.ts'
+import type { Journal } from '../../journal/journal.ts'
+import type { Position } from '../../journal/record.ts'
+import { Scan, type Meter } from './scan.ts'
+import type { Watch } from './watch.ts'
+import { WATCHES } from '../../tuning.ts'
 
 /** The last two methods must delete the watch. */
 interface CatchUpOwner {

@@ -1,9 +1,9 @@
 // Renewals go before watch events. While a fleet reconnects, the changes that go to hundreds of watchers are collected
 // here, and each watcher gets them in one message. Flow control counts them as sent, which bounds their memory.
 import { WATCH_BATCH_BYTES, type Index, type Millis, type Ops } from '@coppice/protocol'
-import { WATCHES } from '../../tuning.js'
-import { joinChanges } from './join-changes.js'
-import type { Watch } from './watch.js'
+import { WATCHES } from '../../tuning.ts'
+import { joinChanges } from './join-changes.ts'
+import type { Watch } from './watch.ts'
 
 type Send = (watch: Watch, changes: Ops, next: Index) => void
 

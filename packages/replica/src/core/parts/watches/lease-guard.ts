@@ -2,10 +2,10 @@
 // round (PROTOCOL 10). Without this check, a replica that has been removed from the group would keep notifying them,
 // because it would not learn that a token was revoked. A standby applies the tokens as it knows them (F4).
 import type { Millis } from '@coppice/protocol'
-import type { Lease } from '../lease.js'
-import type { Ping } from '../reads/ping.js'
-import type { Services } from '../../services/services.js'
-import { WATCHES } from '../../tuning.js'
+import type { Lease } from '../lease.ts'
+import type { Ping } from '../reads/ping.ts'
+import type { Services } from '../../services/services.ts'
+import { WATCHES } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'access' | 'role' | 'step'>
 

@@ -1,7 +1,7 @@
 // The open watches of a replica by connection, and their limits. A gateway carries a whole fleet on one connection, so its
 // feeds have a limit of their own, which follows from the replica's memory.
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION, TokenCounts, type ConnectionId, type Index } from '@coppice/protocol'
-import type { Watch } from './watch.js'
+import type { Watch } from './watch.ts'
 
 interface OfConnection {
   readonly byId: Map<number, Watch>

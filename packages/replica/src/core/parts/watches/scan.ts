@@ -10,13 +10,13 @@ import {
   Writer,
 } from '@coppice/protocol'
 import type { BytesPort, Index, Ops } from '@coppice/protocol'
-import { mayMatch } from '../../journal/filter.js'
-import type { Block } from '../../journal/mark.js'
-import { scanRecords, type ChangeForm, type Position } from '../../journal/record.js'
-import { mayHold } from '../../journal/summary.js'
-import { joinChanges } from './join-changes.js'
-import type { Watch } from './watch.js'
-import { WATCHES } from '../../tuning.js'
+import { mayMatch } from '../../journal/filter.ts'
+import type { Block } from '../../journal/mark.ts'
+import { scanRecords, type ChangeForm, type Position } from '../../journal/record.ts'
+import { mayHold } from '../../journal/summary.ts'
+import { joinChanges } from './join-changes.ts'
+import type { Watch } from './watch.ts'
+import { WATCHES } from '../../tuning.ts'
 
 /** The work that is left for this step, in units of one copied byte. */
 export interface Meter {

@@ -1,9 +1,9 @@
 // One watch at a replica: which changes it selects, and how far it has come.
 import { changeEnd, changeTopicEnd, copyOf, EMPTY_BYTES } from '@coppice/protocol'
 import type { BytesPort, ConnectionId, Index, WatchMessage } from '@coppice/protocol'
-import { probeOf } from '../../journal/filter.js'
-import type { ChangeForm, Position, WatchView } from '../../journal/record.js'
-import type { PayloadFilter } from '../../state/capabilities.js'
+import { probeOf } from '../../journal/filter.ts'
+import type { ChangeForm, Position, WatchView } from '../../journal/record.ts'
+import type { PayloadFilter } from '../../state/capabilities.ts'
 
 const withoutPayload: ChangeForm = (out, b, start) => {
   const topicEnd = changeTopicEnd(b, start)

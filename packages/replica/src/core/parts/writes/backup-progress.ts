@@ -2,10 +2,10 @@
 // heartbeats (PROTOCOL 5 R1, R6).
 import { backoffMs, FRAGMENT_BYTES, RangeCounter, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { AppendAckMessage, AppendMessage, Index, Millis, NodeId } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import type { Tail, TailRecord } from '../../storage/log/log.js'
-import { REPLICATION } from '../../tuning.js'
-import type { Latency } from './latency.js'
+import type { Services } from '../../services/services.ts'
+import type { Tail, TailRecord } from '../../storage/log/log.ts'
+import { REPLICATION } from '../../tuning.ts'
+import type { Latency } from './latency.ts'
 
 type Needs = Pick<Services, 'role' | 'step' | 'time'>
 

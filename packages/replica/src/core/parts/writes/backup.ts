@@ -18,10 +18,10 @@ import type {
   RecordHeader,
   Sender,
 } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import type { SharedAcks } from './shared-acks.js'
-import type { StateHash } from './state-hash.js'
-import { REPLICATION } from '../../tuning.js'
+import type { Services } from '../../services/services.ts'
+import type { SharedAcks } from './shared-acks.ts'
+import type { StateHash } from './state-hash.ts'
+import { REPLICATION } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'bytes' | 'disk' | 'due' | 'log' | 'options' | 'recovered' | 'role' | 'step' | 'time'>
 

@@ -1,11 +1,11 @@
 // The records of a supervised machine carry the outcomes of their entries (PROTOCOL 5 R7). Outcomes that do not fit continue
 // in further records. Such a chain is sent through a window, and commits as a whole (R8).
 import { EMPTY_BYTES, MAX_RECORD_BYTES, type Index } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import type { Supervision } from '../../state/supervision.js'
-import type { Tail, TailRecord } from '../../storage/log/log.js'
-import type { OpenRecord } from '../../storage/log/open-record.js'
-import { REPLICATION } from '../../tuning.js'
+import type { Services } from '../../services/services.ts'
+import type { Supervision } from '../../state/supervision.ts'
+import type { Tail, TailRecord } from '../../storage/log/log.ts'
+import type { OpenRecord } from '../../storage/log/open-record.ts'
+import { REPLICATION } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'due' | 'log'>
 

@@ -3,10 +3,10 @@
 // longer than the TTL. Idle time is measured in log time. An outage does not count as idle time, because no clerk could
 // have reached a primary during the outage.
 import type { ClerkId, ConnectionId, Millis } from '@coppice/protocol'
-import type { Proposer } from './proposer.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { UPKEEP } from '../../tuning.js'
+import type { Proposer } from './proposer.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { UPKEEP } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'due' | 'role' | 'state' | 'step' | 'time'>
 

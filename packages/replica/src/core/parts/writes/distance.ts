@@ -1,7 +1,7 @@
 // Tells whether the primary's commits wait for the network, or for disks and processors (PROTOCOL 5 R12). Distance
 // delays even the fastest commit, whereas a busy host delays some commits far more than others.
 import type { Millis } from '@coppice/protocol'
-import { DISTANCE } from '../../tuning.js'
+import { DISTANCE } from '../../tuning.ts'
 
 export class Distance {
   /** Whether the network takes a substantial part of a commit. */

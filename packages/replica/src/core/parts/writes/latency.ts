@@ -1,8 +1,8 @@
 // The statistics of replication: how long records wait, and for which member. They go into the reports to the config
 // leader (PROTOCOL 2.8) and into the metrics. No commit depends on them.
 import { Recent, type Index, type Millis, type NodeId } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import type { Tail, TailRecord } from '../../storage/log/log.js'
+import type { Services } from '../../services/services.ts'
+import type { Tail, TailRecord } from '../../storage/log/log.ts'
 
 type Needs = Pick<Services, 'counts' | 'disk' | 'log' | 'role' | 'step'>
 

@@ -1,15 +1,15 @@
 // Passes the log's time to the state machine (PROTOCOL 6). When data in the state is due to expire, the primary logs a
 // tick entry, so that the data expires at the same index on every replica. No ticks are logged while nothing is due.
 import { OUTAGE_CHECK_MS, type Millis } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { UPKEEP } from '../../tuning.js'
-import type { Proposer } from './proposer.js'
-import type { Trouble } from './trouble.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { UPKEEP } from '../../tuning.ts'
+import type { Proposer } from './proposer.ts'
+import type { Trouble } from './trouble.ts'
 
 type Needs = Pick<Services, 'due' | 'log' | 'role' | 'state' | 'step' | 'time'>
 
-/** @internal The times of a primary that has committed and applied all its entries, in log time. */
+/** The times of a primary that has committed and applied all its entries, in log time. */
 export interface IdleTime {
   readonly nowMs: Millis
   /** The time of the newest entry. */

@@ -1,13 +1,13 @@
 // Decides when the primary sends a record or a commit index (PROTOCOL R12, C1, C3). Near members get few messages, and
 // distant ones get early messages. No safety rule depends on these decisions.
 import type { Index, Millis } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import type { Tail, TailRecord } from '../../storage/log/log.js'
-import type { OpenRecord } from '../../storage/log/open-record.js'
-import { REPLICATION } from '../../tuning.js'
-import type { BackupProgress } from './backup-progress.js'
-import { Distance } from './distance.js'
-import type { SharedAcks } from './shared-acks.js'
+import type { Services } from '../../services/services.ts'
+import type { Tail, TailRecord } from '../../storage/log/log.ts'
+import type { OpenRecord } from '../../storage/log/open-record.ts'
+import { REPLICATION } from '../../tuning.ts'
+import type { BackupProgress } from './backup-progress.ts'
+import { Distance } from './distance.ts'
+import type { SharedAcks } from './shared-acks.ts'
 
 type Needs = Pick<Services, 'activity' | 'disk' | 'step' | 'supervision'>
 

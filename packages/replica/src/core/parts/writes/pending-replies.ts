@@ -1,10 +1,10 @@
 // Replies that wait for their entries to be committed (R3, PROTOCOL 6). The replies are kept across an epoch change
 // that keeps the log, because their entries are then committed in the new epoch.
 import type { ClerkId, ConnectionId, Index, ReplicaToClient } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import type { Segment } from '../../state/clerk-session.js'
-import { storedReplies } from './replies.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import type { Segment } from '../../state/clerk-session.ts'
+import { storedReplies } from './replies.ts'
 
 type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'step'>
 

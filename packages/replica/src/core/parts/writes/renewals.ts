@@ -1,7 +1,7 @@
 // Decides which renewals of locks, sessions and leases overtake other writes (PROTOCOL 5 R9).
 import { MAX_RECORD_BYTES, readU32 } from '@coppice/protocol'
 import type { RequestsMessage } from '@coppice/protocol'
-import type { StateMachine } from '../../state/state-machine.js'
+import type { StateMachine } from '../../state/state-machine.ts'
 
 /**
  * Returns the number of requests at the start of a message that need not wait: its leading renewals, up to `most`, and as

@@ -2,15 +2,15 @@
 // once. The commit index is the lowest durable index of all members. backup-progress.ts retransmits lost records,
 // pacing.ts decides when to send, and chains.ts adds the outcomes of a supervised machine.
 import type { AppendAckMessage, Index, Millis, NodeId, Sender } from '@coppice/protocol'
-import { Tail, type TailRecord } from '../../storage/log/log.js'
-import type { OpenRecord } from '../../storage/log/open-record.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { appendOf, BackupProgress, stuckBackups } from './backup-progress.js'
-import { Chains, type ClosedRecord } from './chains.js'
-import { Latency } from './latency.js'
-import { Pacing } from './pacing.js'
-import type { SharedAcks } from './shared-acks.js'
+import { Tail, type TailRecord } from '../../storage/log/log.ts'
+import type { OpenRecord } from '../../storage/log/open-record.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { appendOf, BackupProgress, stuckBackups } from './backup-progress.ts'
+import { Chains, type ClosedRecord } from './chains.ts'
+import { Latency } from './latency.ts'
+import { Pacing } from './pacing.ts'
+import type { SharedAcks } from './shared-acks.ts'
 
 type Needs = Pick<
   Services,

@@ -1,8 +1,8 @@
 // The messages with which a replica answers clerks.
 import { MAX_PAGE_BYTES, readU32 } from '@coppice/protocol'
 import type { ClerkId, Index, RefusalReason, RefusedMessage, RepliesMessage, RequestId } from '@coppice/protocol'
-import type { Segment } from '../../state/clerk-session.js'
-import type { Services } from '../../services/services.js'
+import type { Segment } from '../../state/clerk-session.ts'
+import type { Services } from '../../services/services.ts'
 
 type Needs = Pick<Services, 'counts' | 'options' | 'role'>
 

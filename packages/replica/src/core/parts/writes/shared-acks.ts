@@ -1,8 +1,8 @@
 // Lets a remote backup compute the commit index from the acknowledgements of all members (PROTOCOL 4 C3). Its reads and
 // watches then wait half a round trip for a record, where the primary's commit message takes a whole one.
 import type { AppendAckMessage, Epoch, Index, Millis, NodeId, Sender } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import { SHARED_ACKS } from '../../tuning.js'
+import type { Services } from '../../services/services.ts'
+import { SHARED_ACKS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'log' | 'options' | 'role' | 'step'>
 

@@ -3,9 +3,9 @@
 // wait is a delay of the network.
 import { ownOps, readU32, RenewalBatch, Renewer } from '@coppice/protocol'
 import type { ClientToReplica, ConnectionId, Millis, RequestsMessage } from '@coppice/protocol'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { UPKEEP } from '../../tuning.js'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { UPKEEP } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'bytes' | 'rules' | 'scheduler' | 'step'>
 type Deliver = (connection: ConnectionId, message: RequestsMessage) => void

@@ -10,11 +10,11 @@ import type {
   ScrubReport,
   Sender,
 } from '@coppice/protocol'
-import { hashOfTokens } from '../../state/tokens/token-image.js'
-import type { Replication } from './replication.js'
-import type { Services } from '../../services/services.js'
-import type { Job } from '../../state/slicing.js'
-import type { StateHashing } from '../../state/state-machine.js'
+import { hashOfTokens } from '../../state/tokens/token-image.ts'
+import type { Replication } from './replication.ts'
+import type { Services } from '../../services/services.ts'
+import type { Job } from '../../state/slicing.ts'
+import type { StateHashing } from '../../state/state-machine.ts'
 
 type Needs = Pick<Services, 'bytes' | 'due' | 'log' | 'options' | 'role' | 'state' | 'step' | 'supervision'>
 type HashRequest = Extract<ClientToReplica, { kind: 'hash' }>

@@ -1,11 +1,11 @@
 // Notices the times in which the cluster may not hear the holders of leases and locks (PROTOCOL 6, rule G1). Other
 // servers report their trouble to the primary, which logs it with its next tick (machine-time.ts).
 import type { Epoch, Millis, NodeId, ShortTrouble, TroubleCause } from '@coppice/protocol'
-import type { ReplicaInput } from '../../io.js'
-import type { Task } from '../../services/scheduler.js'
-import type { Services } from '../../services/services.js'
-import { TROUBLE } from '../../tuning.js'
-import type { Replication } from './replication.js'
+import type { ReplicaInput } from '../../io.ts'
+import type { Task } from '../../services/scheduler.ts'
+import type { Services } from '../../services/services.ts'
+import { TROUBLE } from '../../tuning.ts'
+import type { Replication } from './replication.ts'
 
 type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'state' | 'step' | 'time'>
 type Health = Extract<ReplicaInput, { kind: 'health' }>

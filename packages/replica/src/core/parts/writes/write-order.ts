@@ -3,9 +3,9 @@
 // the clerk sent before receiving the reply to the barrier request. The clerk holds those requests back until it has
 // completed the repeated request.
 import { readU32, type RefusedMessage, type RequestId, type RequestsMessage } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import type { ClerkSession } from '../../state/clerk-session.js'
-import { refusedMessage } from './replies.js'
+import type { Services } from '../../services/services.ts'
+import type { ClerkSession } from '../../state/clerk-session.ts'
+import { refusedMessage } from './replies.ts'
 
 type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'rules' | 'state'>
 

@@ -1,8 +1,8 @@
 // Counts the operations that this primary has admitted, by the zone of their clerks. Only zones that contain a member
 // are reported, because the primary role can move only to a member.
 import type { ConnectionId, Millis, ZoneWrites } from '@coppice/protocol'
-import type { Services } from '../../services/services.js'
-import { REPORTS } from '../../tuning.js'
+import type { Services } from '../../services/services.ts'
+import { REPORTS } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'role' | 'step'>
 

@@ -3,7 +3,7 @@
 // is a lower bound in real time, so a failover never makes anything expire early. See docs/design/time.md for the
 // reasoning.
 import type { Epoch, Millis } from '@coppice/protocol'
-import type { KeptTime } from '../../options.js'
+import type { KeptTime } from '../../options.ts'
 
 /** A mark: the log's time at a known moment on this replica's clock. */
 export interface TimeMark {

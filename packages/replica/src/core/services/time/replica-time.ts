@@ -1,12 +1,12 @@
 // The log's time and the true time, as this replica knows them in its current role (PROTOCOL 6). It also asks the host
 // to save the log's time, from which the next core continues.
 import type { Epoch, Millis, NodeId, TimelineSpan } from '@coppice/protocol'
-import type { Services } from '../services.js'
-import { LogClock } from './log-clock.js'
-import type { LogEnd, LogTimes } from './log-clock.js'
-import { Timeline } from './timeline.js'
-import { TrueTime } from './true-time.js'
-import { UPKEEP } from '../../tuning.js'
+import type { Services } from '../services.ts'
+import { LogClock } from './log-clock.ts'
+import type { LogEnd, LogTimes } from './log-clock.ts'
+import { Timeline } from './timeline.ts'
+import { TrueTime } from './true-time.ts'
+import { UPKEEP } from '../../tuning.ts'
 
 type Needs = Pick<Services, 'activity' | 'log' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
 

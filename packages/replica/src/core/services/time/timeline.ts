@@ -2,7 +2,7 @@
 // of an epoch. A replica measures the offsets of its own epochs, and gets the others together with their entries.
 import { GENESIS_NEXT, MAX_TIMELINE_SPANS } from '@coppice/protocol'
 import type { Index, Lineage, Millis, TimelineSpan } from '@coppice/protocol'
-import type { Chronology, Uncounted } from '../../journal/chronology.js'
+import type { Chronology, Uncounted } from '../../journal/chronology.ts'
 
 /** Offsets that differ by less are taken as equal, because messages and clock readings are delayed. */
 export const TIMELINE_TOLERANCE_MS = 500

@@ -1,6 +1,6 @@
 // Defines a caller's permissions (PROTOCOL 10), and checks whether they allow a given operation or query.
 import type { Denial, Index } from '@coppice/protocol'
-import type { Allowed, MachineRules } from '../state-machine.js'
+import type { Allowed, MachineRules } from '../state-machine.ts'
 
 /** The reason for rejecting a caller, with a message for the user. */
 export interface Refusal {

@@ -2,10 +2,10 @@
 // a JSON array. A group that has never had a token produces no pieces.
 import { DecodeError, encodeUtf8 } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Index } from '@coppice/protocol'
-import type { ClerkTable } from '../exactly-once.js'
-import type { Token } from './token.js'
-import type { TokenTable, TokenUse } from './token-table.js'
-import type { UsersItem } from './user-table.js'
+import type { ClerkTable } from '../exactly-once.ts'
+import type { Token } from './token.ts'
+import type { TokenTable, TokenUse } from './token-table.ts'
+import type { UsersItem } from './user-table.ts'
 
 /** The number of clerks in one item. */
 const CLERKS_IN_ITEM = 1_000

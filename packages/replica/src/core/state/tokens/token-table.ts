@@ -3,10 +3,10 @@
 import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS, type LargestHolder, type LimitUse } from '@coppice/protocol'
 import type { Index, Millis, TokenChange, UserChange, UsersAnswer } from '@coppice/protocol'
 import { tokenFingerprint } from '@coppice/protocol/internal/helpers'
-import type { Asker } from '../machine-types.js'
-import { isOver, isReplaced } from './token.js'
-import type { Token } from './token.js'
-import { UserTable } from './user-table.js'
+import type { Asker } from '../machine-types.ts'
+import { isOver, isReplaced } from './token.ts'
+import type { Token } from './token.ts'
+import { UserTable } from './user-table.ts'
 
 /** The content of a log entry that changes who may do what. */
 export type AccessChange = TokenChange | { readonly kind: 'users'; readonly id: string; readonly change: UserChange }
@@ -42,7 +42,6 @@ export interface TokenResult {
   readonly users?: UsersAnswer
 }
 
-/** @internal */
 export class TokenTable {
   readonly users = new UserTable()
   /** Increases whenever the set of valid secrets or their permissions change. */

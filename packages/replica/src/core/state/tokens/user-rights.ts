@@ -1,6 +1,6 @@
 // Combines the permissions of a user's roles into the form that the state machine checks (PROTOCOL 10).
 import type { Index, Permission } from '@coppice/protocol'
-import type { Allowed, Asker, KeyInterval } from '../state-machine.js'
+import type { Allowed, Asker, KeyInterval } from '../state-machine.ts'
 
 export interface UserRights extends Asker {
   /** Undefined for the role root. */

@@ -10,7 +10,7 @@ import type {
   UsersFailure,
   UsersRequest,
 } from '@coppice/protocol'
-import { byKey, isEmptyRange, rightsWith, rootRights, type UserRights } from './user-rights.js'
+import { byKey, isEmptyRange, rightsWith, rootRights, type UserRights } from './user-rights.ts'
 
 /** The limit for all users and roles together, in characters of JSON. */
 const MAX_CHARS = 8 * 2 ** 20

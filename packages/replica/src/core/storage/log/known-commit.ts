@@ -1,7 +1,7 @@
 // What a replica knows to be committed when it starts (PROTOCOL M9). Each source is a lower bound.
 import { epochAt, type Index, type Lineage } from '@coppice/protocol'
-import type { CommitPoint } from '../../options.js'
-import { segmentStart } from './plan-delta.js'
+import type { CommitPoint } from '../../options.ts'
+import { segmentStart } from './plan-delta.ts'
 
 /** `stored` was written together with a record. `noted` comes from outside the store, and may belong to another log. */
 export function knownCommit(

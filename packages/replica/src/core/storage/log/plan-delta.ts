@@ -3,7 +3,7 @@
 import { epochAt } from '@coppice/protocol'
 import type { Index, Lineage } from '@coppice/protocol'
 
-/** @internal The sealed member whose log the others adopt. */
+/** The sealed member whose log the others adopt. */
 export interface DeltaSource {
   readonly cluster?: string
   /** The digest of the source's state machine. */
@@ -15,7 +15,7 @@ export interface DeltaSource {
    */
   readonly base: Index
 }
-/** @internal The member whose log must be made equal to the source's log. */
+/** The member whose log must be made equal to the source's log. */
 export interface DeltaTarget {
   readonly cluster?: string
   readonly digest?: string
@@ -29,7 +29,6 @@ export interface DeltaTarget {
 /**
  * `d` is the end of the two logs' common prefix. `ship` is the range [from, to) of the source's log that is sent to the
  * target.
- * @internal
  */
 export type DeltaPlan =
   | { readonly action: 'none'; readonly d: Index }
@@ -41,7 +40,7 @@ export type DeltaPlan =
    */
   | { readonly action: 'refuse'; readonly why: string; readonly alarm: boolean; readonly d?: Index }
 
-/** @internal Plans how the target's log is made to end exactly where the sealed source's log ends (D1–D7). */
+/** Plans how the target's log is made to end exactly where the sealed source's log ends (D1–D7). */
 export function planDelta(source: DeltaSource, target: DeltaTarget): DeltaPlan {
   // D1: the log of another cluster or state machine uses the same indexes for different operations.
   if (source.cluster !== target.cluster) return refuse('cluster id differs')

@@ -7,14 +7,14 @@ import { link, mkdir, open, rename, rm, stat, type FileHandle } from 'node:fs/pr
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { retryWhileOutOfFiles } from '@coppice/runtime/server'
-import { contiguousStart } from '../../../core/storage/journal-content.js'
-import type { Position } from '../../../core/journal/record.js'
-import type { BlockRequest, FillRequest } from '../../../core/journal/requests.js'
-import { namesIn } from '../../values/file-check.js'
-import { gather, readBlocks } from './journal-reads.js'
-import { writeAll, writePieces, type Piece } from '../write-all.js'
+import { contiguousStart } from '../../../core/storage/journal-content.ts'
+import type { Position } from '../../../core/journal/record.ts'
+import type { BlockRequest, FillRequest } from '../../../core/journal/requests.ts'
+import { namesIn } from '../../values/file-check.ts'
+import { gather, readBlocks } from './journal-reads.ts'
+import { writeAll, writePieces, type Piece } from '../write-all.ts'
 
-/** @internal The directory of the journal's files within a data directory. */
+/** The directory of the journal's files within a data directory. */
 export const JOURNAL_DIR = 'journal'
 
 const FILE_BYTES = 16 * 1024 * 1024

@@ -1,8 +1,8 @@
 // Assembles a range of a journal from its files (PROTOCOL 7).
 import { uninitialized } from '@coppice/runtime/server'
-import type { Extent } from '../../../core/journal/block-reader.js'
-import type { Position } from '../../../core/journal/record.js'
-import { isPacked, packedBytesOf } from '../../../core/journal/values/packing.js'
+import type { Extent } from '../../../core/journal/block-reader.ts'
+import type { Position } from '../../../core/journal/record.ts'
+import { isPacked, packedBytesOf } from '../../../core/journal/values/packing.ts'
 
 /** A packed block usually fits into this many bytes. */
 const HEAD_BYTES = 8_192

@@ -1,7 +1,7 @@
 // A value with its own checksum: u32 CRC · bytes. lmdb has no checksums, so everything except log records is stored
 // this way.
 import { readU32, writeU32 } from '@coppice/protocol'
-import { crc32 } from '../checksums.js'
+import { crc32 } from '../checksums.ts'
 
 export const SEAL_BYTES = 4
 

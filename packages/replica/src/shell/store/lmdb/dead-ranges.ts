@@ -1,8 +1,8 @@
 // Finds snapshot chunks that the manifest no longer references, so that they can be removed a few keys per transaction.
 // Dropping a large snapshot then neither blocks the event loop nor makes one commit slow.
 import type { LmdbKey } from '@coppice/runtime/server'
-import type { Manifest } from './manifest.js'
-import type { ChunkKey, StoreTables } from './store-tables.js'
+import type { Manifest } from './manifest.ts'
+import type { ChunkKey, StoreTables } from './store-tables.ts'
 
 /** Bounds above and below every key. */
 const LAST: ChunkKey = [Number.MAX_SAFE_INTEGER, 0]

@@ -6,7 +6,7 @@
 // stretch and starts another in a new segment. Records that are written afterwards therefore never mix with the
 // truncated records that have the same indexes.
 import { assert, type Index } from '@coppice/protocol'
-import type { SnapshotHeader, SnapshotOrigin } from '../../../core/stored.js'
+import type { SnapshotHeader, SnapshotOrigin } from '../../../core/stored.ts'
 
 /**
  * A stretch: a contiguous range of the log, from index `from` up to the next stretch's `from`. Its records are in the

@@ -5,7 +5,7 @@ import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { openLmdb, retryWhileOutOfFiles, syncDirectory } from '@coppice/runtime/server'
 import type { Lmdb, LmdbKey, LmdbTable } from '@coppice/runtime/server'
-import { TABLES } from './store-tables.js'
+import { TABLES } from './store-tables.ts'
 
 const COMMIT_BYTES = 2 * 1024 * 1024
 const COPY_SUFFIXES = ['.copy', '.copy-lock', '.copy-written']

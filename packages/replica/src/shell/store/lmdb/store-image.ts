@@ -1,10 +1,10 @@
 // The store's metadata as it will be once all queued writes are done. It turns the writes of an effect into lmdb puts,
 // in order, and asserts the core's contract: truncations at record boundaries, and snapshots with all their chunks.
 import { assert, CHUNK_BYTES, unreachable, type Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../../core/stored.js'
-import { isPacked } from '../../../core/journal/values/packing.js'
-import { SpareBytes } from '../../../core/storage/snapshot/spare-bytes.js'
-import type { SegmentLog } from '../../log/segment-log.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../../core/stored.ts'
+import { isPacked } from '../../../core/journal/values/packing.ts'
+import { SpareBytes } from '../../../core/storage/snapshot/spare-bytes.ts'
+import type { SegmentLog } from '../../log/segment-log.ts'
 import {
   beginCopy,
   beginSnapshot,
@@ -13,11 +13,11 @@ import {
   cutSuffix,
   dropSnapshot,
   type Manifest,
-} from './manifest.js'
-import { SEAL_BYTES, withChecksum } from './checksummed-bytes.js'
-import { needMark, putJournalMark, putMark, readEntry, readJournalMark, readManifest } from './store-metadata.js'
-import { STORE_KIND, SWITCHED_STORE_FORMAT, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
-import { pieceOf, type ChunkKey, type StoreTables } from './store-tables.js'
+} from './manifest.ts'
+import { SEAL_BYTES, withChecksum } from './checksummed-bytes.ts'
+import { needMark, putJournalMark, putMark, readEntry, readJournalMark, readManifest } from './store-metadata.ts'
+import { STORE_KIND, SWITCHED_STORE_FORMAT, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.ts'
+import { pieceOf, type ChunkKey, type StoreTables } from './store-tables.ts'
 
 /** The part of the store's metadata that readers need. */
 export interface StoreView {

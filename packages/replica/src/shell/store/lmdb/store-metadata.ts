@@ -5,10 +5,10 @@
 import { Reader, Writer, type Index } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { StartupError, type LmdbKey, type LmdbTable } from '@coppice/runtime/server'
-import type { ReplicaMeta } from '../../../core/stored.js'
-import { checkManifest, type Manifest } from './manifest.js'
-import { sealJson, verifyChecksum, withChecksum } from './checksummed-bytes.js'
-import type { StoreTables } from './store-tables.js'
+import type { ReplicaMeta } from '../../../core/stored.ts'
+import { checkManifest, type Manifest } from './manifest.ts'
+import { sealJson, verifyChecksum, withChecksum } from './checksummed-bytes.ts'
+import type { StoreTables } from './store-tables.ts'
 
 /** Version of the layout of store-tables.ts and of the values in it. */
 export const STORE_FORMAT = 2

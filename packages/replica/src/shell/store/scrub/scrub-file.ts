@@ -2,8 +2,8 @@
 // new pass begins.
 import { constants } from 'node:fs'
 import { open, readFile } from 'node:fs/promises'
-import type { ScrubProgress } from '../../../core/journal/scrub-ports.js'
-import { verifyChecksum, withChecksum } from '../lmdb/checksummed-bytes.js'
+import type { ScrubProgress } from '../../../core/journal/scrub-ports.ts'
+import { verifyChecksum, withChecksum } from '../lmdb/checksummed-bytes.ts'
 
 /** The file keeps its length unless the cursor is a long key or values were cured, so that one write replaces it. */
 const MIN_CHARS = 400

@@ -2,15 +2,15 @@
 // notices deleted and truncated files. Unlike other reads, these do not stop the replica, which can still replace the data.
 // None of them uses a memory map, in which a bad sector would kill the process.
 import { writeU53 } from '@coppice/protocol'
-import type { FileDamage, ScrubProgress, ScrubRequest } from '../../../core/journal/scrub-ports.js'
-import { SCRUB } from '../../../core/tuning.js'
-import type { SegmentLog } from '../../log/segment-log.js'
-import type { DiskJournal } from '../journal/disk-journal.js'
-import { ScrubFile } from './scrub-file.js'
-import type { ScrubHost, ScrubStorage } from '../storage.js'
-import type { StoreView } from '../lmdb/store-image.js'
-import { readChunk, readEntry } from '../lmdb/store-metadata.js'
-import type { StoreTables } from '../lmdb/store-tables.js'
+import type { FileDamage, ScrubProgress, ScrubRequest } from '../../../core/journal/scrub-ports.ts'
+import { SCRUB } from '../../../core/tuning.ts'
+import type { SegmentLog } from '../../log/segment-log.ts'
+import type { DiskJournal } from '../journal/disk-journal.ts'
+import { ScrubFile } from './scrub-file.ts'
+import type { ScrubHost, ScrubStorage } from '../storage.ts'
+import type { StoreView } from '../lmdb/store-image.ts'
+import { readChunk, readEntry } from '../lmdb/store-metadata.ts'
+import type { StoreTables } from '../lmdb/store-tables.ts'
 
 interface Store {
   readonly tables: StoreTables

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import type { Epoch, Millis, StoreId } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
 import { machineTime, msBetween, type Logger, type MachineTime } from '@coppice/runtime/server'
-import type { CommitPoint, KeptTime } from '../../../core/options.js'
-import { verifyChecksum, withChecksum } from '../lmdb/checksummed-bytes.js'
+import type { CommitPoint, KeptTime } from '../../../core/options.ts'
+import { verifyChecksum, withChecksum } from '../lmdb/checksummed-bytes.ts'
 
 /** The file's name in a data directory. */
 export const TIME_FILE = 'time'
@@ -16,14 +16,14 @@ const FORMAT = 1
 /** The file has a fixed length that fits into one sector. */
 const FILE_BYTES = 400
 
-/** @internal The log's time at one moment. */
+/** The log's time at one moment. */
 export interface NotedTime {
   readonly epoch: Epoch
   readonly elapsedMs: Millis
   readonly commit?: CommitPoint | undefined
 }
 
-/** @internal Saves readings of the log's time, and returns the last reading that an earlier process saved. */
+/** Saves readings of the log's time, and returns the last reading that an earlier process saved. */
 export interface TimeNotes {
   /** Returns the last reading that an earlier process saved, with a lower bound on the reading's age. */
   read(): (NotedTime & { readonly agoMs: Millis }) | undefined

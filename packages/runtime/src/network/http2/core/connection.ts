@@ -1,14 +1,14 @@
 // The server side of one HTTP/2 connection (RFC 9113), without I/O: bytes and time go in, and events and bytes come
 // out. It neither pushes nor follows priorities. No input makes it throw.
 import { assert, type Millis, type Writer } from '@coppice/protocol'
-import { excessive, FrameParser, protocolError, type FrameHandler } from './frame-parser.js'
-import { ConnectionError, DEFAULT_WINDOW_BYTES, ErrorCode, Flag, FrameType } from './frames.js'
-import { MAX_FRAME_BYTES, MAX_U31, Setting } from './frames.js'
-import { encodeHeaders, type Field } from './hpack.js'
-import * as limits from './limits.js'
-import { isPseudo, isRegular, parseHead } from './request-head.js'
-import { NO_TRAILERS, Sender, type SenderOwner } from './sender.js'
-import { ReceiveWindow, Stream, type StreamEvent } from './stream.js'
+import { excessive, FrameParser, protocolError, type FrameHandler } from './frame-parser.ts'
+import { ConnectionError, DEFAULT_WINDOW_BYTES, ErrorCode, Flag, FrameType } from './frames.ts'
+import { MAX_FRAME_BYTES, MAX_U31, Setting } from './frames.ts'
+import { encodeHeaders, type Field } from './hpack.ts'
+import * as limits from './limits.ts'
+import { isPseudo, isRegular, parseHead } from './request-head.ts'
+import { NO_TRAILERS, Sender, type SenderOwner } from './sender.ts'
+import { ReceiveWindow, Stream, type StreamEvent } from './stream.ts'
 
 /** The payloads of the server's own pings. */
 const KEEP_ALIVE_PING = 1
@@ -22,7 +22,6 @@ const HEADERS_TOO_LARGE = encodeHeaders({ ':status': '431' })
  */
 type Phase = 'open' | 'announced' | 'draining' | 'closed'
 
-/** @internal */
 export class ServerConnection implements FrameHandler, SenderOwner {
   readonly #parser = new FrameParser(this)
   readonly #sender = new Sender(this)

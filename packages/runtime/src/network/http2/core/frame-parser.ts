@@ -1,10 +1,10 @@
 // Parses what a client sends: the preface, and frames with the syntax of RFC 9113, section 6. It joins and decodes
 // header blocks. It knows nothing of the state of streams.
 import { Writer } from '@coppice/protocol'
-import { ConnectionError, ErrorCode, Flag, FRAME_HEADER_BYTES, FrameSplitter, FrameType } from './frames.js'
-import { MAX_U31, PREFACE, readU32 } from './frames.js'
-import { HeaderDecoder, type Field } from './hpack.js'
-import { MAX_CONTINUATION_FRAMES, MAX_SETTINGS_PER_FRAME } from './limits.js'
+import { ConnectionError, ErrorCode, Flag, FRAME_HEADER_BYTES, FrameSplitter, FrameType } from './frames.ts'
+import { MAX_U31, PREFACE, readU32 } from './frames.ts'
+import { HeaderDecoder, type Field } from './hpack.ts'
+import { MAX_CONTINUATION_FRAMES, MAX_SETTINGS_PER_FRAME } from './limits.ts'
 
 /** Receives well-formed frames. Each method may throw a ConnectionError. */
 export interface FrameHandler {

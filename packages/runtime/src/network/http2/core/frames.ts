@@ -34,7 +34,6 @@ export const Setting = {
   MAX_HEADER_LIST_SIZE: 6,
 } as const
 
-/** @internal */
 export const ErrorCode = {
   NO_ERROR: 0,
   PROTOCOL_ERROR: 1,
@@ -59,12 +58,10 @@ export class ConnectionError extends Error {
   }
 }
 
-/** @internal */
 export function readU32(b: Uint8Array, at: number): number {
   return ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0
 }
 
-/** @internal */
 export function writeU32(out: Writer, value: number): void {
   const at = out.grow(4)
   const b = out.buffer

@@ -1,8 +1,8 @@
 // Header compression (RFC 7541). The decoder is complete. The encoder writes only literals, so it has no state, and a
 // header block can be encoded once and sent on any connection.
 import { Writer } from '@coppice/protocol'
-import { ConnectionError, ErrorCode } from './frames.js'
-import { decodeHuffman, latin1Of } from './huffman.js'
+import { ConnectionError, ErrorCode } from './frames.ts'
+import { decodeHuffman, latin1Of } from './huffman.ts'
 
 /** The default of SETTINGS_HEADER_TABLE_SIZE, which this server does not change. */
 const MAX_TABLE_BYTES = 4_096
@@ -118,7 +118,7 @@ export class HeaderDecoder {
   }
 }
 
-/** @internal Encodes a header block. Names and values must be ASCII, and pseudo-headers must come first. */
+/** Encodes a header block. Names and values must be ASCII, and pseudo-headers must come first. */
 export function encodeHeaders(headers: Readonly<Record<string, string>>): Uint8Array {
   const out = new Writer()
   for (const [name, value] of Object.entries(headers)) {

@@ -1,5 +1,5 @@
 // Decodes the Huffman code of HPACK (RFC 7541, section 5.2 and appendix B).
-import { ConnectionError, ErrorCode } from './frames.js'
+import { ConnectionError, ErrorCode } from './frames.ts'
 
 const EOS = 256
 const codesOf = (text: string): number[] => Array.from(text, (letter) => letter.charCodeAt(0))

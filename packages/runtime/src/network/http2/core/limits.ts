@@ -1,5 +1,5 @@
 // The limits of one HTTP/2 connection. docs/etcd-api.md states them for operators.
-import { DEFAULT_WINDOW_BYTES } from './frames.js'
+import { DEFAULT_WINDOW_BYTES } from './frames.ts'
 
 /** The limits that depend on whether the peer has authenticated. */
 export interface Allowance {
@@ -31,7 +31,6 @@ export const ANONYMOUS: Allowance = {
   maxHeaderBlockBytes: 16 * 1024,
 }
 
-/** @internal */
 export const AUTHENTICATED: Allowance = {
   maxStreams: 4_096,
   streamWindowBytes: 256 * 1024,

@@ -1,7 +1,6 @@
 // Checks the headers of a request (RFC 9113, section 8).
-import type { Field } from './hpack.js'
+import type { Field } from './hpack.ts'
 
-/** @internal */
 export interface RequestHead {
   readonly method: string
   /** '' for CONNECT. */
@@ -66,7 +65,7 @@ export function isPseudo({ name }: Field): boolean {
   return name.charCodeAt(0) === 0x3a
 }
 
-/** @internal Returns the value of the first header with this name. */
+/** Returns the value of the first header with this name. */
 export function headerOf({ fields }: RequestHead, name: string): string | undefined {
   for (const field of fields) if (field.name === name) return field.value
   return undefined

@@ -1,9 +1,9 @@
 // The sending side of a connection. Control frames go first. Streams then take turns, one frame each, within the
 // peer's flow-control windows, so that a large response delays a small one by at most a frame.
 import { Writer } from '@coppice/protocol'
-import { DEFAULT_WINDOW_BYTES, Flag, FrameType, MAX_FRAME_BYTES, writeFrameHeader, writeU32 } from './frames.js'
-import { EMPTY_TABLE } from './hpack.js'
-import type { Stream } from './stream.js'
+import { DEFAULT_WINDOW_BYTES, Flag, FrameType, MAX_FRAME_BYTES, writeFrameHeader, writeU32 } from './frames.ts'
+import { EMPTY_TABLE } from './hpack.ts'
+import type { Stream } from './stream.ts'
 
 const CONTROL_BUFFER_BYTES = 64
 /** The last block of a response that ends with an empty DATA frame. */

@@ -1,5 +1,5 @@
 // The state of one open stream, and the events that a connection reports about its streams.
-import type { RequestHead } from './request-head.js'
+import type { RequestHead } from './request-head.ts'
 
 /** Each `request` is followed by exactly one `closed` with its ID, which is the last event of that stream. */
 export type StreamEvent =

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError } from '@coppice/runtime/server'
-import type { AuthorityTexts } from './authority-texts.js'
+import type { AuthorityTexts } from './authority-texts.ts'
 
 function filesBelow(dataDir: string): Record<keyof AuthorityTexts, string> {
   const at = (name: string): string => join(dataDir, 'tls', name)
@@ -13,10 +13,7 @@ function filesBelow(dataDir: string): Record<keyof AuthorityTexts, string> {
   return { key: at('authority.key'), certificates: at('authority.crt'), leftOut: at('authority.left-out') }
 }
 
-/**
- * Returns undefined if the directory has no CA.
- * @internal
- */
+/** Returns undefined if the directory has no CA. */
 export function readAuthority(dataDir: string): AuthorityTexts | undefined {
   const files = filesBelow(dataDir)
   const certificates = readSecret(files.certificates)
@@ -26,7 +23,6 @@ export function readAuthority(dataDir: string): AuthorityTexts | undefined {
   return { key, certificates, leftOut: (readSecret(files.leftOut) ?? '').split('\n').filter((id) => id !== '') }
 }
 
-/** @internal */
 export function writeAuthority(dataDir: string, { key, certificates, leftOut }: AuthorityTexts): void {
   const files = filesBelow(dataDir)
   makeDirectory(join(dataDir, 'tls'))

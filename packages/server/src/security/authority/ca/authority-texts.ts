@@ -3,14 +3,11 @@
 // that trusts either CA accepts the servers.
 import type { NodeId } from '@coppice/protocol'
 import { certificatesIn, keyFor } from '@coppice/runtime'
-import { authorityCertificate, type Signer } from '../x509/certificates.js'
-import type { X509Certificate } from '../node-types.js'
-import { keyOfPem, newKeys, pemOfKey, publicKeyOf } from '../x509/keys.js'
+import { authorityCertificate, type Signer } from '../x509/certificates.ts'
+import type { X509Certificate } from '../node-types.ts'
+import { keyOfPem, newKeys, pemOfKey, publicKeyOf } from '../x509/keys.ts'
 
-/**
- * A CA in PEM, as it is stored and replicated between config servers. The signing certificate is first.
- * @internal
- */
+/** A CA in PEM, as it is stored and replicated between config servers. The signing certificate is first. */
 export interface AuthorityTexts {
   readonly key: string
   readonly certificates: string

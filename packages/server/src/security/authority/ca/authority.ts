@@ -3,18 +3,18 @@
 import type { NodeId } from '@coppice/protocol'
 import { textOfCertificateName, wallMs, type CertificateName } from '@coppice/runtime'
 import { StartupError } from '@coppice/runtime/server'
-import { readAuthority, removeAuthority, writeAuthority } from './authority-files.js'
+import { readAuthority, removeAuthority, writeAuthority } from './authority-files.ts'
 import {
   firstAuthority,
   rankOfChain,
   readAuthorityTexts,
   type AuthorityTexts,
   type ReadAuthority,
-} from './authority-texts.js'
-import { clientCertificate, leafCertificate } from '../x509/certificates.js'
-import { readNames, withNames } from '../settings/names.js'
-import type { X509Certificate } from '../node-types.js'
-import { publicKeyIn } from '../x509/request.js'
+} from './authority-texts.ts'
+import { clientCertificate, leafCertificate } from '../x509/certificates.ts'
+import { readNames, withNames } from '../settings/names.ts'
+import type { X509Certificate } from '../node-types.ts'
+import { publicKeyIn } from '../x509/request.ts'
 
 /** The server that a certificate is issued to. The authority adds the cluster's name. */
 export type ServerName = Pick<CertificateName, 'role' | 'id'>

@@ -2,11 +2,11 @@
 // their copies of the CA, and keeps the newest. A server that loses its vote deletes its copy.
 import { backoffMs } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
-import { askServer } from '../ask.js'
-import type { Authority } from './authority.js'
-import type { AuthorityTexts } from './authority-texts.js'
-import { askToRenew } from '../issuing/renewal.js'
-import { newRequest } from '../x509/request.js'
+import { askServer } from '../ask.ts'
+import type { Authority } from './authority.ts'
+import type { AuthorityTexts } from './authority-texts.ts'
+import { askToRenew } from '../issuing/renewal.ts'
+import { newRequest } from '../x509/request.ts'
 
 /** The interval at which the server checks whether it votes, in ms. A server that has nothing to do sends nothing. */
 const LOOK_MS = 2_000
@@ -85,7 +85,6 @@ export class HandOver {
 /**
  * Deletes the CA of a config server that has no vote. It might be the last copy, so this rejects unless a voter shows that it
  * has the same CA or a newer one, by issuing a certificate.
- * @internal
  */
 export async function giveUpAuthority(
   authority: Authority,

@@ -4,16 +4,16 @@
 // can be repeated.
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, wallMs, type Credentials } from '@coppice/runtime'
-import { askFirst, askServer } from '../ask.js'
+import { askFirst, askServer } from '../ask.ts'
 import {
   readAuthorityTexts,
   successorOf,
   withoutPredecessor,
   type AuthorityTexts,
   type ReadAuthority,
-} from './authority-texts.js'
-import { exchange } from './hand-over.js'
-import { shownCertificate } from '../x509/shown-certificate.js'
+} from './authority-texts.ts'
+import { exchange } from './hand-over.ts'
+import { shownCertificate } from '../x509/shown-certificate.ts'
 
 /** How long a renewal is retried, in ms. A dropped CA ends the links between servers, which can cause an election. */
 const RENEW_WITHIN_MS = 15_000
@@ -32,7 +32,7 @@ export interface ReplacementStep {
   readonly without?: readonly NodeId[] | undefined
 }
 
-/** @internal The state of a rotation after a step. */
+/** The state of a rotation after a step. */
 export interface Replacement {
   /** The `sha256:…` fingerprints of the CAs that servers have now, the newest last. Clients may use any of them. */
   readonly cas: readonly string[]
@@ -48,7 +48,6 @@ interface Server {
 /**
  * Carries out one step of a CA rotation, and reports its progress through `report`. `credentials` must be those of a
  * config server. Rejects with a descriptive error if nothing was changed.
- * @internal
  */
 export async function replaceAuthority(
   credentials: Credentials,

@@ -2,15 +2,15 @@
 // join secret and requests certificates.
 import type { ConfigServerEntry, NodeId } from '@coppice/protocol'
 import { Credentials } from '@coppice/runtime'
-import { askFirst, askServer } from '../ask.js'
-import type { ServerName } from '../ca/authority.js'
-import { storeClientTrust, trustItemsSchema } from '../settings/client-trust.js'
-import { newRequest } from '../x509/request.js'
+import { askFirst, askServer } from '../ask.ts'
+import type { ServerName } from '../ca/authority.ts'
+import { storeClientTrust, trustItemsSchema } from '../settings/client-trust.ts'
+import { newRequest } from '../x509/request.ts'
 
 /** The time to wait for a cluster that is starting or failing over. */
 const TIMEOUT_MS = 30_000
 
-/** @internal The parsed form of the join line that `coppice init` printed. */
+/** The parsed form of the join line that `coppice init` printed. */
 export interface JoinLine {
   /** host:port of config servers. */
   readonly configServers: readonly string[]
@@ -20,14 +20,14 @@ export interface JoinLine {
   readonly secret: string
 }
 
-/** @internal A server that needs a certificate. */
+/** A server that needs a certificate. */
 export interface NewServer {
   readonly role: ServerName['role']
   /** The host names or IP addresses at which the server listens. */
   readonly hosts: readonly string[]
 }
 
-/** @internal The result of an enrolment. */
+/** The result of an enrolment. */
 export interface Enrolled {
   /** Random name of the cluster, as in certificates. */
   readonly cluster: string
@@ -39,7 +39,6 @@ export interface Enrolled {
 /**
  * Obtains certificates for the servers of this host, and writes them into their data directories. `dataDirOf` returns
  * the directory of the server with an id. `before` must resolve before the config server at an address is asked.
- * @internal
  */
 export async function enrol(
   { configServers, ca, secret }: JoinLine,

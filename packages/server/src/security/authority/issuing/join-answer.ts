@@ -6,9 +6,9 @@ import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import { tokenHash, type AuthMode } from '@coppice/runtime'
 import type * as z from 'zod'
 import { HttpError } from '@coppice/runtime/server'
-import type { Authority } from '../ca/authority.js'
-import type { joinSchema } from '../messages.js'
-import type { ClusterClient } from '../ports.js'
+import type { Authority } from '../ca/authority.ts'
+import type { joinSchema } from '../messages.ts'
+import type { ClusterClient } from '../ports.ts'
 
 type Asked = z.infer<typeof joinSchema>
 type AskedServer = Asked['servers'][number]

@@ -10,12 +10,12 @@ import { certificateFrom, type CertificateName, type Credentials, type Listener 
 import { unverifiedConnect } from '@coppice/runtime/internal/helpers'
 import * as z from 'zod'
 import { HttpError } from '@coppice/runtime/server'
-import { askFirst, askServer } from '../ask.js'
-import type { Authority } from '../ca/authority.js'
-import { rankOfChain } from '../ca/authority-texts.js'
-import { certificateOf, hostsIn } from '../x509/certificates.js'
-import { checkNotOlder, signatureOf } from './renewal.js'
-import { newRequest } from '../x509/request.js'
+import { askFirst, askServer } from '../ask.ts'
+import type { Authority } from '../ca/authority.ts'
+import { rankOfChain } from '../ca/authority-texts.ts'
+import { certificateOf, hostsIn } from '../x509/certificates.ts'
+import { checkNotOlder, signatureOf } from './renewal.ts'
+import { newRequest } from '../x509/request.ts'
 
 /** POST /reissue, with the certificate of the host's other server. */
 export const reissueSchema = z.strictObject({
@@ -29,7 +29,6 @@ export const reissueSchema = z.strictObject({
  * If the two servers of a host have no CA in common, gets a certificate for the one with the older CA. A running server
  * rereads its files. `standIn` shows the certificate of one that does not run.
  * Resolves with whether there was such a server.
- * @internal
  */
 export async function reissueOutdated(
   one: Credentials,

@@ -5,10 +5,10 @@ import type { ReplyOf } from '@coppice/protocol/internal/routes'
 import { nameIn } from '@coppice/runtime'
 import type * as z from 'zod'
 import { HttpError } from '@coppice/runtime/server'
-import type { Authority } from '../ca/authority.js'
-import { certificateOf } from '../x509/certificates.js'
-import type { renewSchema } from '../messages.js'
-import { hostsFor } from '../x509/request.js'
+import type { Authority } from '../ca/authority.ts'
+import { certificateOf } from '../x509/certificates.ts'
+import type { renewSchema } from '../messages.ts'
+import { hostsFor } from '../x509/request.ts'
 
 export async function answerRenew(
   { certificate, request, signature }: z.infer<typeof renewSchema>,

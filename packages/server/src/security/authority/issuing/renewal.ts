@@ -3,12 +3,12 @@
 // connections are not affected; new connections present the new certificate.
 import { sign } from 'node:crypto'
 import { clearTimeout, setTimeout, wallMs, type Credentials, type Timer } from '@coppice/runtime'
-import { askFirst, askServer } from '../ask.js'
-import type { Authority } from '../ca/authority.js'
-import { rankOfChain } from '../ca/authority-texts.js'
-import { certificateOf, hostsIn, namesHost } from '../x509/certificates.js'
-import { followsNames, type Names } from '../settings/names.js'
-import { hostsFor, newRequest } from '../x509/request.js'
+import { askFirst, askServer } from '../ask.ts'
+import type { Authority } from '../ca/authority.ts'
+import { rankOfChain } from '../ca/authority-texts.ts'
+import { certificateOf, hostsIn, namesHost } from '../x509/certificates.ts'
+import { followsNames, type Names } from '../settings/names.ts'
+import { hostsFor, newRequest } from '../x509/request.ts'
 
 /**
  * The interval in ms at which the certificate's age is checked against the wall clock. A single timer of 20 days would
@@ -184,7 +184,6 @@ function dayOf(ms: number): string {
  * Updates the credentials of a stopped server from those of a running server on the same host. The stopped server gets
  * the running server's authentication mode. Its certificate is renewed if a renewal is due or the two servers trust
  * different CAs.
- * @internal
  */
 export async function renewIdle(
   idle: Credentials,

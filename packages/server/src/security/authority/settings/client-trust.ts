@@ -5,8 +5,8 @@ import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { certificatesIn, fingerprintOf } from '@coppice/runtime'
 import type { ClientTrust } from '@coppice/runtime/server'
 import * as z from 'zod'
-import { currentNames, mergedNames, type Names } from './names.js'
-import { readCopy, updateCopy } from './stored-copy.js'
+import { currentNames, mergedNames, type Names } from './names.ts'
+import { readCopy, updateCopy } from './stored-copy.ts'
 
 /** The subject that stands for `requiresCertificate`. Every other subject is the certificate of a CA, as DER in base64. */
 const REQUIRED = 'certificate required'
@@ -20,7 +20,6 @@ const RESTORED = '(restored)'
 /**
  * Items of the form SOURCE:SUBJECT, each with the number of times that it has been added or removed. An item is current if
  * that number is odd.
- * @internal
  */
 export type TrustItems = Names
 
@@ -32,7 +31,7 @@ const itemSchema = z.string().refine((item) => subjectOf(item) === REQUIRED || i
 export const trustItemsSchema = z.array(z.tuple([itemSchema, z.int().positive()]))
 const fileSchema = z.object({ items: trustItemsSchema })
 
-/** @internal A part of the trust. */
+/** A part of the trust. */
 export interface TrustPart {
   readonly cas?: string | undefined
   readonly requiresCertificate?: boolean | undefined
@@ -58,14 +57,13 @@ function inForce(items: TrustItems): string[] {
   return [...new Set([...current].map(subjectOf))].filter((subject) => !current.has(itemOf(REMOVED, subject))).sort()
 }
 
-/** @internal */
 export function currentTrust(items: TrustItems): ClientTrust {
   const subjects = inForce(items)
   const cas = subjects.flatMap((each) => (each === REQUIRED ? [] : new X509Certificate(Buffer.from(each, 'base64'))))
   return { cas: cas.join(''), requiresCertificate: subjects.includes(REQUIRED) }
 }
 
-/** @internal The CAs that the flags of this replica named at its last start, as PEM. */
+/** The CAs that the flags of this replica named at its last start, as PEM. */
 export function casNamedBy(items: TrustItems, id: string): string {
   return currentTrust(items.filter(([item]) => sourceOf(item) === id)).cas
 }
@@ -91,7 +89,7 @@ export function changedTrust(items: TrustItems, add: TrustPart, remove: TrustPar
   return withItems(withItems(withAdded, namedBy(REMOVED, removed), 1), namedBy(ADDED, removed), 0)
 }
 
-/** @internal Returns the items of a cluster that is restored from a backup with this trust. */
+/** Returns the items of a cluster that is restored from a backup with this trust. */
 export function restoredTrust(trust: TrustPart): TrustItems {
   return withItems([], namedBy(RESTORED, subjectsOf(trust)), 1)
 }
@@ -156,12 +154,11 @@ function withItems(items: TrustItems, some: readonly string[], parity: 0 | 1): T
 
 const FILE = 'client-trust.json'
 
-/** @internal */
 export function readClientTrust(dataDir: string): TrustItems {
   return readCopy(dataDir, FILE, fileSchema)?.items ?? []
 }
 
-/** @internal Merges `items` into a server's copy. */
+/** Merges `items` into a server's copy. */
 export function storeClientTrust(dataDir: string, items: TrustItems): void {
   const before = readClientTrust(dataDir)
   updateCopy(dataDir, FILE, { items: before }, { items: mergedNames(before, items) })

@@ -2,7 +2,7 @@
 // copy in tls/names.json. Copies merge in any order, so a change needs no leader and no quorum.
 import { isIP } from 'node:net'
 import * as z from 'zod'
-import { readCopy, updateCopy } from './stored-copy.js'
+import { readCopy, updateCopy } from './stored-copy.ts'
 
 /** The limits for the current names together. A certificate must fit into the request for its renewal. */
 const MAX_CHARS = 4_000
@@ -11,10 +11,7 @@ const MAX_ENTRIES = 300
 const MAX_JSON_CHARS = 90_000
 const DNS_NAME = /^(?=.{1,253}$)(\*\.(?=.+\.))?([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/
 
-/**
- * Each name with the number of times that it has been added or removed. A name is current if that number is odd.
- * @internal
- */
+/** Each name with the number of times that it has been added or removed. A name is current if that number is odd. */
 export type Names = readonly (readonly [name: string, changes: number])[]
 
 export const namesSchema = z.array(z.tuple([z.string().refine((name) => canonical(name) === name), z.int().positive()]))
@@ -25,12 +22,11 @@ function canonical(text: string): string | undefined {
   return isIP(name) === 4 || DNS_NAME.test(name) ? name : undefined
 }
 
-/** @internal */
 export function currentNames(names: Names): string[] {
   return names.flatMap(([name, changes]) => (changes % 2 === 1 ? [name] : []))
 }
 
-/** @internal Throws a RangeError for an invalid name, or if there would be too many. */
+/** Throws a RangeError for an invalid name, or if there would be too many. */
 export function changedNames(names: Names, add: readonly string[], remove: readonly string[] = []): Names {
   const all = new Map(names)
   const set = (text: string, parity: number): void => {
@@ -82,12 +78,11 @@ export function followsNames(hosts: readonly string[], names: Names): boolean {
 
 const FILE = 'names.json'
 
-/** @internal */
 export function readNames(dataDir: string): Names {
   return readCopy(dataDir, FILE, namesSchema) ?? []
 }
 
-/** @internal Merges `names` into a server's copy, and returns the result. */
+/** Merges `names` into a server's copy, and returns the result. */
 export function storeNames(dataDir: string, names: Names): Names {
   const before = readNames(dataDir)
   const merged = mergedNames(before, names)

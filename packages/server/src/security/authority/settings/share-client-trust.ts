@@ -8,7 +8,7 @@ import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice
 import { questionOf, tokenlessRouter, type OnRequest } from '@coppice/runtime/server'
 import type { ChangingClientTrust, ClientTrust } from '@coppice/runtime/server'
 import * as z from 'zod'
-import { askServer, isUnanswered } from '../ask.js'
+import { askServer, isUnanswered } from '../ask.ts'
 import {
   changedTrust,
   currentTrust,
@@ -19,10 +19,10 @@ import {
   trustItemsSchema,
   trustSources,
   withdrawForFormer,
-} from './client-trust.js'
-import type { TrustItems, TrustPart } from './client-trust.js'
-import { mergedNames } from './names.js'
-import type { ClusterClient } from '../ports.js'
+} from './client-trust.ts'
+import type { TrustItems, TrustPart } from './client-trust.ts'
+import { mergedNames } from './names.ts'
+import type { ClusterClient } from '../ports.ts'
 
 /** The receiver merges the items into its copy, applies them to its connections, and returns its copy. */
 const messageSchema = z.object({ items: trustItemsSchema })
@@ -59,7 +59,6 @@ function addressesIn({ configServers, servers }: ConfigState): string[] {
 /**
  * Changes the trust at every server, and returns it. `change` gets the present trust, and returns undefined to leave it.
  * `missing` has the errors of the servers that do not enforce the result yet.
- * @internal
  */
 export async function changeClientTrust(
   credentials: Credentials,
@@ -76,7 +75,7 @@ export async function changeClientTrust(
   return { ...currentTrust(items), missing: [...errors.values()] }
 }
 
-/** @internal The options of `SharedClientTrust`. */
+/** The options of `SharedClientTrust`. */
 export interface ClientTrustOptions {
   readonly dataDir: string
   readonly credentials: Credentials
@@ -87,7 +86,7 @@ export interface ClientTrustOptions {
   readonly log: (message: string) => void
 }
 
-/** @internal One server's copy of the trust. */
+/** One server's copy of the trust. */
 export class SharedClientTrust implements ChangingClientTrust {
   current: ClientTrust
   sources: readonly TrustSource[]

@@ -3,8 +3,8 @@
 import { backoffMs } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
 import * as z from 'zod'
-import { askServer } from '../ask.js'
-import { changedNames, currentNames, mergedNames, namesSchema, readNames, storeNames, type Names } from './names.js'
+import { askServer } from '../ask.ts'
+import { changedNames, currentNames, mergedNames, namesSchema, readNames, storeNames, type Names } from './names.ts'
 
 /** The receiver merges the names into its copy, renews its certificate if necessary, and returns its copy. */
 export const namesMessageSchema = z.object({ names: namesSchema })
@@ -33,7 +33,6 @@ async function exchange(
 /**
  * Adds and removes names, and returns the current ones. `missing` has the errors of the servers that do not present them
  * yet. Throws a RangeError for an invalid change.
- * @internal
  */
 export async function changeNames(
   credentials: Credentials,

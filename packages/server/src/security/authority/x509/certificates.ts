@@ -3,9 +3,9 @@
 import { randomBytes } from 'node:crypto'
 import { isIP } from 'node:net'
 import { certificatesIn, parseCertificateName } from '@coppice/runtime'
-import { ALGORITHM } from './keys.js'
-import type { webcrypto, X509Certificate as ReadCertificate } from '../node-types.js'
-import type { JsonGeneralName, X509Certificate } from './x509.js'
+import { ALGORITHM } from './keys.ts'
+import type { webcrypto, X509Certificate as ReadCertificate } from '../node-types.ts'
+import type { JsonGeneralName, X509Certificate } from './x509.ts'
 
 const DAY_MS = 86_400_000
 const AUTHORITY_DAYS = 3_650
@@ -25,7 +25,7 @@ export interface Signer {
 
 /** Creates the certificate of the CA `ca`. The signer `by` is either that CA itself or its predecessor. */
 export async function authorityCertificate(ca: Signer, by: Signer, nowMs: number): Promise<X509Certificate> {
-  const x509 = await import('./x509.js')
+  const x509 = await import('./x509.ts')
   return x509.X509CertificateGenerator.create({
     ...(await common(ca.subject, ca.publicKey, by, nowMs, AUTHORITY_DAYS)),
     extensions: [
@@ -78,7 +78,7 @@ async function endEntityCertificate(
   usages: readonly ('serverAuth' | 'clientAuth')[],
   by: Signer,
 ): Promise<X509Certificate> {
-  const x509 = await import('./x509.js')
+  const x509 = await import('./x509.ts')
   return x509.X509CertificateGenerator.create({
     ...fields,
     extensions: [

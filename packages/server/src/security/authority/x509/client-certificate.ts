@@ -4,8 +4,8 @@
 import { nodeIdSchema } from '@coppice/protocol'
 import { certificatesIn, certificateToken, type Credentials } from '@coppice/runtime'
 import * as z from 'zod'
-import { askFirst, askServer } from '../ask.js'
-import { newRequest } from './request.js'
+import { askFirst, askServer } from '../ask.ts'
+import { newRequest } from './request.ts'
 
 export const clientCertificateSchema = z.strictObject({
   id: nodeIdSchema,
@@ -14,7 +14,7 @@ export const clientCertificateSchema = z.strictObject({
   lifetimeMs: z.number().positive().nullable(),
 })
 
-/** @internal A client certificate with its private key and the cluster's CAs, all as PEM. */
+/** A client certificate with its private key and the cluster's CAs, all as PEM. */
 export interface ClientCertificate {
   readonly key: string
   readonly chain: string
@@ -26,7 +26,7 @@ export interface ClientCertificate {
   readonly token: string
 }
 
-/** @internal Asks a config server for a client certificate. `credentials` must be those of a server of the cluster. */
+/** Asks a config server for a client certificate. `credentials` must be those of a server of the cluster. */
 export async function requestClientCertificate(
   configServers: readonly string[],
   credentials: Credentials,

@@ -1,9 +1,9 @@
 // Certificate signing requests. A request has the server's public key and is signed with the private key, which never
 // leaves its host.
-import { hostsIn, nameOfHost, namesHost } from './certificates.js'
-import { ALGORITHM, newKeys, pemOfKey } from './keys.js'
-import type { webcrypto, X509Certificate } from '../node-types.js'
-import type { Pkcs10CertificateRequest } from './x509.js'
+import { hostsIn, nameOfHost, namesHost } from './certificates.ts'
+import { ALGORITHM, newKeys, pemOfKey } from './keys.ts'
+import type { webcrypto, X509Certificate } from '../node-types.ts'
+import type { Pkcs10CertificateRequest } from './x509.ts'
 
 /** A new private key, and the request for a certificate of the corresponding public key. Both are PEM. */
 export interface CertificateRequest {
@@ -16,7 +16,7 @@ export interface CertificateRequest {
  * decides that. `host` is the host name or address that a renewed certificate must contain.
  */
 export async function newRequest(host?: string): Promise<CertificateRequest> {
-  const { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } = await import('./x509.js')
+  const { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } = await import('./x509.ts')
   const keys = await newKeys()
   const extensions = host === undefined ? [] : [new SubjectAlternativeNameExtension([nameOfHost(host)])]
   const request = await Pkcs10CertificateRequestGenerator.create({ keys, extensions, signingAlgorithm: ALGORITHM })
@@ -48,7 +48,7 @@ export async function hostsFor(request: string, previous: X509Certificate): Prom
  * a server's identity, are ignored.
  */
 async function hostIn(request: string): Promise<string | undefined> {
-  const { SubjectAlternativeNameExtension } = await import('./x509.js')
+  const { SubjectAlternativeNameExtension } = await import('./x509.ts')
   const parsed = await readRequest(request)
   const names = parsed?.extensions.find((each) => each instanceof SubjectAlternativeNameExtension)?.names
   const host = names?.items.find(({ type }) => type === 'dns' || type === 'ip')?.value
@@ -56,7 +56,7 @@ async function hostIn(request: string): Promise<string | undefined> {
 }
 
 async function readRequest(request: string): Promise<Pkcs10CertificateRequest | undefined> {
-  const x509 = await import('./x509.js')
+  const x509 = await import('./x509.ts')
   try {
     return new x509.Pkcs10CertificateRequest(request)
   } catch {

@@ -4,7 +4,7 @@ import type { X509Certificate } from 'node:crypto'
 import { TLSSocket } from 'node:tls'
 import { certificateFrom, fingerprintOf, secureConnect, type Trust } from '@coppice/runtime'
 
-/** @internal The certificate that a server presents. */
+/** The certificate that a server presents. */
 export interface ShownCertificate {
   /** Serial number as hex. */
   readonly serial: string
@@ -15,7 +15,7 @@ export interface ShownCertificate {
   readonly cas: readonly string[]
 }
 
-/** @internal Rejects with a descriptive error if the server is unreachable or its certificate is not trusted. */
+/** Rejects with a descriptive error if the server is unreachable or its certificate is not trusted. */
 export async function shownCertificate(address: string, trust: Trust): Promise<ShownCertificate> {
   const socket = await secureConnect(address, trust)
   try {

@@ -1,7 +1,7 @@
 // Lists the keys and folders directly under a prefix, from ordinary pages of keys. Each page starts behind the last folder of
 // the page before it, so the cost does not depend on the number of keys within the folders.
-import { compareBytes } from '../../../core/table/compare-bytes.js'
-import { keyBehindPrefix, type KeySpan } from '../../../core/wire/queries/queries.js'
+import { compareBytes } from '../../../core/table/compare-bytes.ts'
+import { keyBehindPrefix, type KeySpan } from '../../../core/wire/queries/queries.ts'
 
 export interface Child {
   /** A key, or a folder: the beginning of some keys, up to and including the separator. */

@@ -10,16 +10,16 @@ import {
   QUERY_RANGE_AT,
   QUERY_VERSIONS,
   type PastRangeQuery,
-} from '../../../core/wire/queries/past-queries.js'
-import { readKey, readPage, readState, type PastPage, type PastState } from '../../../core/wire/replies/past-replies.js'
-import { ttlLeft, type Found } from '../../../core/wire/replies/replies.js'
-import type { Budget } from '../../calls/budget.js'
-import { invalid } from '../../values/codecs.js'
-import type { View } from '../../values/view.js'
-import { askPast } from './ask-past.js'
-import type { KvEntry, ReadOptions } from '../kv-types.js'
-import { unlessInvalid, type InvalidValueOptions } from '../../values/invalid-value.js'
-import { isIntegerFrom } from '../../values/integers.js'
+} from '../../../core/wire/queries/past-queries.ts'
+import { readKey, readPage, readState, type PastPage, type PastState } from '../../../core/wire/replies/past-replies.ts'
+import { ttlLeft, type Found } from '../../../core/wire/replies/replies.ts'
+import type { Budget } from '../../calls/budget.ts'
+import { invalid } from '../../values/codecs.ts'
+import type { View } from '../../values/view.ts'
+import { askPast } from './ask-past.ts'
+import type { KvEntry, ReadOptions } from '../kv-types.ts'
+import { unlessInvalid, type InvalidValueOptions } from '../../values/invalid-value.ts'
+import { isIntegerFrom } from '../../values/integers.ts'
 
 /** The state of a key at some index, with everything that a write needs to restore it. */
 export interface PastEntry<V> {
@@ -141,7 +141,7 @@ export async function* versionsOf<K, V>(
   }
 }
 
-/** @internal Bounds on the entry that was the newest at some time. They differ if log time has paused for an unknown time. */
+/** Bounds on the entry that was the newest at some time. They differ if log time has paused for an unknown time. */
 export interface IndexBounds {
   readonly earliest: Index
   readonly latest: Index

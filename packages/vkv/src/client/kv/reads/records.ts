@@ -1,18 +1,17 @@
 // Reads keys together with their lifetimes and mergeable types, for the coppice command.
 import type { Index } from '@coppice/protocol'
-import type { KeyRecord } from '../../../core/store/key-record.js'
-import type { PastRangeQuery } from '../../../core/wire/queries/past-queries.js'
-import { Budget } from '../../calls/budget.js'
-import type { Db } from '../../db.js'
-import type { ReadOptions } from '../kv-types.js'
-import { pageAt } from './past.js'
+import type { KeyRecord } from '../../../core/store/key-record.ts'
+import type { PastRangeQuery } from '../../../core/wire/queries/past-queries.ts'
+import { Budget } from '../../calls/budget.ts'
+import type { Db } from '../../db.ts'
+import type { ReadOptions } from '../kv-types.ts'
+import { pageAt } from './past.ts'
 
 const PAGE_KEYS = 1_000
 
 /**
  * Yields the keys with a prefix as they are now, page by page and all at one index. Throws CompactedError if the key
  * history stops reaching back to that index.
- * @internal
  */
 export async function* recordsUnder(db: Db, prefix: Uint8Array): AsyncGenerator<KeyRecord[]> {
   for await (const { index } of db.kv.bytes.keys({ prefix, limit: 1 }).pages()) {
@@ -21,7 +20,7 @@ export async function* recordsUnder(db: Db, prefix: Uint8Array): AsyncGenerator<
   }
 }
 
-/** @internal Yields the keys of a range as they were right after entry `at`. It reads one page ahead. */
+/** Yields the keys of a range as they were right after entry `at`. It reads one page ahead. */
 export async function* recordsAt(
   { clerk, ports }: Db,
   at: Index,

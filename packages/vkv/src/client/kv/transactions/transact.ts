@@ -2,22 +2,22 @@
 // condition that every key that it has read still has the same version. Otherwise the function runs again.
 import { CompactedError, CoppiceError } from '@coppice/protocol'
 import { drainOf, type ClerkLike } from '@coppice/clerk/core'
-import type { Guard } from '../../../core/wire/operation-parts.js'
-import type { Found } from '../../../core/wire/replies/replies.js'
-import type { Budget } from '../../calls/budget.js'
-import { pauseAfterConflict } from '../../calls/contention.js'
-import { checkNoOptions, checkOptions, KNOWN } from '../../calls/known-options.js'
-import type { KvPorts } from '../../ports.js'
-import type { JobOptions, QueuePart } from '../../queues/job-steps.js'
-import { byteName } from '../../../core/wire/byte-name.js'
-import { changed, type Change } from '../../values/change.js'
-import { bytesCodec, checkFunction, invalid, kindOf, shown } from '../../values/codecs.js'
-import { ownEncoding } from '../../values/filled-defaults.js'
-import { View } from '../../values/view.js'
-import type { IncrementOptions, KeyLike, LifetimeOptions } from '../kv-types.js'
-import { readMany, Snapshot } from '../reads/read-many.js'
-import { keepingByDefault } from '../writes/write-options.js'
-import { Txn, type TxnPart } from './txn.js'
+import type { Guard } from '../../../core/wire/operation-parts.ts'
+import type { Found } from '../../../core/wire/replies/replies.ts'
+import type { Budget } from '../../calls/budget.ts'
+import { pauseAfterConflict } from '../../calls/contention.ts'
+import { checkNoOptions, checkOptions, KNOWN } from '../../calls/known-options.ts'
+import type { KvPorts } from '../../ports.ts'
+import type { JobOptions, QueuePart } from '../../queues/job-steps.ts'
+import { byteName } from '../../../core/wire/byte-name.ts'
+import { changed, type Change } from '../../values/change.ts'
+import { bytesCodec, checkFunction, invalid, kindOf, shown } from '../../values/codecs.ts'
+import { ownEncoding } from '../../values/filled-defaults.ts'
+import { View } from '../../values/view.ts'
+import type { IncrementOptions, KeyLike, LifetimeOptions } from '../kv-types.ts'
+import { readMany, Snapshot } from '../reads/read-many.ts'
+import { keepingByDefault } from '../writes/write-options.ts'
+import { Txn, type TxnPart } from './txn.ts'
 
 const WHAT = 'transact'
 
@@ -125,7 +125,7 @@ export class Transaction<K = string, V = string, W = never> {
 /** A write that has yet to be committed. An undefined `value` deletes the key. */
 type Pending = { readonly value: Uint8Array | undefined; readonly lifetime: LifetimeOptions } | 'incremented'
 
-/** @internal One run of the function, in stored keys and values. */
+/** One run of the function, in stored keys and values. */
 export class Attempt {
   readonly #budget: Budget
   readonly #snapshot: Snapshot

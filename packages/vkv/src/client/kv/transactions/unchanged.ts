@@ -3,10 +3,10 @@
 // the range had at that index, and the store compares that number with the current number of keys (PROTOCOL 9).
 import { CompactedError, CoppiceError, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { boundsOf, type KeySpan } from '../../../core/wire/queries/queries.js'
-import { MAX_UNCHANGED_KEYS, RANGE_UNCHANGED, type Comparison } from '../../../core/wire/operations/txn-operations.js'
-import type { Budget } from '../../calls/budget.js'
-import { pageAt } from '../reads/past.js'
+import { boundsOf, type KeySpan } from '../../../core/wire/queries/queries.ts'
+import { MAX_UNCHANGED_KEYS, RANGE_UNCHANGED, type Comparison } from '../../../core/wire/operations/txn-operations.ts'
+import type { Budget } from '../../calls/budget.ts'
+import { pageAt } from '../reads/past.ts'
 
 /** The number of keys per request. */
 const PAGE = 4_096

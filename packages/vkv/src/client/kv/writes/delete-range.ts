@@ -5,12 +5,12 @@ import {
   decodeDeleteRangeReply,
   encodeDeleteRange,
   isRangeUnfinished,
-} from '../../../core/wire/operations/delete-range.js'
-import type { KeySpan } from '../../../core/wire/queries/queries.js'
-import type { Budget } from '../../calls/budget.js'
-import { fencedError } from './fenced.js'
-import { WriteCall } from './write-call.js'
-import type { Writing } from './submit-write.js'
+} from '../../../core/wire/operations/delete-range.ts'
+import type { KeySpan } from '../../../core/wire/queries/queries.ts'
+import type { Budget } from '../../calls/budget.ts'
+import { fencedError } from './fenced.ts'
+import { WriteCall } from './write-call.ts'
+import type { Writing } from './submit-write.ts'
 
 const WHAT = 'deleteRange'
 

@@ -1,14 +1,14 @@
 // Changes the ttl of a key, and leaves its value and its session as they are.
 import type { Duration, Index, Millis } from '@coppice/protocol'
-import { decodeKeySession } from '../../../core/native/key-session.js'
-import { encodeExpire } from '../../../core/wire/operations/expire.js'
-import { encodeDelete, encodePut } from '../../../core/wire/operations/operations.js'
-import { encodeEntrySession, encodeGet } from '../../../core/wire/queries/queries.js'
-import { decodeEntryReply, decodeGetReply, decodeWriteReply } from '../../../core/wire/replies/replies.js'
-import type { Budget } from '../../calls/budget.js'
-import { unlessForgotten, unlessRefused, type Writing } from './submit-write.js'
-import { WriteCall } from './write-call.js'
-import { ttlMsOf } from './write-options.js'
+import { decodeKeySession } from '../../../core/native/key-session.ts'
+import { encodeExpire } from '../../../core/wire/operations/expire.ts'
+import { encodeDelete, encodePut } from '../../../core/wire/operations/operations.ts'
+import { encodeEntrySession, encodeGet } from '../../../core/wire/queries/queries.ts'
+import { decodeEntryReply, decodeGetReply, decodeWriteReply } from '../../../core/wire/replies/replies.ts'
+import type { Budget } from '../../calls/budget.ts'
+import { unlessForgotten, unlessRefused, type Writing } from './submit-write.ts'
+import { WriteCall } from './write-call.ts'
+import { ttlMsOf } from './write-options.ts'
 
 const WHAT = 'expire'
 

@@ -1,8 +1,8 @@
 // The error for a write whose lock has been lost.
 import { CoppiceError, type Index, type TextPort } from '@coppice/protocol'
-import type { Guard } from '../../../core/wire/operation-parts.js'
-import type { Tried } from '../../calls/budget.js'
-import { shown } from '../../values/codecs.js'
+import type { Guard } from '../../../core/wire/operation-parts.ts'
+import type { Tried } from '../../calls/budget.ts'
+import { shown } from '../../values/codecs.ts'
 
 /** `fence` is the lock's present fencing token, or 0 if it is free. */
 export function fencedError(text: TextPort, what: string, guard: Guard, fence: Index, tried: Tried): CoppiceError {

@@ -1,13 +1,13 @@
 // Adds to a number in the store, in one atomic operation.
 import { CoppiceError, type Index, type Millis, type TextPort } from '@coppice/protocol'
-import { decodeIncrementReply, encodeIncrement } from '../../../core/wire/operations/increment.js'
-import type { Budget, Tried } from '../../calls/budget.js'
-import { invalid, shown } from '../../values/codecs.js'
-import { fencedError } from './fenced.js'
-import type { IncrementOptions } from '../kv-types.js'
-import type { Writing } from './submit-write.js'
-import { submitOperation } from './write-call.js'
-import { refusal, ttlMsOf, underKey } from './write-options.js'
+import { decodeIncrementReply, encodeIncrement } from '../../../core/wire/operations/increment.ts'
+import type { Budget, Tried } from '../../calls/budget.ts'
+import { invalid, shown } from '../../values/codecs.ts'
+import { fencedError } from './fenced.ts'
+import type { IncrementOptions } from '../kv-types.ts'
+import type { Writing } from './submit-write.ts'
+import { submitOperation } from './write-call.ts'
+import { refusal, ttlMsOf, underKey } from './write-options.ts'
 
 const WHAT = 'increment'
 

@@ -2,12 +2,12 @@
 // waits until those leases have ended.
 import { CoppiceError, type TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import type { Guard } from '../../../core/wire/operation-parts.js'
-import { decodeWriteReply, type WriteReply } from '../../../core/wire/replies/replies.js'
-import type { Budget } from '../../calls/budget.js'
-import { fencedError } from './fenced.js'
-import { WriteCall, type Accepted } from './write-call.js'
-import { refusal } from './write-options.js'
+import type { Guard } from '../../../core/wire/operation-parts.ts'
+import { decodeWriteReply, type WriteReply } from '../../../core/wire/replies/replies.ts'
+import type { Budget } from '../../calls/budget.ts'
+import { fencedError } from './fenced.ts'
+import { WriteCall, type Accepted } from './write-call.ts'
+import { refusal } from './write-options.ts'
 
 /** The reply to a write that was applied, or whose condition failed. */
 export type Written = Extract<WriteReply, { kind: 'ok' | 'mismatch' }>

@@ -5,8 +5,8 @@
 // a pause if other clients keep winning.
 import { MAX_IDEMPOTENCY_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { byteName } from '../../../core/wire/byte-name.js'
-import { perClerk } from '../../calls/per-clerk.js'
+import { byteName } from '../../../core/wire/byte-name.ts'
+import { perClerk } from '../../calls/per-clerk.ts'
 
 /**
  * The queue sends at most this many bytes before it waits for the replies. A compare-and-swap by value sends both the

@@ -1,12 +1,12 @@
 // Writes or deletes several keys at one index, as a transaction without conditions.
 import type { Index } from '@coppice/protocol'
-import type { Options } from '../../calls/budget.js'
-import { checkOptions, KNOWN } from '../../calls/known-options.js'
-import { byteName } from '../../../core/wire/byte-name.js'
-import { invalid, kindOf } from '../../values/codecs.js'
-import type { View } from '../../values/view.js'
-import type { KeyLike, OnceOptions, PutEntry } from '../kv-types.js'
-import type { Txn } from '../transactions/txn.js'
+import type { Options } from '../../calls/budget.ts'
+import { checkOptions, KNOWN } from '../../calls/known-options.ts'
+import { byteName } from '../../../core/wire/byte-name.ts'
+import { invalid, kindOf } from '../../values/codecs.ts'
+import type { View } from '../../values/view.ts'
+import type { KeyLike, OnceOptions, PutEntry } from '../kv-types.ts'
+import type { Txn } from '../transactions/txn.ts'
 
 /** The result of writing several keys at once. */
 export interface WrittenMany {

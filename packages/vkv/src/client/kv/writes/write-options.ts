@@ -10,19 +10,19 @@ import {
   type TextPort,
   type Duration,
 } from '@coppice/protocol'
-import { encodeOnce, type Once } from '../../../core/wire/operations/idempotency.js'
-import type { Lifetime } from '../../../core/wire/operations/operations.js'
+import { encodeOnce, type Once } from '../../../core/wire/operations/idempotency.ts'
+import type { Lifetime } from '../../../core/wire/operations/operations.ts'
 import {
   FULL_IDEMPOTENCY_KEYS,
   FULL_SESSION_KEYS,
   FULL_SESSIONS,
   type WriteReply,
-} from '../../../core/wire/replies/replies.js'
-import type { Tried } from '../../calls/budget.js'
-import { asBytes, invalid } from '../../values/codecs.js'
-import { durationMs } from '../../calls/duration.js'
-import { isIntegerFrom } from '../../values/integers.js'
-import type { LifetimeOptions, OnceOptions, WriteOptions } from '../kv-types.js'
+} from '../../../core/wire/replies/replies.ts'
+import type { Tried } from '../../calls/budget.ts'
+import { asBytes, invalid } from '../../values/codecs.ts'
+import { durationMs } from '../../calls/duration.ts'
+import { isIntegerFrom } from '../../values/integers.ts'
+import type { LifetimeOptions, OnceOptions, WriteOptions } from '../kv-types.ts'
 
 /** The default time for which the reply to a write is kept under its idempotency key. */
 const DEFAULT_KEEP_MS = 24 * 3_600_000

@@ -1,8 +1,8 @@
 // Evaluates the JSON conditions of one operation (PROTOCOL 9), within a limit on the bytes that it parses.
-import type { KeyStore } from '../../store/key-store.js'
-import { countWork } from '../../table/work.js'
-import { jsonTextOf } from './json-text.js'
-import { sameJson } from './same-json.js'
+import type { KeyStore } from '../../store/key-store.ts'
+import { countWork } from '../../table/work.ts'
+import { jsonTextOf } from './json-text.ts'
+import { sameJson } from './same-json.ts'
 
 /** The stored and compared bytes that one operation may parse. It decides replies, so a change needs a new version. */
 export const MAX_PARSED_BYTES = 256 * 1024

@@ -19,8 +19,8 @@ import {
   type MergeType,
 } from '@coppice/mergeable/core'
 import { MAX_MERGED_BYTES } from '@coppice/protocol'
-import type { VersionStep } from '../../store/merge-table.js'
-import { DETAIL_BYTES } from '../../wire/replies/merge-reply.js'
+import type { VersionStep } from '../../store/merge-table.ts'
+import { DETAIL_BYTES } from '../../wire/replies/merge-reply.ts'
 import {
   type Accepted,
   type Case,
@@ -30,8 +30,8 @@ import {
   ruleOf,
   type Verdict,
   wasDeleted,
-} from './judging.js'
-import type { Utf8Text } from './utf8-text.js'
+} from './judging.ts'
+import type { Utf8Text } from './utf8-text.ts'
 import { readJson } from '@coppice/mergeable/internal/helpers'
 
 /** The longest name that the union of a key's types can have, in bytes. */

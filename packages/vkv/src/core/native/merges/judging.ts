@@ -10,11 +10,11 @@ import {
   type MergeProblem,
 } from '@coppice/mergeable/core'
 import type { BytesPort, Index } from '@coppice/protocol'
-import type { KeyInfo, MergeTable, VersionStep } from '../../store/merge-table.js'
-import type { ParsedEdit } from '../../wire/operations/merge-operations.js'
-import type { SentAnswer } from '../../wire/replies/merge-reply.js'
-import type { MergeRegistry } from './registry.js'
-import type { Utf8Text } from './utf8-text.js'
+import type { KeyInfo, MergeTable, VersionStep } from '../../store/merge-table.ts'
+import type { ParsedEdit } from '../../wire/operations/merge-operations.ts'
+import type { SentAnswer } from '../../wire/replies/merge-reply.ts'
+import type { MergeRegistry } from './registry.ts'
+import type { Utf8Text } from './utf8-text.ts'
 import { readJson } from '@coppice/mergeable/internal/helpers'
 
 /** An edit together with the state that it is evaluated against. */

@@ -8,11 +8,11 @@
 // A reply with patches leaves out the value.
 import { Reader, readU32, readU53, Writer, type BytesPort, type Index, type TextPort } from '@coppice/protocol'
 import type { StoredChanges } from '@coppice/mergeable/core'
-import type { KeyStore } from '../../store/key-store.js'
-import { Trail } from '../../store/trail.js'
-import { writeKey } from '../../wire/operation-parts.js'
-import { QUERY_MERGEABLE_SINCE, SINCE_HEAD_BYTES } from '../../wire/queries/queries.js'
-import { decodeMergeable, type FoundMergeable, writeMergeable, writeMergeableHead } from './read-mergeable.js'
+import type { KeyStore } from '../../store/key-store.ts'
+import { Trail } from '../../store/trail.ts'
+import { writeKey } from '../../wire/operation-parts.ts'
+import { QUERY_MERGEABLE_SINCE, SINCE_HEAD_BYTES } from '../../wire/queries/queries.ts'
+import { decodeMergeable, type FoundMergeable, writeMergeable, writeMergeableHead } from './read-mergeable.ts'
 
 /** In a query and in a reply: the stamp is valid. */
 const FLAG_STAMP = 1

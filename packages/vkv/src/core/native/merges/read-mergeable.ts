@@ -2,9 +2,9 @@
 //
 //   u8 found · [u53 version · u32 typeVersion · u16 n · type · value]      an ordinary value has an empty type
 import { Reader, type BytesPort, type Index, type TextPort, type Writer } from '@coppice/protocol'
-import type { KeyInfo } from '../../store/merge-table.js'
-import type { Table } from '../../table/table.js'
-import { writeU16 } from '../../wire/operation-parts.js'
+import type { KeyInfo } from '../../store/merge-table.ts'
+import type { Table } from '../../table/table.ts'
+import { writeU16 } from '../../wire/operation-parts.ts'
 
 /** A value with its type. `value` is a view into the reply. */
 export interface FoundMergeable {

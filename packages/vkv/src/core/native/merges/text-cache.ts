@@ -1,7 +1,7 @@
 // Remembers the text views of large mergeable values between merges, with their indexes. It is outside the replicated
 // state, and no answer depends on it.
 import type { BytesPort, Index } from '@coppice/protocol'
-import { Utf8Text } from './utf8-text.js'
+import { Utf8Text } from './utf8-text.ts'
 
 /**
  * The total length of the values whose texts and lists stay parsed, in characters. Parsed texts take several times as much

@@ -1,10 +1,10 @@
 // Writes one page of a historical query, entry by entry until it is full.
 import { MAX_PAGE_BYTES, writeU32, type Millis, type Writer } from '@coppice/protocol'
-import type { KeyState } from '../../store/history/key-state.js'
-import type { Table } from '../../table/table.js'
-import { writeKey } from '../../wire/operation-parts.js'
-import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING } from '../../wire/replies/past-replies.js'
-import { writeOmitted } from '../../wire/replies/replies.js'
+import type { KeyState } from '../../store/history/key-state.ts'
+import type { Table } from '../../table/table.ts'
+import { writeKey } from '../../wire/operation-parts.ts'
+import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING } from '../../wire/replies/past-replies.ts'
+import { writeOmitted } from '../../wire/replies/replies.ts'
 
 export class PageWriter {
   readonly out: Writer

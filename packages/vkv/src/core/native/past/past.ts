@@ -2,21 +2,21 @@
 // incomplete, the reply tells the client to ask again, so that searching does not delay other requests.
 import { readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { LogPosition } from '@coppice/replica'
-import { KeyState } from '../../store/history/key-state.js'
-import { keyAfter } from '../../store/history/range-search.js'
-import type { KeyStore } from '../../store/key-store.js'
-import { readU16 } from '../../wire/operation-parts.js'
+import { KeyState } from '../../store/history/key-state.ts'
+import { keyAfter } from '../../store/history/range-search.ts'
+import type { KeyStore } from '../../store/key-store.ts'
+import { readU16 } from '../../wire/operation-parts.ts'
 import {
   ParsedPastRange,
   QUERY_GET_AT,
   QUERY_INDEX_AGO,
   QUERY_RANGE_AT,
   QUERY_VERSIONS,
-} from '../../wire/queries/past-queries.js'
-import { PAST_AHEAD, PAST_GONE, PAST_LOOKING, PAST_OK, QUEUED_PAUSE_MS } from '../../wire/replies/past-replies.js'
-import { writeState } from './page.js'
-import { writeChanged, writeRangeAt } from './range-at.js'
-import { writeVersions } from './versions.js'
+} from '../../wire/queries/past-queries.ts'
+import { PAST_AHEAD, PAST_GONE, PAST_LOOKING, PAST_OK, QUEUED_PAUSE_MS } from '../../wire/replies/past-replies.ts'
+import { writeState } from './page.ts'
+import { writeChanged, writeRangeAt } from './range-at.ts'
+import { writeVersions } from './versions.ts'
 
 /** Answers the valid query at `start`, and returns the newest entry that the answer depends on. */
 export function readPast(store: KeyStore, b: Uint8Array, start: number, position: LogPosition, out: Writer): Index {

@@ -2,13 +2,13 @@
 // current keys together with the keys that a search of the journal has collected.
 import type { Millis, Writer } from '@coppice/protocol'
 import { ValueNotLoaded } from '@coppice/replica'
-import { KeyState } from '../../store/history/key-state.js'
-import type { Bounds, RangeSearch } from '../../store/history/range-search.js'
-import type { KeyStore } from '../../store/key-store.js'
-import type { Table } from '../../table/table.js'
-import type { ParsedPastRange } from '../../wire/queries/past-queries.js'
-import { KEY_MISSING } from '../../wire/replies/past-replies.js'
-import { PageWriter, writeState } from './page.js'
+import { KeyState } from '../../store/history/key-state.ts'
+import type { Bounds, RangeSearch } from '../../store/history/range-search.ts'
+import type { KeyStore } from '../../store/key-store.ts'
+import type { Table } from '../../table/table.ts'
+import type { ParsedPastRange } from '../../wire/queries/past-queries.ts'
+import { KEY_MISSING } from '../../wire/replies/past-replies.ts'
+import { PageWriter, writeState } from './page.ts'
 
 /** The maximum number of keys that one page leaves out, and of collected keys that it visits. */
 const PASSED_PER_PAGE = 4_096

@@ -1,11 +1,11 @@
 // Lists the versions of a key, newest first, as far back as the history reaches.
 import { MAX_PAGE_BYTES, readU53, writeU32, type Index, type Millis, type Writer } from '@coppice/protocol'
 import { UNDO } from '@coppice/replica'
-import { KeyState } from '../../store/history/key-state.js'
-import type { Searches } from '../../store/history/searches.js'
-import type { KeyStore } from '../../store/key-store.js'
-import { KEY_MISSING } from '../../wire/replies/past-replies.js'
-import { writeState } from './page.js'
+import { KeyState } from '../../store/history/key-state.ts'
+import type { Searches } from '../../store/history/searches.ts'
+import type { KeyStore } from '../../store/key-store.ts'
+import { KEY_MISSING } from '../../wire/replies/past-replies.ts'
+import { writeState } from './page.ts'
 
 /**
  * Encodes the versions that were written before entry `before`, which may be Infinity. Returns false, and writes

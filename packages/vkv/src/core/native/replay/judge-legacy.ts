@@ -1,7 +1,7 @@
 // Evaluates one edit of a merge by the rules of vkv/4 to vkv/6. This code replays old log entries, so its results,
 // including its error messages, must never change.
 import { applyDelta, deltaOf, spend, storedText, type Json, type MergeType } from '@coppice/mergeable/core'
-import { LEGACY_MAX_MERGED_BYTES } from '../../wire/operations/merge-operations.js'
+import { LEGACY_MAX_MERGED_BYTES } from '../../wire/operations/merge-operations.ts'
 import {
   type Accepted,
   type Case,
@@ -11,7 +11,7 @@ import {
   ruleOf,
   type Verdict,
   wasDeleted,
-} from '../merges/judging.js'
+} from '../merges/judging.ts'
 
 /** The cost of reading, validating and writing one character, in the steps that `spend` counts. */
 const STEPS_PER_CHARACTER = 20

@@ -5,8 +5,8 @@
 //
 // Each text must be there. A head, such as `,"id":`, may be missing, and is otherwise followed by any JSON value. The
 // spaces that mark a generated default in the value need not be in a text.
-import type { Table } from '../../table/table.js'
-import { countWork } from '../../table/work.js'
+import type { Table } from '../../table/table.ts'
+import { countWork } from '../../table/work.ts'
 
 const [SPACE, QUOTE, COMMA, COLON, BACKSLASH] = [0x20, 0x22, 0x2c, 0x3a, 0x5c]
 const isOpening = (byte: number): boolean => byte === 0x5b || byte === 0x7b

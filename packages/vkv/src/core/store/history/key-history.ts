@@ -16,14 +16,14 @@ import {
   type Index,
 } from '@coppice/protocol'
 import { Journal, type ChangeSink } from '@coppice/replica'
-import { COPIED_BYTES_SHIFT, countWork } from '../../table/work.js'
-import { CHANGE_PUT, STREAM_KEYS } from '../../wire/changes.js'
-import type { KeyMeta } from '../../wire/etcd/model.js'
-import { isReserved } from '../../wire/etcd/reserved-keys.js'
-import { KEY_PLAIN } from '../../wire/replies/past-replies.js'
-import { META_BYTES, writeMeta } from '../etcd-state.js'
-import { KeyState, type Keys } from './key-state.js'
-import { SideKeys } from './side-keys.js'
+import { COPIED_BYTES_SHIFT, countWork } from '../../table/work.ts'
+import { CHANGE_PUT, STREAM_KEYS } from '../../wire/changes.ts'
+import type { KeyMeta } from '../../wire/etcd/model.ts'
+import { isReserved } from '../../wire/etcd/reserved-keys.ts'
+import { KEY_PLAIN } from '../../wire/replies/past-replies.ts'
+import { META_BYTES, writeMeta } from '../etcd-state.ts'
+import { KeyState, type Keys } from './key-state.ts'
+import { SideKeys } from './side-keys.ts'
 
 /** The journal's blocks have each value twice: when it is written, and when it is replaced. */
 const COPIES = 2

@@ -2,10 +2,10 @@
 // of work, or when it reaches a block that is on the disk. The query is then repeated, and its search continues.
 import { CHANGE_HEADER_BYTES, changeTopicEnd, EMPTY_BYTES, type Index } from '@coppice/protocol'
 import { mayHold, mayMatch, probeOf, probeOfNames, type Block, type Journal, type Position } from '@coppice/replica'
-import { compareBytes } from '../../table/compare-bytes.js'
-import { countWork, VISIT_WORK } from '../../table/work.js'
-import { STREAM_KEYS } from '../../wire/changes.js'
-import { commonPrefix, spanContains, type Span } from '../../wire/etcd/model.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
+import { countWork, VISIT_WORK } from '../../table/work.ts'
+import { STREAM_KEYS } from '../../wire/changes.ts'
+import { commonPrefix, spanContains, type Span } from '../../wire/etcd/model.ts'
 
 /** The records that one query may examine, which takes about a millisecond. */
 const RECORDS_PER_QUERY = 16_384

@@ -3,14 +3,14 @@
 import { assert, copyRange, EMPTY_BYTES, readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
 import type { Index, Millis, Writer } from '@coppice/protocol'
 import { UNDO } from '@coppice/replica'
-import { compareBytes } from '../../table/compare-bytes.js'
-import { StoredValue } from '../stored-value.js'
-import type { Table } from '../../table/table.js'
-import { readU16 } from '../../wire/operation-parts.js'
-import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, KEY_PLAIN } from '../../wire/replies/past-replies.js'
-import { META_BYTES, type EtcdState } from '../etcd-state.js'
-import type { Lifetimes } from '../lifetimes/lifetimes.js'
-import type { MergeTable } from '../merge-table.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
+import { StoredValue } from '../stored-value.ts'
+import type { Table } from '../../table/table.ts'
+import { readU16 } from '../../wire/operation-parts.ts'
+import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, KEY_PLAIN } from '../../wire/replies/past-replies.ts'
+import { META_BYTES, type EtcdState } from '../etcd-state.ts'
+import type { Lifetimes } from '../lifetimes/lifetimes.ts'
+import type { MergeTable } from '../merge-table.ts'
 
 /** The bytes of an encoded state that precede the value of a key with a TTL or session. */
 const LASTING_BYTES = 16

@@ -6,15 +6,15 @@
 // count needs none of them, and a list needs them only until it has found every key.
 import { CHANGE_HEADER_BYTES, changeKind, changeTopicEnd, readU53, type Index } from '@coppice/protocol'
 import { UNDO, type Block, type Journal, type Position } from '@coppice/replica'
-import { StoredValue } from '../stored-value.js'
-import { Table } from '../../table/table.js'
-import { countWork, VISIT_WORK } from '../../table/work.js'
-import { CHANGE_PUT } from '../../wire/changes.js'
-import { compareKeys } from '../../wire/etcd/model.js'
-import { isReserved } from '../../wire/etcd/reserved-keys.js'
-import { KEY_MISSING } from '../../wire/replies/past-replies.js'
-import { compareTopic, type KeyScanner, type VisitUndo } from './key-scanner.js'
-import type { KeyState } from './key-state.js'
+import { StoredValue } from '../stored-value.ts'
+import { Table } from '../../table/table.ts'
+import { countWork, VISIT_WORK } from '../../table/work.ts'
+import { CHANGE_PUT } from '../../wire/changes.ts'
+import { compareKeys } from '../../wire/etcd/model.ts'
+import { isReserved } from '../../wire/etcd/reserved-keys.ts'
+import { KEY_MISSING } from '../../wire/replies/past-replies.ts'
+import { compareTopic, type KeyScanner, type VisitUndo } from './key-scanner.ts'
+import type { KeyState } from './key-state.ts'
 
 /** Collecting a key takes as long as examining this many records, plus one for each so many bytes. */
 const RECORDS_PER_KEY = 16

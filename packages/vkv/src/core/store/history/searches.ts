@@ -2,16 +2,16 @@
 // that one query cannot finish is kept, so that the repeated query continues it. A method returns undefined in that case.
 import { GENESIS_NEXT, MAX_PAGE_BYTES, readU53, type Index, type Millis } from '@coppice/protocol'
 import { UNDO, type Position } from '@coppice/replica'
-import { hashKey } from '../../table/hash-index.js'
-import { StoredValue } from '../stored-value.js'
-import { compareKeys, type Span } from '../../wire/etcd/model.js'
-import { KEY_MISSING } from '../../wire/replies/past-replies.js'
-import { ValueOrders } from '../value-orders.js'
-import { KeptSearches } from './kept-searches.js'
-import type { KeyHistory } from './key-history.js'
-import { KeyScanner } from './key-scanner.js'
-import type { Keys, KeyState } from './key-state.js'
-import { RangeSearch, type Bounds } from './range-search.js'
+import { hashKey } from '../../table/hash-index.ts'
+import { StoredValue } from '../stored-value.ts'
+import { compareKeys, type Span } from '../../wire/etcd/model.ts'
+import { KEY_MISSING } from '../../wire/replies/past-replies.ts'
+import { ValueOrders } from '../value-orders.ts'
+import { KeptSearches } from './kept-searches.ts'
+import type { KeyHistory } from './key-history.ts'
+import { KeyScanner } from './key-scanner.ts'
+import type { Keys, KeyState } from './key-state.ts'
+import { RangeSearch, type Bounds } from './range-search.ts'
 
 /** The number of searches for the state of a key or a range, and for the versions of a key, which hold a page each. */
 const MAX_SEARCHES = 512

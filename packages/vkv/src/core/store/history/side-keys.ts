@@ -2,12 +2,12 @@
 // put a key's side key right after the key, in the same entry. When a session ends, the side key is removed first.
 import type { Index } from '@coppice/protocol'
 import type { Journal, Position } from '@coppice/replica'
-import { Table } from '../../table/table.js'
-import { compareKeys, type KeyMeta } from '../../wire/etcd/model.js'
-import { RESERVED_START } from '../../wire/etcd/reserved-keys.js'
-import { applySideRecord, legacyRecordOf, sideKeyOf } from '../migrations/etcd-legacy.js'
-import { readMeta, writeMeta } from '../etcd-state.js'
-import type { Keys } from './key-state.js'
+import { Table } from '../../table/table.ts'
+import { compareKeys, type KeyMeta } from '../../wire/etcd/model.ts'
+import { RESERVED_START } from '../../wire/etcd/reserved-keys.ts'
+import { applySideRecord, legacyRecordOf, sideKeyOf } from '../migrations/etcd-legacy.ts'
+import { readMeta, writeMeta } from '../etcd-state.ts'
+import type { Keys } from './key-state.ts'
 
 export class SideKeys {
   /** False as long as the store is known to have no side keys. */

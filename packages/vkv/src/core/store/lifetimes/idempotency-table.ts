@@ -21,13 +21,13 @@ import {
 } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import type { Asker } from '@coppice/replica'
-import { EXPIRY_ONCE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
-import { hashKey } from '../../table/hash-index.js'
-import type { Table } from '../../table/table.js'
-import { withoutJsonMarks } from '../../wire/operations/json-conditions.js'
-import type { ParsedOperation } from '../../wire/operations/operations.js'
-import type { Owners } from './owners.js'
-import { endOf } from './session-table.js'
+import { EXPIRY_ONCE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.ts'
+import { hashKey } from '../../table/hash-index.ts'
+import type { Table } from '../../table/table.ts'
+import { withoutJsonMarks } from '../../wire/operations/json-conditions.ts'
+import type { ParsedOperation } from '../../wire/operations/operations.ts'
+import type { Owners } from './owners.ts'
+import { endOf } from './session-table.ts'
 
 const HEAD_BYTES = 20
 /** No UTF-8 text contains this byte. */

@@ -3,10 +3,10 @@
 //
 //   key → u53 expiry (0: no TTL) · u53 session (0: none)
 import { readU53, Writer, type Index, type Millis } from '@coppice/protocol'
-import { EXPIRY_KEY, type ExpiryIndex } from '../../table/expiry-index.js'
-import type { Table } from '../../table/table.js'
-import { KEPT_TTL } from '../../wire/operations/step-cursor.js'
-import { BOUND_KEY, endOf, type SessionTable } from './session-table.js'
+import { EXPIRY_KEY, type ExpiryIndex } from '../../table/expiry-index.ts'
+import type { Table } from '../../table/table.ts'
+import { KEPT_TTL } from '../../wire/operations/step-cursor.ts'
+import { BOUND_KEY, endOf, type SessionTable } from './session-table.ts'
 
 export class Lifetimes {
   readonly table: Table

@@ -5,8 +5,8 @@
 //   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       stored in the sessions' `bound` table
 import { readU53, Writer, type Index, type LimitUse, type TokenCounts } from '@coppice/protocol'
 import type { Asker } from '@coppice/replica'
-import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
-import type { Table } from '../../table/table.js'
+import { ID_BYTES, writeOrdered } from '../../table/expiry-index.ts'
+import type { Table } from '../../table/table.ts'
 
 /**
  * The byte after the ID that marks a table row as an owner row. Rows for keys that are bound to a session have 0 there.

@@ -1,9 +1,9 @@
 // Checks whether a query would return a key that is due to expire but has not been deleted yet (PROTOCOL 6). Such a
 // read is deferred. The check runs only while a tick (the log entry that deletes expired keys) is overdue.
 import { MAX_SESSION_KEYS, type Millis } from '@coppice/protocol'
-import { compareBytes } from '../../table/compare-bytes.js'
-import { EXPIRY_KEY, EXPIRY_SESSION, readOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
-import { readU16 } from '../../wire/operation-parts.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
+import { EXPIRY_KEY, EXPIRY_SESSION, readOrdered, type ExpiryIndex } from '../../table/expiry-index.ts'
+import { readU16 } from '../../wire/operation-parts.ts'
 import {
   QUERY_COUNT,
   QUERY_ENTRIES,
@@ -15,9 +15,9 @@ import {
   SINCE_HEAD_BYTES,
   QUERY_RANGE,
   TABLE_KEYS,
-} from '../../wire/queries/queries.js'
-import type { Lifetimes } from './lifetimes.js'
-import { BOUND_KEY, type SessionTable } from './session-table.js'
+} from '../../wire/queries/queries.ts'
+import type { Lifetimes } from './lifetimes.ts'
+import { BOUND_KEY, type SessionTable } from './session-table.ts'
 
 /**
  * The maximum number of overdue expirations that are checked for a range read. If there are more, the read is deferred

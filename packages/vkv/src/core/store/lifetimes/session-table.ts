@@ -15,14 +15,14 @@ import {
   TokenCounts,
 } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
-import { EXPIRY_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
-import { keysFrom } from '../../table/keys-from.js'
-import type { Table } from '../../table/table.js'
-import type { ParsedOperation } from '../../wire/operations/operations.js'
-import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../../wire/replies/replies.js'
-import { OP_OPEN_STICKY_SESSION } from '../../wire/operations/session-operations.js'
-import type { Grace, Holder } from '../grace.js'
-import { Owners } from './owners.js'
+import { EXPIRY_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.ts'
+import { keysFrom } from '../../table/keys-from.ts'
+import type { Table } from '../../table/table.ts'
+import type { ParsedOperation } from '../../wire/operations/operations.ts'
+import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../../wire/replies/replies.ts'
+import { OP_OPEN_STICKY_SESSION } from '../../wire/operations/session-operations.ts'
+import type { Grace, Holder } from '../grace.ts'
+import { Owners } from './owners.ts'
 
 /** The kind byte of a key that is bound to a session. */
 export const BOUND_KEY = 0

@@ -2,9 +2,9 @@
 // that its next holder is warned. With names that are never used again, such records would fill the memory.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import { keysFrom } from '../../table/keys-from.js'
-import type { Table } from '../../table/table.js'
-import { BANK_LOCK_PREFIX, decodeLock, type LockRecord } from './lock-record.js'
+import { keysFrom } from '../../table/keys-from.ts'
+import type { Table } from '../../table/table.ts'
+import { BANK_LOCK_PREFIX, decodeLock, type LockRecord } from './lock-record.ts'
 
 /** Above this many abandoned locks, the store forgets the oldest. */
 export const MAX_ABANDONED_LOCKS = 100_000

@@ -7,8 +7,8 @@
 // The token, against whose limit the waiter counts, is stored from vkv/12 on. It outlasts the waiter's session.
 // Numbers in keys are big-endian, so that byte order equals numeric order.
 import { copyOfRange, readU53, Writer, TokenCounts, type Index } from '@coppice/protocol'
-import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.js'
-import type { Table } from '../../table/table.js'
+import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.ts'
+import type { Table } from '../../table/table.ts'
 
 const ROW_PLACE = 1
 const ROW_MEMBER = 2

@@ -2,9 +2,9 @@
 //
 //   u53 fence · u53 expiry · u8 flags · u32 waiters · u8 n · owner · value …
 import { copyOfRange, EMPTY_BYTES, Reader, readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
-import type { Table } from '../../table/table.js'
-import { readU16 } from '../../wire/operation-parts.js'
-import { WRITE_FENCED } from '../../wire/replies/replies.js'
+import type { Table } from '../../table/table.ts'
+import { readU16 } from '../../wire/operation-parts.ts'
+import { WRITE_FENCED } from '../../wire/replies/replies.ts'
 
 /** The names of the bank's locks begin with this. */
 export const BANK_LOCK_PREFIX = 'bank/'

@@ -16,8 +16,8 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
-import type { Table } from '../../table/table.js'
+import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.ts'
+import type { Table } from '../../table/table.ts'
 import {
   CHANGE_LOCK_FREE,
   CHANGE_LOCK_GRANTED,
@@ -26,9 +26,9 @@ import {
   CHANGE_LOCK_QUEUED,
   STREAM_LOCKS,
   writeLockTopic,
-} from '../../wire/changes.js'
-import { PLAIN_OWNER_PREFIX } from '../../wire/operations/lock-operations.js'
-import { OP_RENEW, type ParsedOperation } from '../../wire/operations/operations.js'
+} from '../../wire/changes.ts'
+import { PLAIN_OWNER_PREFIX } from '../../wire/operations/lock-operations.ts'
+import { OP_RENEW, type ParsedOperation } from '../../wire/operations/operations.ts'
 import {
   ACQUIRE_BUSY,
   ACQUIRE_FULL,
@@ -38,13 +38,13 @@ import {
   TAKEN_EXPIRED,
   TAKEN_FREE,
   TAKEN_OWN,
-} from '../../wire/replies/replies.js'
-import type { Grace } from '../grace.js'
-import type { Owners } from '../lifetimes/owners.js'
-import { AbandonedLocks } from './abandoned-locks.js'
-import { LockQueue, type Membership, type Waiter } from './lock-queue.js'
-import { decodeLock, encodeLock, FREE, type LockRecord } from './lock-record.js'
-import { awaitedPermit, mayBePermit, PermitWeights, queueOf, waiterFor } from './permits.js'
+} from '../../wire/replies/replies.ts'
+import type { Grace } from '../grace.ts'
+import type { Owners } from '../lifetimes/owners.ts'
+import { AbandonedLocks } from './abandoned-locks.ts'
+import { LockQueue, type Membership, type Waiter } from './lock-queue.ts'
+import { decodeLock, encodeLock, FREE, type LockRecord } from './lock-record.ts'
+import { awaitedPermit, mayBePermit, PermitWeights, queueOf, waiterFor } from './permits.ts'
 
 /** Maximum number of waiters of one token for all locks together. */
 export const MAX_WAITERS = 100_000

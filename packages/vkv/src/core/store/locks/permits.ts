@@ -1,7 +1,7 @@
 // What the lock table knows about semaphores (PROTOCOL 9): the weights in use, and the waiters for permits.
 import { assert, copyOfRange, copyRange, EMPTY_BYTES, messageWriter } from '@coppice/protocol'
-import type { Table } from '../../table/table.js'
-import { MAX_OWNER_BYTES } from '../../wire/operations/operations.js'
+import type { Table } from '../../table/table.ts'
+import { MAX_OWNER_BYTES } from '../../wire/operations/operations.ts'
 import {
   parsePermit,
   PERMIT_INFIX,
@@ -9,10 +9,10 @@ import {
   QUEUE_SUFFIX,
   SWEEPER,
   type Share,
-} from '../../wire/operations/permit-names.js'
-import { byteName } from '../../wire/byte-name.js'
-import type { Membership } from './lock-queue.js'
-import { decodeLock, FREE, type LockRecord } from './lock-record.js'
+} from '../../wire/operations/permit-names.ts'
+import { byteName } from '../../wire/byte-name.ts'
+import type { Membership } from './lock-queue.ts'
+import { decodeLock, FREE, type LockRecord } from './lock-record.ts'
 
 const QUEUE = Uint8Array.from(QUEUE_SUFFIX, (char) => char.charCodeAt(0))
 

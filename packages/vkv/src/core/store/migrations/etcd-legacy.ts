@@ -6,11 +6,11 @@
 //
 // Any client could write these keys, so no parser here throws.
 import type { Index } from '@coppice/protocol'
-import type { Table } from '../../table/table.js'
-import type { KeyMeta } from '../../wire/etcd/model.js'
-import { ascii, RESERVED_START } from '../../wire/etcd/reserved-keys.js'
-import type { Lifetimes } from '../lifetimes/lifetimes.js'
-import { decodeSession } from '../lifetimes/session-table.js'
+import type { Table } from '../../table/table.ts'
+import type { KeyMeta } from '../../wire/etcd/model.ts'
+import { ascii, RESERVED_START } from '../../wire/etcd/reserved-keys.ts'
+import type { Lifetimes } from '../lifetimes/lifetimes.ts'
+import { decodeSession } from '../lifetimes/session-table.ts'
 
 export const SIDE_KEY_PREFIX = ascii('\0etcd/key/')
 const COMPACTED_KEY = ascii('\0etcd/compacted')

@@ -3,11 +3,11 @@
 // fall back to the side keys until all have been moved.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import { EXPIRY_MIGRATION } from '../../table/expiry-index.js'
-import type { KeyMeta } from '../../wire/etcd/model.js'
-import { RESERVED_START } from '../../wire/etcd/reserved-keys.js'
-import { legacyLeases, SIDE_KEY_PREFIX } from './etcd-legacy.js'
-import type { KeyStore } from '../key-store.js'
+import { EXPIRY_MIGRATION } from '../../table/expiry-index.ts'
+import type { KeyMeta } from '../../wire/etcd/model.ts'
+import { RESERVED_START } from '../../wire/etcd/reserved-keys.ts'
+import { legacyLeases, SIDE_KEY_PREFIX } from './etcd-legacy.ts'
+import type { KeyStore } from '../key-store.ts'
 
 const SIDE_KEYS_PER_TICK = 2_000
 

@@ -8,13 +8,13 @@
 // files. They are not part of the history.
 import { EMPTY_BYTES, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
-import { Table } from '../../table/table.js'
-import { STREAM_QUEUES } from '../../wire/changes.js'
-import { idOf, queueOf, topicOfWorker } from '../../wire/queues/job-names.js'
-import { CHANGE_JOB_REVOKED, type Claim } from '../../wire/queues/work.js'
-import { endOf } from '../lifetimes/session-table.js'
-import { DEAD, isClaimed, PENDING, PLACE_BYTES, QueueRows, RUNNING, type JobRecord } from './queue-rows.js'
+import { ID_BYTES, writeOrdered } from '../../table/expiry-index.ts'
+import { Table } from '../../table/table.ts'
+import { STREAM_QUEUES } from '../../wire/changes.ts'
+import { idOf, queueOf, topicOfWorker } from '../../wire/queues/job-names.ts'
+import { CHANGE_JOB_REVOKED, type Claim } from '../../wire/queues/work.ts'
+import { endOf } from '../lifetimes/session-table.ts'
+import { DEAD, isClaimed, PENDING, PLACE_BYTES, QueueRows, RUNNING, type JobRecord } from './queue-rows.ts'
 
 export class Jobs {
   readonly rows = new QueueRows()

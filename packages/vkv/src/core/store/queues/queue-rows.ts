@@ -11,10 +11,10 @@
 //
 // Numbers in keys are big-endian, so that byte order equals numeric order.
 import { copyOfRange, EMPTY_BYTES, readU32, readU53, Writer, type Index } from '@coppice/protocol'
-import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
-import { keysFrom } from '../../table/keys-from.js'
-import { Table } from '../../table/table.js'
-import { keyBehindPrefix } from '../../wire/queries/queries.js'
+import { ID_BYTES, writeOrdered } from '../../table/expiry-index.ts'
+import { keysFrom } from '../../table/keys-from.ts'
+import { Table } from '../../table/table.ts'
+import { keyBehindPrefix } from '../../wire/queries/queries.ts'
 
 export const JOB = 0
 /** The job is ready once the log time has reached the time of its place, and delayed until then. */

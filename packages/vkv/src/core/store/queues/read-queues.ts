@@ -1,13 +1,13 @@
 // Answers the queries of queues (PROTOCOL 9). Their encoding is in wire/queues/queue-queries.ts.
 import { EMPTY_BYTES, MAX_PAGE_BYTES, Reader, type Index, type Millis, type Writer } from '@coppice/protocol'
-import { readOrdered } from '../../table/expiry-index.js'
-import { writeKey } from '../../wire/operation-parts.js'
-import { idOf, jobName, queueOf } from '../../wire/queues/job-names.js'
-import { JOB_STATES, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES, writeSummary } from '../../wire/queues/queue-queries.js'
-import type { FoundJob, QueueSummary } from '../../wire/queues/queue-queries.js'
-import { readName } from '../../wire/queues/work.js'
-import type { Jobs } from './jobs.js'
-import { DEAD, isClaimed, OFFERED, PENDING, PLACE_BYTES, RUNNING, type JobRecord } from './queue-rows.js'
+import { readOrdered } from '../../table/expiry-index.ts'
+import { writeKey } from '../../wire/operation-parts.ts'
+import { idOf, jobName, queueOf } from '../../wire/queues/job-names.ts'
+import { JOB_STATES, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES, writeSummary } from '../../wire/queues/queue-queries.ts'
+import type { FoundJob, QueueSummary } from '../../wire/queues/queue-queries.ts'
+import { readName } from '../../wire/queues/work.ts'
+import type { Jobs } from './jobs.ts'
+import { DEAD, isClaimed, OFFERED, PENDING, PLACE_BYTES, RUNNING, type JobRecord } from './queue-rows.ts'
 
 /** The maximum number of queues or dead jobs in a page. */
 const PAGE = 100

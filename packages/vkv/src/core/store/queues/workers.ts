@@ -13,15 +13,15 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import { EXPIRY_QUEUE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
-import { ascii } from '../../wire/etcd/reserved-keys.js'
-import { jobName, MAX_JOB_ID_BYTES } from '../../wire/queues/job-names.js'
-import { CHANGE_JOB_OFFERED, CHANGE_WORKER_ENDED, JOB_DONE, JOB_KEPT } from '../../wire/queues/work.js'
-import { readPolicy, writeClaim, writePolicy } from '../../wire/queues/work.js'
-import type { JobReport, RetryPolicy, WorkRequest } from '../../wire/queues/work.js'
-import { WRITE_OK, WRITE_SESSION_ENDED } from '../../wire/replies/replies.js'
-import type { Jobs } from './jobs.js'
-import { OFFERED, PENDING, PLACE_BYTES, RUNNING, WAITING, WAKE_UP, WORKER, type QueueRows } from './queue-rows.js'
+import { EXPIRY_QUEUE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.ts'
+import { ascii } from '../../wire/etcd/reserved-keys.ts'
+import { jobName, MAX_JOB_ID_BYTES } from '../../wire/queues/job-names.ts'
+import { CHANGE_JOB_OFFERED, CHANGE_WORKER_ENDED, JOB_DONE, JOB_KEPT } from '../../wire/queues/work.ts'
+import { readPolicy, writeClaim, writePolicy } from '../../wire/queues/work.ts'
+import type { JobReport, RetryPolicy, WorkRequest } from '../../wire/queues/work.ts'
+import { WRITE_OK, WRITE_SESSION_ENDED } from '../../wire/replies/replies.ts'
+import type { Jobs } from './jobs.ts'
+import { OFFERED, PENDING, PLACE_BYTES, RUNNING, WAITING, WAKE_UP, WORKER, type QueueRows } from './queue-rows.ts'
 
 /** One entry makes at most this many offers for a queue. A tick continues with the rest. */
 const MAX_OFFERS = 256

@@ -8,11 +8,11 @@
 // A lease has one NEAR row, except between a restart of its TTL and the next renewal by its holder.
 import { OUTAGE_CHECK_MS, readU53, writeU53, type Index, type Millis } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.js'
-import { keysFrom } from '../../table/keys-from.js'
-import type { Table } from '../../table/table.js'
-import type { EtcdState } from '../etcd-state.js'
-import type { SessionTable } from '../lifetimes/session-table.js'
+import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.ts'
+import { keysFrom } from '../../table/keys-from.ts'
+import type { Table } from '../../table/table.ts'
+import type { EtcdState } from '../etcd-state.ts'
+import type { SessionTable } from '../lifetimes/session-table.ts'
 
 const CHECKED = Uint8Array.of(0xfe)
 const NEAR = Uint8Array.of(0xff)

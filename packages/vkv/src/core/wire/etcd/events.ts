@@ -3,9 +3,9 @@
 //   view:    u8 flags · u53 index without previous values · u32 n · key · u32 n · range end
 //   change:  the topic is the u53 revision; the payload is one field `events` of etcd's WatchResponse
 import { DecodeError, MAX_KEY_BYTES, Reader, Writer, type Index } from '@coppice/protocol'
-import type { KeyRange, KeyValue } from './model.js'
-import { headBytes, LENGTH_DELIMITED, protobufBytes, VARINT, writeHead, writeProtobuf } from './protobuf.js'
-import type { KeyEvent } from './replies.js'
+import type { KeyRange, KeyValue } from './model.ts'
+import { headBytes, LENGTH_DELIMITED, protobufBytes, VARINT, writeHead, writeProtobuf } from './protobuf.ts'
+import type { KeyEvent } from './replies.ts'
 
 /** The kind of a change that is an event. */
 export const CHANGE_EVENT = 0

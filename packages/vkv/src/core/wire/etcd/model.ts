@@ -1,7 +1,7 @@
 // The requests and results of etcd's key-value API, as the state machine sees them. Field names and
 // enum numbers are those of etcd's protobuf messages, so a gateway can pass decoded messages on.
 import { EMPTY_BYTES, type Writer } from '@coppice/protocol'
-import { compareBytes } from '../../table/compare-bytes.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
 
 /** An etcd revision. It equals a log index plus an offset, which is 0 unless the keys were imported. */
 export type Revision = number

@@ -1,7 +1,7 @@
 // Writes etcd's KeyValue message in protobuf, so that a gateway can pass lists and events to its clients as they are.
 // As in proto3, a field with the value 0 is left out. Field numbers must be below 16.
 import { copyRange, type Writer } from '@coppice/protocol'
-import type { KeyMeta, KeyValue } from './model.js'
+import type { KeyMeta, KeyValue } from './model.ts'
 
 export const VARINT = 0
 export const LENGTH_DELIMITED = 2

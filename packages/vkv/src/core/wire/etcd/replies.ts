@@ -10,8 +10,8 @@
 //             u8 2 · u32 n · u53 m · m bytes: the n keys in protobuf  |  u8 3 · u32 n · u53 m: only their size
 //   events:   u53 floor · u53 offset · u32 n · n × (u8 flags · key-value · [previous key-value]) · u53 next · u53 skip
 import { EMPTY_BYTES, Reader, type Writer } from '@coppice/protocol'
-import { readInt64, writeInt64 } from './int64.js'
-import { ListForm, type KeyMeta, type KeyValue, type Revision } from './model.js'
+import { readInt64, writeInt64 } from './int64.ts'
+import { ListForm, type KeyMeta, type KeyValue, type Revision } from './model.ts'
 
 export const EtcdStatus = {
   OK: 0,

@@ -2,10 +2,10 @@
 // u32 count, and lease IDs are eight bytes in big-endian order.
 import { DecodeError, EMPTY_BYTES, MAX_ETCD_TTL_S, MAX_ETCD_TXN_DEPTH, MAX_ETCD_TXN_PARTS } from '@coppice/protocol'
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES, Reader, Writer } from '@coppice/protocol'
-import { readInt64, writeInt64 } from './int64.js'
-import { isReserved } from './reserved-keys.js'
-import { CompareTarget, mayWrite } from './model.js'
-import type { Compare, KeyRange, PutRequest, RangeRequest, RequestOp, Revision, TxnRequest } from './model.js'
+import { readInt64, writeInt64 } from './int64.ts'
+import { isReserved } from './reserved-keys.ts'
+import { CompareTarget, mayWrite } from './model.ts'
+import type { Compare, KeyRange, PutRequest, RangeRequest, RequestOp, Revision, TxnRequest } from './model.ts'
 
 export const OP_ETCD_TXN = 100
 export const OP_ETCD_GRANT = 101

@@ -1,5 +1,5 @@
 // The keys in which the etcd gateway of vkv/6 and earlier kept its own data.
-import { compareBytes } from '../../table/compare-bytes.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
 
 export function ascii(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length)

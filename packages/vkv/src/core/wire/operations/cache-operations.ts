@@ -7,8 +7,8 @@
 //   drop:   u8 44 · u53 holder · u53 upTo                                   returns u8 1
 //   close:  u8 45 · u53 holder                                              returns u8 1
 import { readU32, readU53, Reader, Writer, type Index } from '@coppice/protocol'
-import { keyEnd, readU16, writeKey, writeU16 } from '../operation-parts.js'
-import { readFound, type Found } from '../replies/replies.js'
+import { keyEnd, readU16, writeKey, writeU16 } from '../operation-parts.ts'
+import { readFound, type Found } from '../replies/replies.ts'
 
 export const OP_CACHE_OPEN = 40
 export const OP_CACHE_KEEP = 41

@@ -4,10 +4,10 @@
 //   u8 kind · u8 n · n × guard · u53 before · u8 start is exclusive · u16 n · start · u16 n · end
 //   reply:  u8 0 · u53 index · u32 deleted · u8 more · [last key …]      or the reply of a rejected write
 import { copyOf, DecodeError, Reader, Writer, type Index } from '@coppice/protocol'
-import { guardsEnd, readU16, writeGuard, writeKey, type Guard } from '../operation-parts.js'
-import { boundsOf, boundsProblem, type KeySpan } from '../queries/queries.js'
-import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from '../replies/replies.js'
-import { wholeNumber } from '../whole-number.js'
+import { guardsEnd, readU16, writeGuard, writeKey, type Guard } from '../operation-parts.ts'
+import { boundsOf, boundsProblem, type KeySpan } from '../queries/queries.ts'
+import { WRITE_BLOCKED, WRITE_FENCED, WRITE_OK } from '../replies/replies.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_DELETE_RANGE = 80
 

@@ -2,9 +2,9 @@
 //
 //   u8 kind · u8 n · n × guard · u16 n · key · u53 ttlMs (0: none)
 import { MAX_TTL_MS, messageWriter, type Millis } from '@coppice/protocol'
-import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
-import { wholeNumber } from '../whole-number.js'
-import type { IncrementFields } from './increment.js'
+import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.ts'
+import { wholeNumber } from '../whole-number.ts'
+import type { IncrementFields } from './increment.ts'
 
 export const OP_EXPIRE = 91
 

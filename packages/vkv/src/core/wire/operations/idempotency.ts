@@ -4,10 +4,10 @@
 //
 // The operation is a single-key write, a transaction, a merge or an increment.
 import { MAX_IDEMPOTENCY_KEY_BYTES, MAX_TTL_MS, readU32, Writer, type Millis } from '@coppice/protocol'
-import { OP_INCREMENT } from './increment.js'
-import { OP_MERGE } from './merge-operations.js'
-import { OP_TXN, OP_TXN_TIMED } from './txn-operations.js'
-import { wholeNumber } from '../whole-number.js'
+import { OP_INCREMENT } from './increment.ts'
+import { OP_MERGE } from './merge-operations.ts'
+import { OP_TXN, OP_TXN_TIMED } from './txn-operations.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_ONCE = 20
 
@@ -28,7 +28,7 @@ const NAMED: ReadonlyMap<number, string> = new Map([
   [OP_INCREMENT, 'an increment'],
 ])
 
-/** @internal An idempotency key with its options. */
+/** An idempotency key with its options. */
 export interface Once {
   /** 1–128 bytes. */
   readonly key: Uint8Array
@@ -54,7 +54,7 @@ export interface OnceFields {
   knownEnd: number
 }
 
-/** @internal Wraps an operation so that it runs only once, however often it is sent with this idempotency key. */
+/** Wraps an operation so that it runs only once, however often it is sent with this idempotency key. */
 export function encodeOnce(once: Once, operation: Uint8Array): Uint8Array {
   const w = new Writer(HEAD_BYTES + once.key.length + operation.length)
   w.u8(OP_ONCE)

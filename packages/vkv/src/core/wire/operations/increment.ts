@@ -4,9 +4,9 @@
 //   reply:  u8 0 · u53 version · u8 existed · u8 negative · u53 number · u53 ttlMs (0: none)
 //           |  u8 8 (not a number) | u8 9 (out of range)       or the reply of a rejected write
 import { DecodeError, MAX_TTL_MS, Reader, messageWriter, type Writer, type Index, type Millis } from '@coppice/protocol'
-import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
-import { decodeWriteReply, readTtl, WRITE_OK, type WriteReply } from '../replies/replies.js'
-import { wholeNumber } from '../whole-number.js'
+import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.ts'
+import { decodeWriteReply, readTtl, WRITE_OK, type WriteReply } from '../replies/replies.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_INCREMENT = 90
 

@@ -2,9 +2,9 @@
 // condPut, or in the relation of a transaction's comparison. Without its marks, the operation is the one that earlier
 // clients send for the same call, and that form identifies it under an idempotency key.
 import { copyOfRange } from '@coppice/protocol'
-import { readU16 } from '../operation-parts.js'
-import { OP_COND_PUT, type ParsedWrite } from './operations.js'
-import { AS_JSON, OP_TXN, OP_TXN_TIMED, operandBytes } from './txn-operations.js'
+import { readU16 } from '../operation-parts.ts'
+import { OP_COND_PUT, type ParsedWrite } from './operations.ts'
+import { AS_JSON, OP_TXN, OP_TXN_TIMED, operandBytes } from './txn-operations.ts'
 
 /** A condition as offsets in the operation's buffer. `start` and `end` enclose the compared value, if it has one. */
 export interface ConditionAt {

@@ -1,7 +1,7 @@
 // Encoders for lock operations. Their layouts and their parser are in operations.ts.
 import { messageWriter, type Writer, type Index } from '@coppice/protocol'
-import { writeKey } from '../operation-parts.js'
-import { OP_ACQUIRE, OP_RELEASE, OP_RENEW, type OP_ACQUIRE_PERMIT } from './operations.js'
+import { writeKey } from '../operation-parts.ts'
+import { OP_ACQUIRE, OP_RELEASE, OP_RENEW, type OP_ACQUIRE_PERMIT } from './operations.ts'
 
 /**
  * An owner id that begins with these bytes asks for a plain lock: its holder gives it up at its own deadline, so trouble

@@ -5,10 +5,10 @@
 //   edit:   u8 flags · u16 n · key · u32 typeVersion · u16 n · type · u8 n · rule · [u53 ifVersion] · [u32 stamp] ·
 //           (u53 version | u32 n · value) · u32 n · (value | delta | patch)
 import { MAX_MERGE_BYTES, MAX_MERGED_BYTES, MAX_MERGES, readU32, Writer, type Index } from '@coppice/protocol'
-import { compareBytes } from '../../table/compare-bytes.js'
-import { guardsEnd, keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.js'
-import { SINCE_MERGE_PATCHES, SINCE_MERGES } from '../since.js'
-import { wholeNumber } from '../whole-number.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
+import { guardsEnd, keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.ts'
+import { SINCE_MERGE_PATCHES, SINCE_MERGES } from '../since.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_MERGE = 70
 

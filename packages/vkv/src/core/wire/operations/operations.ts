@@ -10,26 +10,26 @@
 // idempotency.ts for idempotency keys. A value extends to the end of the operation. A flag distinguishes an absent
 // value from an empty one.
 import { MAX_TTL_MS, MAX_VALUE_BYTES, readU32, readU53, messageWriter, type Index } from '@coppice/protocol'
-import { cacheOperationProblem, isCacheOperation } from './cache-operations.js'
-import { OP_DELETE_RANGE, ParsedDeleteRange } from './delete-range.js'
-import { isEtcdOperation, OP_ETCD_ENABLE, parseEtcdRequest, type EtcdRequest } from '../etcd/requests.js'
-import { OP_EXPIRE, parseExpire } from './expire.js'
-import { OP_ONCE, parseOnce } from './idempotency.js'
-import { OP_INCREMENT, parseIncrement } from './increment.js'
-import { OP_MERGE, ParsedMerge } from './merge-operations.js'
-import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.js'
-import { parsePermit } from './permit-names.js'
-import { byteName } from '../byte-name.js'
-import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.js'
-import { OP_WORK, workProblem } from '../queues/work.js'
-import { OP_SET_QUOTA, setQuotaProblem } from '../quotas.js'
-import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
+import { cacheOperationProblem, isCacheOperation } from './cache-operations.ts'
+import { OP_DELETE_RANGE, ParsedDeleteRange } from './delete-range.ts'
+import { isEtcdOperation, OP_ETCD_ENABLE, parseEtcdRequest, type EtcdRequest } from '../etcd/requests.ts'
+import { OP_EXPIRE, parseExpire } from './expire.ts'
+import { OP_ONCE, parseOnce } from './idempotency.ts'
+import { OP_INCREMENT, parseIncrement } from './increment.ts'
+import { OP_MERGE, ParsedMerge } from './merge-operations.ts'
+import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operation-parts.ts'
+import { parsePermit } from './permit-names.ts'
+import { byteName } from '../byte-name.ts'
+import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.ts'
+import { OP_WORK, workProblem } from '../queues/work.ts'
+import { OP_SET_QUOTA, setQuotaProblem } from '../quotas.ts'
+import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.ts'
 import {
   isSessionOperation,
   OP_OPEN_STICKY_SESSION,
   OP_OPEN_WORKER_SESSION,
   parseSessionOperation,
-} from './session-operations.js'
+} from './session-operations.ts'
 import {
   SINCE_DELETED_RANGES,
   SINCE_ETCD,
@@ -44,10 +44,10 @@ import {
   SINCE_QUEUES,
   SINCE_QUOTAS,
   SINCE_STICKY_SESSIONS,
-} from '../since.js'
-import { KEPT_TTL } from './step-cursor.js'
-import { AS_JSON, OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
-import { wholeNumber } from '../whole-number.js'
+} from '../since.ts'
+import { KEPT_TTL } from './step-cursor.ts'
+import { AS_JSON, OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_PUT = 1
 export const OP_DELETE = 2
@@ -111,15 +111,12 @@ export function writePutHead(b: Uint8Array, at: number, keyBytes: number): void 
   b[at + 4] = keyBytes >>> 8
 }
 
-/** @internal Encodes the operation that deletes a key. */
+/** Encodes the operation that deletes a key. */
 export function encodeDelete(key: Uint8Array, conditions: WriteConditions = {}): Uint8Array {
   return encodeWrite(OP_DELETE, key, conditions, undefined, undefined)
 }
 
-/**
- * Encodes a compare-and-swap. An undefined `expected` requires a missing key, and an undefined `next` deletes it.
- * @internal
- */
+/** Encodes a compare-and-swap. An undefined `expected` requires a missing key, and an undefined `next` deletes it. */
 export function encodeCondPut(
   key: Uint8Array,
   expected: Uint8Array | undefined,

@@ -2,7 +2,7 @@
 //
 //   u8 81 · u53 oldest index that stays readable        reply: u8 0
 import { Writer, type Index } from '@coppice/protocol'
-import { wholeNumber } from '../whole-number.js'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_PURGE_HISTORY = 81
 

@@ -4,7 +4,7 @@
 //
 //   u8 46 · u16 n · n × (u16 n · key)        reply: u8 0
 import { Writer } from '@coppice/protocol'
-import { keyEnd, readU16, writeKey, writeU16 } from '../operation-parts.js'
+import { keyEnd, readU16, writeKey, writeU16 } from '../operation-parts.ts'
 
 export const OP_REVOKE_LEASES = 46
 /** Maximum number of keys in one operation. */

@@ -12,8 +12,8 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import { END_CLOSED, END_REVOKED } from '../changes.js'
-import { wholeNumber } from '../whole-number.js'
+import { END_CLOSED, END_REVOKED } from '../changes.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_OPEN_SESSION = 16
 export const OP_KEEP_ALIVE = 17

@@ -1,7 +1,7 @@
 // Iterates over the steps of one branch of a validated transaction. Code that applies or inspects steps uses this
 // cursor, and so need not know their lengths.
 import { readU32, readU53, type Index, type Millis } from '@coppice/protocol'
-import { readU16 } from '../operation-parts.js'
+import { readU16 } from '../operation-parts.ts'
 
 export const STEP_PUT = 1
 export const STEP_DELETE = 2

@@ -26,8 +26,8 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import { compareBytes } from '../../table/compare-bytes.js'
-import { hashKey } from '../../table/hash-index.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
+import { hashKey } from '../../table/hash-index.ts'
 import {
   guardsEnd,
   keyEnd,
@@ -37,9 +37,9 @@ import {
   writeKey,
   writeU16,
   type Guard,
-} from '../operation-parts.js'
-import { boundEnd } from '../queries/queries.js'
-import { jobNameProblem } from '../queues/job-names.js'
+} from '../operation-parts.ts'
+import { boundEnd } from '../queries/queries.ts'
+import { jobNameProblem } from '../queues/job-names.ts'
 import {
   SINCE_FIRST,
   SINCE_INCREMENT_STEPS,
@@ -47,7 +47,7 @@ import {
   SINCE_JSON,
   SINCE_PATTERNS,
   SINCE_QUEUES,
-} from '../since.js'
+} from '../since.ts'
 import {
   CLAIM_BYTES,
   INCREMENT_BYTES,
@@ -63,8 +63,8 @@ import {
   STEP_PUT_LASTING,
   type STEP_RETRY,
   StepCursor,
-} from './step-cursor.js'
-import { wholeNumber } from '../whole-number.js'
+} from './step-cursor.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const OP_TXN = 60
 /** A transaction with a TTL in some step, which therefore depends on the log time. */
@@ -122,10 +122,7 @@ export type Comparison =
       readonly since: Index
       readonly keys: number
     }
-/**
- * One step of a transaction, which reads or writes one key or one job.
- * @internal
- */
+/** One step of a transaction, which reads or writes one key or one job. */
 export type Step =
   | { readonly kind: typeof STEP_PUT; readonly key: Uint8Array; readonly value: Uint8Array }
   | {

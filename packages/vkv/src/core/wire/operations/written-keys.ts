@@ -1,11 +1,11 @@
 // Lists the keys that an operation may write. For a transaction, the keys of both branches are included.
-import { OP_EXPIRE } from './expire.js'
-import { OP_INCREMENT } from './increment.js'
-import { OP_MERGE } from './merge-operations.js'
-import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation, type ParsedWrite } from './operations.js'
-import type { KeyVisitor } from './revoke-leases.js'
-import { STEP_GET, STEP_PUT } from './step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED } from './txn-operations.js'
+import { OP_EXPIRE } from './expire.ts'
+import { OP_INCREMENT } from './increment.ts'
+import { OP_MERGE } from './merge-operations.ts'
+import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation, type ParsedWrite } from './operations.ts'
+import type { KeyVisitor } from './revoke-leases.ts'
+import { STEP_GET, STEP_PUT } from './step-cursor.ts'
+import { OP_TXN, OP_TXN_TIMED } from './txn-operations.ts'
 
 /**
  * Visits each key that the operation may write. `op` was parsed from `b`. A range deletion lists no individual keys, so

@@ -6,7 +6,7 @@
 //   versions:  u8 kind · u53 before (0: include the newest) · u16 n · key
 //   indexAgo:  u8 kind · u53 ms
 import { readU32, Writer, type Index, type Millis } from '@coppice/protocol'
-import { keyEnd, readU16, writeKey } from '../operation-parts.js'
+import { keyEnd, readU16, writeKey } from '../operation-parts.ts'
 import {
   boundsOf,
   boundsProblem,
@@ -17,8 +17,8 @@ import {
   RANGE_REVERSE,
   RANGE_SIZES,
   type KeySpan,
-} from './queries.js'
-import { wholeNumber } from '../whole-number.js'
+} from './queries.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 export const QUERY_GET_AT = 6
 export const QUERY_RANGE_AT = 7

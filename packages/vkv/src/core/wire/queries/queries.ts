@@ -6,11 +6,11 @@
 //   range:             u8 kind · u8 table · u8 flags · u32 limit · u16 n · start · u16 n · end        keys in byte order
 //   count:             u8 kind · u8 table · u8 flags · u16 n · start · u16 n · end
 import { EMPTY_BYTES, MAX_KEY_BYTES, readU32, messageWriter } from '@coppice/protocol'
-import { compareBytes } from '../../table/compare-bytes.js'
-import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.js'
-import { ONLY_COUNTING, QUERY_QUOTAS } from '../quotas.js'
-import { wholeNumber } from '../whole-number.js'
-import { QUERY_WAITERS } from './waiters.js'
+import { compareBytes } from '../../table/compare-bytes.ts'
+import { keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.ts'
+import { ONLY_COUNTING, QUERY_QUOTAS } from '../quotas.ts'
+import { wholeNumber } from '../whole-number.ts'
+import { QUERY_WAITERS } from './waiters.ts'
 
 export const QUERY_GET = 1
 /** The first byte of a query for several keys. */
@@ -30,7 +30,7 @@ export const ENTRY_SESSION = 2
 /** A getMany that also returns the remaining TTLs. */
 export const QUERY_ENTRIES = 12
 
-/** @internal The table that a range scans: keys. */
+/** The table that a range scans: keys. */
 export const TABLE_KEYS = 0
 /** The table that a range scans: locks. */
 export const TABLE_LOCKS = 1
@@ -97,7 +97,6 @@ export function encodeGetMergeable(key: Uint8Array): Uint8Array {
 /**
  * Encodes a read of several keys at one index. With guards, the reply also proves that the locks were held with these
  * fencing tokens at that index.
- * @internal
  */
 export function encodeGetMany(keys: readonly Uint8Array[], guards: readonly Guard[] = []): Uint8Array {
   const w = messageWriter(64 * (1 + keys.length + guards.length))
@@ -116,7 +115,7 @@ export function encodeEntries(keys: readonly Uint8Array[]): Uint8Array {
   return query
 }
 
-/** @internal The keys between two bounds. All bounds that are given must hold. */
+/** The keys between two bounds. All bounds that are given must hold. */
 export interface KeySpan {
   /** Only keys that begin with this. */
   readonly prefix?: Uint8Array | undefined
@@ -129,7 +128,7 @@ export interface KeySpan {
   /** Only keys up to and including this one. */
   readonly through?: Uint8Array | undefined
 }
-/** @internal One page of a scan. */
+/** One page of a scan. */
 export interface RangeQuery extends KeySpan {
   readonly table: typeof TABLE_KEYS | typeof TABLE_LOCKS | typeof TABLE_SESSIONS
   readonly limit: number
@@ -142,7 +141,7 @@ export interface RangeQuery extends KeySpan {
   readonly ttls?: boolean | undefined
 }
 
-/** @internal Encodes the query for one page of a scan. */
+/** Encodes the query for one page of a scan. */
 export function encodeRange(query: RangeQuery): Uint8Array {
   const bounds = boundsOf(query)
   const w = messageWriter(16 + bounds.start.length + bounds.end.length)
@@ -161,7 +160,7 @@ export function encodeRange(query: RangeQuery): Uint8Array {
   return w.view()
 }
 
-/** @internal Encodes the query for the number of keys. */
+/** Encodes the query for the number of keys. */
 export function encodeCount(table: RangeQuery['table'], span: KeySpan): Uint8Array {
   const bounds = boundsOf(span)
   const w = messageWriter(16 + bounds.start.length + bounds.end.length)

@@ -1,9 +1,9 @@
 // The names of queries in metrics.
 import type { OperationNames } from '@coppice/replica'
-import * as etcd from '../etcd/requests.js'
-import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from './past-queries.js'
-import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../queues/queue-queries.js'
-import { QUERY_QUOTAS } from '../quotas.js'
+import * as etcd from '../etcd/requests.ts'
+import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from './past-queries.ts'
+import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../queues/queue-queries.ts'
+import { QUERY_QUOTAS } from '../quotas.ts'
 import {
   QUERY_COUNT,
   QUERY_ENTRIES,
@@ -13,7 +13,7 @@ import {
   QUERY_MERGEABLE,
   QUERY_MERGEABLE_SINCE,
   QUERY_RANGE,
-} from './queries.js'
+} from './queries.ts'
 
 /** The names, indexed by the first byte of the query. */
 export const QUERY_NAMES: OperationNames = {

@@ -3,7 +3,7 @@
 //   query:  u8 kind · u16 n · lock name
 //   reply:  for each waiter, in the order of the queue: u8 n · the name of its session
 import { Writer } from '@coppice/protocol'
-import { writeKey } from '../operation-parts.js'
+import { writeKey } from '../operation-parts.ts'
 
 export const QUERY_WAITERS = 13
 /** A reply covers at most this many places of the queue. */

@@ -4,8 +4,8 @@
 //
 // A job's name begins with that of its queue, so prefixes of tokens and quotas cover both.
 import { copyOfRange, copyRange, Writer, type Index } from '@coppice/protocol'
-import { byteName } from '../byte-name.js'
-import { keyEnd, writeKey } from '../operation-parts.js'
+import { byteName } from '../byte-name.ts'
+import { keyEnd, writeKey } from '../operation-parts.ts'
 
 export const MAX_QUEUE_NAME_BYTES = 256
 export const MAX_JOB_ID_BYTES = 256

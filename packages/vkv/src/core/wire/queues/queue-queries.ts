@@ -8,9 +8,9 @@
 //   job:        u8 state · u32 attempt · u53 ms until it is ready · u16 n · id · u16 n · error · u32 n · payload
 //   summary:    u16 n · queue · u53 ready · u53 delayed · u53 running · u53 dead · u53 age of the oldest ready job in ms
 import { Reader, Writer, type Millis } from '@coppice/protocol'
-import { keyEnd, writeKey } from '../operation-parts.js'
-import { jobNameProblem, queueNameEnd } from './job-names.js'
-import { readName } from './work.js'
+import { keyEnd, writeKey } from '../operation-parts.ts'
+import { jobNameProblem, queueNameEnd } from './job-names.ts'
+import { readName } from './work.ts'
 
 export const QUERY_PAYLOAD = 31
 export const QUERY_JOB = 32

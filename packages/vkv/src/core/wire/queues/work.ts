@@ -9,10 +9,10 @@
 //   claim:    u32 attempt · u53 version of the payload · u16 n · id
 //   changes:  offered: claim · revoked: u53 token · id · worker ended: no payload
 import { MAX_TTL_MS, Reader, readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
-import { keyEnd, readU16, writeKey, writeU16 } from '../operation-parts.js'
-import { WRITE_OK } from '../replies/replies.js'
-import { wholeNumber } from '../whole-number.js'
-import { MAX_BACKOFFS, MAX_CONCURRENCY, MAX_JOB_ERROR_BYTES, MAX_JOB_ID_BYTES, queueNameEnd } from './job-names.js'
+import { keyEnd, readU16, writeKey, writeU16 } from '../operation-parts.ts'
+import { WRITE_OK } from '../replies/replies.ts'
+import { wholeNumber } from '../whole-number.ts'
+import { MAX_BACKOFFS, MAX_CONCURRENCY, MAX_JOB_ERROR_BYTES, MAX_JOB_ID_BYTES, queueNameEnd } from './job-names.ts'
 
 export const OP_WORK = 92
 

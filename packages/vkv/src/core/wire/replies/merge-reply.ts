@@ -4,7 +4,7 @@
 //   u8 0 · answers as JSON  |  refusals of any write (replies.ts)
 import { MAX_STORED_REPLY_BYTES, type BytesPort, type TextPort, type Writer } from '@coppice/protocol'
 import type { Delta, MergeAnswer } from '@coppice/mergeable/core'
-import { decodeWriteReply, WRITE_OK, type WriteReply } from './replies.js'
+import { decodeWriteReply, WRITE_OK, type WriteReply } from './replies.ts'
 
 /**
  * The answer to one edit of a merge, as it is sent. `long` means that the merged value or patch was left out. In that

@@ -105,15 +105,15 @@ export type AcquireReply =
    * is the log index of this request.
    */
   | { readonly kind: 'queued'; readonly fence: Index; readonly place: Index; readonly index: Index }
-/** @internal The values in the order of the keys, or a rejection if a guard is broken. */
+/** The values in the order of the keys, or a rejection if a guard is broken. */
 export type ManyReply =
   | { readonly kind: 'ok'; readonly entries: readonly (Found | undefined)[] }
   | { readonly kind: 'fenced'; readonly guard: number; readonly fence: Index }
-/** @internal An entry of a page. The bytes are views into the reply. */
+/** An entry of a page. The bytes are views into the reply. */
 export interface RangeEntry extends Found {
   readonly key: Uint8Array
 }
-/** @internal A page of a scan. `more` is true if there are entries after it. */
+/** A page of a scan. `more` is true if there are entries after it. */
 export interface RangeReply {
   readonly more: boolean
   readonly entries: readonly RangeEntry[]
@@ -222,7 +222,7 @@ export function ttlLeft(endsInMs: Millis): Millis {
   return Math.max(1, endsInMs - 1)
 }
 
-/** @internal Decodes the reply to a getMany. `ttls` must match the query. Throws DecodeError if it is malformed. */
+/** Decodes the reply to a getMany. `ttls` must match the query. Throws DecodeError if it is malformed. */
 export function decodeManyReply(bytes: Uint8Array, ttls = false): ManyReply {
   const r = new Reader(bytes)
   if (r.u8() !== 0) {
@@ -235,7 +235,7 @@ export function decodeManyReply(bytes: Uint8Array, ttls = false): ManyReply {
   return { kind: 'ok', entries }
 }
 
-/** @internal Decodes the reply to a range. `ttls` must match the query. Throws DecodeError if it is malformed. */
+/** Decodes the reply to a range. `ttls` must match the query. Throws DecodeError if it is malformed. */
 export function decodeRangeReply(bytes: Uint8Array, ttls = false): RangeReply {
   const r = new Reader(bytes)
   const more = r.u8() === 1
@@ -255,7 +255,7 @@ export function writeOmitted(out: Writer, size: number | undefined): void {
   if (size !== undefined) out.u32(size)
 }
 
-/** @internal Decodes the number of keys that a count found. */
+/** Decodes the number of keys that a count found. */
 export function decodeCountReply(bytes: Uint8Array): number {
   return new Reader(bytes).u53()
 }

@@ -9,7 +9,7 @@ import {
   WRITE_SESSION_ENDED,
   WRITE_UNDECIDED,
   type Found,
-} from './replies.js'
+} from './replies.ts'
 import {
   STEP_COMPLETE,
   STEP_DELETE,
@@ -17,7 +17,7 @@ import {
   STEP_GET,
   STEP_INCREMENT,
   STEP_PUT,
-} from '../operations/step-cursor.js'
+} from '../operations/step-cursor.ts'
 
 export const TXN_DONE = 0
 export const TXN_REPLY_TOO_LARGE = 2
@@ -33,10 +33,7 @@ export const TXN_NOT_COUNTED = 9
 export const TXN_JOB_LOST = 10
 export const TXN_FUTURE_JOB_ID = 11
 
-/**
- * The result of one step.
- * @internal
- */
+/** The result of one step. */
 export type StepResult =
   | { readonly kind: 'put' | 'delete' | 'job'; readonly existed: boolean }
   | {

@@ -1,0 +1,28 @@
+// The interfaces that a replicated state machine implements, and the replica as a pure core. `/server` runs a replica
+// in this process.
+export type {
+  Abort,
+  Allowed,
+  Asker,
+  AuthorizationCapability,
+  CapacityCapability,
+  ChangeSink,
+  HistoryCapability,
+  IntegrityCapability,
+  LocalInputs,
+  LogPosition,
+  MachineSize,
+  MonitoringCapability,
+  NotAllowed,
+  OperationNames,
+  StateCapture,
+  StateHashing,
+  StateLoader,
+  StateMachine,
+  StateMachineCore,
+  Supervision,
+  SupervisionCapability,
+  TimeCapability,
+  TimerRun,
+  VersioningCapability,
+} from '@coppice/replica'
