@@ -5,8 +5,8 @@ export default defineConfig({
   oxc: { decorator: { legacy: true } },
   test: {
     include: ['*/test/**/*.test.ts', '{harness,released}/*.test.ts'],
-    // Our own packages are already built, so vitest need not transform them.
-    server: { deps: { external: [/\/dist\//] } },
+    // Node loads our own sources faster than vitest does.
+    server: { deps: { external: [/\/(packages|adapters)\/[^/]+\/src\//] } },
     // LangGraph's suite expects vitest's functions to be globals.
     globals: true,
     globalSetup: ['harness/cluster.ts', 'harness/redis.ts'],

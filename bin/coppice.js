@@ -23,11 +23,16 @@ function fail(message) {
 const problem = require('./node-version.cjs').nodeProblem(process.versions.node)
 if (problem !== undefined) fail(problem)
 
-if (has('packages/cli/bin/coppice.js')) {
-  const start = () => require(at('packages/cli/bin/coppice.js'))
-  // In a clone, build first if nobody has, or wait for the command that is building.
-  if (has('.build-lock') || !has('dist/entries/index.js') || !has('packages/cli/dist/main.js'))
-    import('../scripts/setup.mjs').then(({ setup }) => setup()).then(start, (error) => fail(error.message))
-  else start()
-} else if (has('dist/packages/cli/bin/coppice.js')) require(at('dist/packages/cli/bin/coppice.js'))
+const BUNDLE = 'dist/packages/cli/bin/coppice.js'
+const SOURCES = 'packages/cli/bin/coppice.js'
+
+// A clone runs its sources, unless a bundle has been built from them as they are.
+if (has(SOURCES) && !require('../scripts/package/inputs.cjs').isBundleCurrent())
+  import('../scripts/setup.mjs')
+    .then(({ setup }) => setup())
+    .then(
+      () => import(`../${SOURCES}`),
+      (error) => fail(error.message),
+    )
+else if (has(BUNDLE)) require(at(BUNDLE))
 else fail(notBuilt())

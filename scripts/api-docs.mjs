@@ -1,19 +1,19 @@
 #!/usr/bin/env node
 // Generates the API reference (docs/api) from the docstrings in the packages' declarations. It shows each export
-// under the path by which users import it, and leaves out those that are tagged @internal.
+// under the path by which users import it.
 //
-//   node scripts/api-docs.mjs            builds, then writes docs/api
+//   node scripts/api-docs.mjs            writes docs/api
 //   node scripts/api-docs.mjs --check    writes nothing
 //
-// With --check, the exit code is 1 if a page is out of date, or if an export has no docstring or mentions a type of
-// ours that no entry point exports.
+// With --check, the exit code is 1 if a page is out of date, if an export has no docstring, or if one for applications
+// mentions a type of ours that no entry point exports.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { format, resolveConfig } from 'prettier'
 import { Declarations } from './api/declarations.mjs'
-import { codeOf, docOf, isInternal, kindOf, referencesOf } from './api/describe.mjs'
-import { compile } from './package/compile.mjs'
-import { entryPoints, ownModules, workspaceDirs } from './package/entries.mjs'
+import { codeOf, docOf, kindOf, referencesOf } from './api/describe.mjs'
+import { declarationFileOf, declareSources, sourceFileOf } from './package/declare.mjs'
+import { entryPoints, workspaceDirs } from './package/entries.mjs'
 import { manifestOf, root } from './package/files.mjs'
 
 const OUT = join(root, 'docs', 'api')
@@ -27,14 +27,12 @@ const KINDS = [
   ['constant', 'Constants'],
 ]
 
-const modules = ownModules()
-const declarations = new Declarations((specifier) => modules.get(specifier)?.types)
-
-compile('-b', ...workspaceDirs())
+declareSources()
+const declarations = new Declarations()
 const documented = workspaceDirs()
   .map((dir) => {
     const own = entryPoints().filter((entry) => !entry.isAdapter && packageOf(entry) === basename(dir))
-    const entries = own.map(({ specifier, types, source }) => ({ specifier, file: types, source }))
+    const entries = own.map(({ specifier, list }) => ({ specifier, file: declarationFileOf(list), source: list }))
     const { description } = manifestOf(dir)
     return { description, page: `${basename(dir)}.md`, rank: MAIN_PACKAGES.indexOf(basename(dir)), entries }
   })
@@ -59,7 +57,7 @@ function placesOfAll() {
     for (const own of [true, false]) {
       for (const { page, entries } of group) {
         for (const { specifier, file } of entries) {
-          for (const [name, found] of publicExportsOf(file)) {
+          for (const [name, found] of declarations.exportsOf(file)) {
             if (found === undefined) problems.push(`${specifier}: ${name} is declared nowhere`)
             else if (!places.has(keyOf(found)) && isOf(page, found.file) === own)
               places.set(keyOf(found), { page, specifier, name })
@@ -83,7 +81,7 @@ function placesOfAll() {
 
 /** The exports of an entry point, as a list for each title of KINDS. */
 function exportsByKind({ file }) {
-  const all = publicExportsOf(file).filter(([, found]) => found !== undefined)
+  const all = [...declarations.exportsOf(file)].filter(([, found]) => found !== undefined)
   return KINDS.map(([kind, title]) => [title, all.filter(([, found]) => kindOf(found) === kind)])
 }
 
@@ -99,17 +97,11 @@ function packageOf({ specifier, dir }) {
   return workspaceDirs().some((each) => basename(each) === named) ? named : basename(dir)
 }
 
-/** The exports of an entry point without the internal ones. */
-function publicExportsOf(file) {
-  const isHidden = (found) => isInternal(found, declarations.textOf(found.file))
-  return [...declarations.exportsOf(file)].filter(([, found]) => found === undefined || !isHidden(found))
-}
-
 function keyOf({ file, name }) {
   return `${file}#${name}`
 }
 function isOf(page, file) {
-  return file.startsWith(join(root, 'packages', page.slice(0, -3), 'dist'))
+  return sourceFileOf(file).startsWith(join(root, 'packages', page.slice(0, -3), 'src'))
 }
 
 function pageOf({ description, page, entries }) {
@@ -140,9 +132,10 @@ function sectionOf(specifier, shown, found, page) {
       const other = declarations.lookUp(each.file, name)
       if (other === undefined || shownHere.has(keyOf(other))) continue
       if (places.has(keyOf(other))) mentioned.set(name, linkTo(other, page, name))
-      else if (isInternal(other, declarations.textOf(other.file))) continue
       else if (other.file === found.file) show(other)
-      else problems.push(`${specifier}: ${shown} mentions ${name} (${sourceOf(other.file)}), which no entry exports`)
+      // The lower layers have members for Coppice's own parts.
+      else if (mainPackages.some((each) => each.page === page))
+        problems.push(`${specifier}: ${shown} mentions ${name} (${sourceOf(other.file)}), which no entry exports`)
     }
   }
   show(found)
@@ -173,9 +166,7 @@ function headOf(source) {
 }
 
 function sourceOf(file) {
-  return relative(root, file)
-    .replace('/dist/', '/src/')
-    .replace(/\.d\.ts$/, '.ts')
+  return relative(root, sourceFileOf(file))
 }
 
 function overview() {

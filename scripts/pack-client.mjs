@@ -8,9 +8,9 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative, resolve } from 'node:path'
+import { build } from './build.mjs'
 import { entryPoints } from './package/entries.mjs'
 import { DIST, manifestOf, read, root } from './package/files.mjs'
-import { setup } from './setup.mjs'
 
 /** The entry points besides the adapters. */
 const CLIENT_ENTRIES = ['.', './machine', './mergeable', './vkv/adapter', './vkv/otel']
@@ -37,7 +37,7 @@ function reachableFrom(starts, allowed) {
       const library = /^(@[^/]+\/)?[^/]+/.exec(specifier)[0]
       if (specifier.startsWith('.'))
         files.add(join(dirname(file), isTypes ? specifier.replace(/\.(c?)js$/, '.d.$1ts') : specifier))
-      else if (!isBuiltin(specifier) && specifier !== '#ws' && !allowed.includes(library))
+      else if (!isBuiltin(specifier) && !specifier.startsWith('#') && !allowed.includes(library))
         throw new Error(`${relative(root, file)} is client code, but imports ${specifier}`)
     }
   }
@@ -47,11 +47,11 @@ function reachableFrom(starts, allowed) {
 const peersOf = (entries) => entries.flatMap(({ dir }) => Object.keys(manifestOf(dir).peerDependencies ?? {}))
 
 function filesOf(entries) {
-  const endings = ['.js', '.sync.cjs', '.cjs', '.d.ts', '.d.cts']
-  const starts = entries.flatMap(({ file, browserFile }) =>
-    [...endings.map((each) => file + each), browserFile ?? []].flat(),
+  const endings = (isAdapter) => ['.js', '.cjs', '.d.ts', '.d.cts', ...(isAdapter ? ['.sync.cjs'] : [])]
+  const starts = entries.flatMap(({ file, browserFile, isAdapter }) =>
+    [...endings(isAdapter).map((each) => file + each), browserFile ?? []].flat(),
   )
-  const others = [join(DIST, 'types/commonjs/package.json'), join(root, 'LICENSE')]
+  const others = [join(DIST, 'types/commonjs/package.json'), join(DIST, 'entries/empty.js'), join(root, 'LICENSE')]
   return [...reachableFrom(starts, [...LIBRARIES, ...peersOf(entries)]), ...others]
 }
 
@@ -100,7 +100,7 @@ function packClient(into) {
 }
 
 try {
-  await setup()
+  await build()
   const into = resolve(process.argv[2] ?? join(root, 'tarballs', 'client'))
   const { filename, size } = packClient(into)
   process.stdout.write(`${join(into, filename)}  ${Math.ceil(size / 1024)} KiB\n`)

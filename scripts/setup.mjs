@@ -1,15 +1,14 @@
-// Prepares a clone: checks the Node version, installs the lock file's packages if necessary, and builds. It uses only
-// built-in modules, because it runs before anything is installed. start.mjs and the test runner call it, so no lifecycle
-// script is needed.
+// Prepares a clone: checks the Node version, installs the lock file's packages if necessary, and makes `coppice`
+// importable. It uses only built-in modules, because it runs before anything is installed. Every command of a clone calls
+// it, so no lifecycle script is needed.
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { nodeProblem } from '../bin/node-version.cjs'
 import { withBuildLock } from './package/build-lock.mjs'
-import { writeForwardingPackage } from './package/entries.mjs'
-import { root } from './package/files.mjs'
+import { root, runIfMain } from './package/files.mjs'
+import { isImportable, linkSources } from './package/source-links.mjs'
 
 export { root }
 
@@ -24,17 +23,17 @@ const filesOf = (dir) => ({
   stamp: join(dir, 'node_modules', '.coppice-lock'),
 })
 
-/** Returns the path of the bundled command. Throws an Error with a readable message if a step fails. */
+/** Throws an Error with a readable message if a step fails. */
 export async function setup() {
+  if (isInstalled() && isImportable()) return
   await withBuildLock(async () => {
     await installTools()
-    await build(root)
-    writeForwardingPackage()
+    linkSources()
   })
-  // That module imports this one.
-  const { makeCommand } = await import('./one-package.mjs')
-  return makeCommand()
 }
+
+/** Whether this Node can run the clone with the packages that are installed. */
+export const isInstalled = () => nodeProblem(process.versions.node) === undefined && !needsInstall(filesOf(root), [])
 
 /**
  * Installs the dependencies, unless they are installed. The caller holds the build lock. With `onlyToPack`, a clone that
@@ -79,14 +78,8 @@ export async function install(dir, ...more) {
   writeFileSync(files.stamp, lockHash(files, more))
 }
 
-/** Compiles the projects that the tsconfig.json of `dir` names. */
-export async function build(dir) {
-  const what = dir === root ? 'building' : `building ${basename(dir)}`
-  await step(what, 'node', [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-b'], dir)
-}
-
 /** Runs a command, and shows its output only if it fails. The command `node` means the running Node. */
-function step(what, command, args, cwd) {
+export function step(what, command, args, cwd) {
   const began = Date.now()
   const seconds = () => `${((Date.now() - began) / 1000).toFixed(1)} s`
   const tty = process.stderr.isTTY === true
@@ -119,9 +112,4 @@ function step(what, command, args, cwd) {
   })
 }
 
-if (process.argv[1] !== undefined && import.meta.url === pathToFileURL(process.argv[1]).href) {
-  setup().catch((error) => {
-    process.stderr.write(`${error.message}\n`)
-    process.exit(1)
-  })
-}
+runIfMain(import.meta, setup)

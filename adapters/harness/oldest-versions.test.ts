@@ -148,12 +148,12 @@ const USES = {
 const cases = []
 for (const [name, [library, use]] of Object.entries(USES)) {
   const { installed, version } = oldestOf(library)
-  const { load } = await projectWith([name], { [library]: installed })
+  const { load } = await projectWith({ [library]: installed })
   cases.push({ name, library, version, use, load })
 }
 
 describe('oldest versions', () => {
   test.for(cases)('$name works with $library $version', async ({ name, library, use, load }) => {
-    await use(await load(`@coppice/${name}`), await load(library), fresh())
+    await use(await load(`coppice/${name}`), await load(library), fresh())
   })
 })

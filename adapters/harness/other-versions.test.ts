@@ -27,11 +27,11 @@ const ADAPTERS = {
   verrou: ['@verrou/core', '0.6.0', '0.4.0', ({ CoppiceStore }) => new CoppiceStore({ url: db })],
 }
 const libraries = Object.values(ADAPTERS).map(([library]) => [library, library])
-const { dir, load } = await projectWith(Object.keys(ADAPTERS), Object.fromEntries(libraries))
+const { dir, load } = await projectWith(Object.fromEntries(libraries))
 
 describe('unsupported versions', () => {
   test.each(Object.entries(ADAPTERS))('%s rejects them by name', async (name, [library, newer, older, make]) => {
-    const adapter = await load(`@coppice/${name}`)
+    const adapter = await load(`coppice/${name}`)
     expect(make(adapter)).toBeDefined()
     const file = join(dir, 'node_modules', library, 'package.json')
     const manifest = readFileSync(file, 'utf8')

@@ -2,7 +2,7 @@
 // cluster. `console.log(…) // text` states what a program must print. The programs with adapters in the manual of
 // the previous release are included.
 import { execFile } from 'node:child_process'
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
 import { adapterPage, examplesOf, relocated, type Example } from '../../test/process/support/readme.ts'
 import { upgradedPrograms, usesAdapter } from '../../test/process/support/released-manual.ts'
+import { copyPackageInto } from './versions.ts'
 
 const adapters = join(import.meta.dirname, '..')
 const root = join(adapters, '..')
@@ -41,7 +42,7 @@ async function clusterUrlFor(example: Example): Promise<string> {
 describe('programs of the manual', () => {
   beforeAll(async () => {
     rmSync(programs, { recursive: true, force: true })
-    mkdirSync(programs)
+    await copyPackageInto(programs)
     for (const [i, example] of examples.entries()) {
       const { language, code } = example
       const addresses = (await clusterUrlFor(example)).replace('coppice://', '').split(',')

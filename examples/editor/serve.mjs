@@ -2,6 +2,7 @@
 // itself, and keeps working without it. Outside this repository, first install esbuild, @codemirror/state,
 // @codemirror/view and @codemirror/commands.
 //
+//   npm run build        (only in a clone of this repository, because browsers need the bundle)
 //   coppice dev --allow-origin http://127.0.0.1:8080
 //   node examples/editor/serve.mjs
 //

@@ -1,5 +1,6 @@
 // Serves the shopping list as a page. The page connects to the cluster itself, and keeps working without it.
 //
+//   npm run build        (only in a clone of this repository, because browsers need the bundle)
 //   coppice dev --allow-origin http://127.0.0.1:8080
 //   node examples/shopping-list/serve.mjs
 //

@@ -1,20 +1,15 @@
 // Finds the exports of an entry point in the compiler's declaration files, each with the statements that declare it.
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parse } from '@babel/parser'
-import { isInternal, kindOf } from './describe.mjs'
+import { declarationFileOf, sourceFileOf } from '../package/declare.mjs'
+import { ownModules } from '../package/entries.mjs'
+import { kindOf } from './describe.mjs'
 
-/**
- * Parses each declaration file once. `entryFile` returns the declaration file for a specifier such as
- * `@coppice/vkv/core`.
- */
+/** Parses each declaration file once. */
 export class Declarations {
   #modules = new Map()
-  #entryFile
-
-  constructor(entryFile) {
-    this.#entryFile = entryFile
-  }
+  #ownModules = ownModules()
 
   /** Exports of a file by name, each resolved to where it is declared. */
   exportsOf(file) {
@@ -25,24 +20,19 @@ export class Declarations {
       const { named, stars } = this.#module(from)
       // An explicit export takes precedence over `export *`.
       for (const name of named.keys()) if (!names.has(name)) names.set(name, this.resolve(from, name))
-      for (const star of stars) visit(this.#file(from, star.source), seen)
+      for (const star of stars) visit(this.fileOf(from, star.source), seen)
     }
     visit(file, new Set())
     return names
   }
 
-  /**
-   * The exports of a file that are not tagged @internal: the names of its `values`, and those that are only `types`. A
-   * class is only a type if it is exported as one.
-   */
-  publicExportsOf(file) {
-    const names = { values: [], types: [] }
-    for (const [name, found] of this.exportsOf(file)) {
+  /** The names of the exports that exist at run time. A class that is exported as a type does not. */
+  valuesOf(file) {
+    const isValue = ([name, found]) => {
       if (found === undefined) throw new Error(`${file}: ${name} is declared nowhere`)
-      if (!isInternal(found, this.textOf(found.file)))
-        names[found.isTypeOnly || kindOf(found) === 'type' ? 'types' : 'values'].push(name)
+      return !found.isTypeOnly && kindOf(found) !== 'type'
     }
-    return names
+    return [...this.exportsOf(file)].filter(isValue).map(([name]) => name)
   }
 
   /**
@@ -63,7 +53,7 @@ export class Declarations {
 
   /** Resolves an import or a re-export of `file`. */
   #follow(file, link) {
-    const source = this.#file(file, link.source)
+    const source = this.fileOf(file, link.source)
     return source === undefined ? undefined : markedLike(link, this.resolve(source, link.name))
   }
 
@@ -78,14 +68,9 @@ export class Declarations {
     return imported.has(name) ? this.#follow(file, imported.get(name)) : undefined
   }
 
-  /** The path of the source file from which a declaration file was generated. */
-  sourceFileOf(file) {
-    return file.replace(/(.*[\\/])dist(?=[\\/])/, '$1src').replace(/\.d\.ts$/, '.ts')
-  }
-
-  /** The same file, parsed. */
+  /** The parsed source file from which a declaration file was generated. */
   sourceOf(file) {
-    return this.#module(this.sourceFileOf(file))
+    return this.#module(sourceFileOf(file))
   }
 
   /** The text of a file and its comments. */
@@ -93,9 +78,11 @@ export class Declarations {
     return this.#module(file)
   }
 
-  #file(from, source) {
-    if (source.startsWith('.')) return join(dirname(from), source.replace(/\.js$/, '.d.ts'))
-    return this.#entryFile(source)
+  /** The declaration file that an import in the file `from` names, or undefined for a third-party package. */
+  fileOf(from, specifier) {
+    if (specifier.startsWith('.')) return join(dirname(from), specifier.replace(/\.[jt]s$/, '.d.ts'))
+    const module = this.#ownModules.get(specifier)
+    return module && declarationFileOf(module.source)
   }
 
   #module(file) {
@@ -108,7 +95,6 @@ export class Declarations {
 const markedLike = ({ isTypeOnly }, found) => (isTypeOnly && found !== undefined ? { ...found, isTypeOnly } : found)
 
 function readModule(file) {
-  if (!existsSync(file)) throw new Error(`${file} is missing: build first`)
   const text = readFileSync(file, 'utf8')
   const { program, comments } = parse(text, {
     sourceType: 'module',

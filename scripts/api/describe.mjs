@@ -18,12 +18,6 @@ export function kindOf({ nodes }) {
   }
 }
 
-/** Whether the export's docstring marks it as internal. */
-export function isInternal(found, module) {
-  return docOf(found, module)?.includes(INTERNAL) === true
-}
-const INTERNAL = '@internal'
-
 /** The text of the docstring, or undefined if there is none. */
 export function docOf({ nodes }, { text, comments }) {
   for (const node of nodes) {
@@ -103,7 +97,7 @@ function docBefore(node, text, comments) {
 function isHidden(member, text, comments) {
   if (member.accessibility === 'private' || member.key?.type === 'PrivateName') return true
   const doc = member.key === undefined ? undefined : docBefore(member, text, comments)?.value
-  return doc?.includes(INTERNAL) === true
+  return doc?.includes('@internal') === true
 }
 
 // The node's text without its private and internal members and their comments.

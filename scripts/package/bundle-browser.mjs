@@ -2,15 +2,16 @@
 import { join } from 'node:path'
 import { inputOf } from './bundle-entries.mjs'
 import { bundle } from './bundler.mjs'
+import { declarationFileOf } from './declare.mjs'
 import { workspaceDirs } from './entries.mjs'
 import { manifestOf, specifierOf } from './files.mjs'
 
-/** Returns the path and the content of each file. `declarations` are those of the compiled workspaces. */
+/** Returns the path and the content of each file. */
 export function bundleForBrowsers(entries, declarations) {
   const replacements = new Map(workspaceDirs().flatMap(replacementsIn))
-  const inputs = entries.map(({ browserFile, name, specifier, source, types, values }) => {
-    const available = declarations.exportsOf(replacements.has(source) ? join(types, '../browser.d.ts') : types)
-    return [browserFile, inputOf({ name, specifier, values: values.filter((value) => available.has(value)) })]
+  const inputs = entries.map(({ browserFile, specifier, source, values }) => {
+    const available = declarations.exportsOf(declarationFileOf(replacements.get(source) ?? source))
+    return [browserFile, inputOf({ source, specifier, values: values.filter((value) => available.has(value)) })]
   })
   const edit = (code, source) =>
     replacements.has(source)
@@ -33,6 +34,5 @@ export function bundleForBrowsers(entries, declarations) {
 function replacementsIn(dir) {
   const { browser = {}, exports } = manifestOf(dir)
   const ofExports = Object.values(exports).flatMap((files) => (files.browser ? [[files.default, files.browser]] : []))
-  const sourceOf = (file) => join(dir, file.replace('/dist/', '/src/').replace(/\.js$/, '.ts'))
-  return [...Object.entries(browser), ...ofExports].map((pair) => pair.map(sourceOf))
+  return [...Object.entries(browser), ...ofExports].map((pair) => pair.map((file) => join(dir, file)))
 }

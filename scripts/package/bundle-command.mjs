@@ -21,7 +21,7 @@ const OPTIONS = {
 }
 
 /** Returns the path and the content of each file of the command, and of `entry`, which is `coppice/cli`. */
-export async function bundleCommand(entry, modules, declarations) {
+export async function bundleCommand(entry, declarations) {
   const contents = `${SIDE_EFFECTS.map((name) => `import './packages/protocol/src/base/${name}.ts'`).join('\n')}
     export { runProcess } from './packages/cli/src/run-process.ts'
     export const loadLibrary = () => require('${entry.name}')`
@@ -30,7 +30,7 @@ export async function bundleCommand(entry, modules, declarations) {
       ...OPTIONS,
       inputs: new Map([[SCRIPT, { contents }]]),
       edit: (code) => OPTIONS.edit(code).replace(IMPORT_OUTSIDE, 'await importOutside('),
-      plugins: [moduleParts(modules, declarations)],
+      plugins: [moduleParts(declarations)],
       format: 'cjs',
     })
   ).values()
@@ -60,7 +60,6 @@ const library = loaded.exports.loadLibrary()
 ${values.map((name) => `exports.${name} = library.${name}\n`).join('')}`
   return [
     [`${file}.cjs`, commonJs],
-    [`${file}.sync.cjs`, `module.exports = require('./${basename(file)}.cjs')\n`],
     [`${file}.js`, `export { ${values.join(', ')} } from './${basename(file)}.cjs'\n`],
   ]
 }

@@ -1,10 +1,10 @@
 // Bundles the entry points. They share their code in chunks, so each module is evaluated once, and a client loads no
-// server. An entry point has three files:
+// server. An entry point has these files:
 //
-//   NAME.js         for `import`
-//   NAME.sync.cjs   for a `require` that can load ECMAScript modules; it uses the chunks of NAME.js
-//   NAME.cjs        for all others, such as that of Jest
-import { basename, join } from 'node:path'
+//   NAME.js         for `import`, and for a `require` that can load ECMAScript modules
+//   NAME.cjs        for any other `require`, such as that of Jest
+//   NAME.sync.cjs   only for adapters, instead of NAME.js for `require`; it uses the chunks of NAME.js
+import { join } from 'node:path'
 import { X509 } from './bundle-x509.mjs'
 import { asCommonJs, bundle, COMPACT, placeOf, withDistUrl } from './bundler.mjs'
 import { root, specifierOf } from './files.mjs'
@@ -31,8 +31,8 @@ const LATE_CHUNK = /\bimport\(\s*("\.[^"]+\.cjs")\s*\)/g
 const REACH_SERVERS = "import {} from '@coppice/embedded'"
 const SERVER_ENTRY = /\/(server|authority|etcd-api|monitoring)$/
 
-export function inputOf({ name, specifier, values }) {
-  const exports = `export { ${values.join(', ')} } from '${name}'`
+export function inputOf({ source, specifier, values }) {
+  const exports = `export { ${values.join(', ')} } from ${JSON.stringify(source)}`
   return { contents: SERVER_ENTRY.test(specifier) ? `${exports}\n${REACH_SERVERS}` : exports }
 }
 
@@ -77,15 +77,11 @@ export async function bundleEntries(entries) {
       files.set(file.replace(/\.js$/, '.cjs'), await asCommonJs(withCommonJsChunks(code, file), file)),
     ),
   )
-  for (const { file, isAdapter } of entries) {
-    // An adapter must use the same build of its library as the program that requires both.
-    const code = isAdapter ? await asCommonJs(outputs.get(`${file}.js`), file) : requiring(file)
-    files.set(`${file}.sync.cjs`, code)
-  }
+  // An adapter must use the same build of its library as the program that requires both.
+  for (const { file } of entries.filter(({ isAdapter }) => isAdapter))
+    files.set(`${file}.sync.cjs`, await asCommonJs(outputs.get(`${file}.js`), file))
   return files
 }
-
-const requiring = (file) => `module.exports = require('./${basename(file)}.js')\n`
 
 function withCommonJsChunks(code, file) {
   return (

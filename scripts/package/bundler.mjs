@@ -6,6 +6,8 @@ import { DIST, read, root, specifierOf } from './files.mjs'
 import { noticesOf } from './notices.mjs'
 
 const SOURCE_FILE = /[\\/](packages|adapters)[\\/][\w-]+[\\/]src[\\/].*\.ts$/
+/** The path of a source file as an argument, with which a module starts another program. */
+const PROGRAM_PATH = /((?<!\bimport)\(\s*'\.[./\w-]+)\.ts'/g
 /** The constant with the URL of dist, which `withDistUrl` defines. */
 const DIST_URL = 'urlOfDist'
 const MODULE_URL = 'urlOfModule'
@@ -43,7 +45,6 @@ export async function bundle({ inputs, libraries, edit = (code) => code, define,
     format: 'esm',
     platform: 'node',
     target: 'node26',
-    conditions: ['coppice-source'],
     legalComments: 'inline',
     write: false,
     metafile: true,
@@ -62,7 +63,6 @@ function loadSources({ onResolve, onLoad }, inputs, libraries, edit) {
   onResolve({ filter: /^entry:/ }, ({ path }) => ({ path: path.slice('entry:'.length), namespace: 'entry' }))
   onLoad({ filter: /./, namespace: 'entry' }, ({ path }) => ({ ...inputs.get(join(root, path)), resolveDir: root }))
   onResolve({ filter: /^[@#a-z][^:]*$/ }, ({ path, importer }) => {
-    if (modules.get(path)?.isAdapter) return { path: modules.get(path).source }
     const isBundled = modules.has(path) || libraries.test(path) || isOfLibrary(importer)
     return isBundled ? undefined : { path, external: true }
   })
@@ -75,11 +75,11 @@ function loadSources({ onResolve, onLoad }, inputs, libraries, edit) {
 
 const isOfLibrary = (file) => relative(root, file).split(sep).includes('node_modules')
 
-/** Gives a module the `import.meta.url` of its place in dist, so that it finds the files beside it in every bundle. */
+/** Gives a module the `import.meta.url` of its place in dist, so that it finds the built files beside it in every bundle. */
 function withOwnUrl(code, source) {
   if (!code.includes('import.meta.url')) return code
   const place = specifierOf(join(DIST, 'bundle.js'), placeOf(source))
-  return `const ${MODULE_URL} = ${DIST_URL} && /* @__PURE__ */ String(/* @__PURE__ */ new URL('${place}', ${DIST_URL}));${code}`
+  return `const ${MODULE_URL} = ${DIST_URL} && /* @__PURE__ */ String(/* @__PURE__ */ new URL('${place}', ${DIST_URL}));${code.replace(PROGRAM_PATH, "$1.js'")}`
 }
 
 /** Defines the URL of dist in the code of the output `file`. `ownUrl` is an expression for the URL of that file. */

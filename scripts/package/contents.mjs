@@ -7,26 +7,28 @@
 //   packages/NAME/    the files that a workspace finds by their paths: the command, other programs, the AWS SDK
 //                     and the dashboard
 import { join, relative } from 'node:path'
+import { readScript } from '../../packages/dashboard/src/scripts.ts'
 import { Declarations } from '../api/declarations.mjs'
 import { bundleAwsSdk } from './bundle-aws.mjs'
 import { bundleForBrowsers } from './bundle-browser.mjs'
+import { addBundleCheck } from './bundle-check.mjs'
 import { bundleCommand, bundleMachinePrograms } from './bundle-command.mjs'
 import { bundleEntries } from './bundle-entries.mjs'
 import { bundleX509 } from './bundle-x509.mjs'
 import { placeOf } from './bundler.mjs'
-import { entryPoints, ownModules } from './entries.mjs'
+import { declarationFileOf, declareSources } from './declare.mjs'
+import { entryPoints } from './entries.mjs'
 import { DIST, filesIn, read, root } from './files.mjs'
-import { typeFiles, withAdapterTypes } from './types.mjs'
+import { typeFiles } from './types.mjs'
 
-/** Returns the content of each file by its path. The workspaces must be compiled. */
+/** Returns the content of each file by its path. */
 export async function packageContents() {
-  const modules = withAdapterTypes(ownModules())
-  const declarations = new Declarations((specifier) => modules.get(specifier)?.types)
-  const entries = entryPoints().map((entry) => {
-    const { types } = modules.get(entry.name)
-    const { values, types: typeNames } = declarations.publicExportsOf(types)
-    return { ...entry, types, values, typeNames }
-  })
+  declareSources()
+  const declarations = new Declarations()
+  const entries = entryPoints().map((entry) => ({
+    ...entry,
+    values: declarations.valuesOf(declarationFileOf(entry.list)),
+  }))
   const command = entries.find(({ name }) => name === '@coppice/cli')
   const bundles = await Promise.all([
     bundleEntries(entries.filter((entry) => entry !== command)),
@@ -34,23 +36,23 @@ export async function packageContents() {
       entries.filter(({ browserFile }) => browserFile !== undefined),
       declarations,
     ),
-    bundleCommand(command, modules, declarations),
+    bundleCommand(command, declarations),
     bundleMachinePrograms(),
     bundleAwsSdk(),
     bundleX509(),
+    dashboardFiles(),
   ])
-  return new Map(
-    [...bundles, typeFiles(entries, modules, declarations), dashboardFiles()].flatMap((files) => [...files]),
-  )
+  const files = new Map([...bundles, typeFiles(entries, declarations)].flatMap((each) => [...each]))
+  addBundleCheck(files, entries)
+  return files
 }
 
 /** The files that a server sends to the browser. */
-function dashboardFiles() {
+async function dashboardFiles() {
   const dir = join(root, 'packages', 'dashboard')
-  const sources = filesIn(join(dir, 'src', 'browser')).filter((file) => /(?<!\.d)\.ts$/.test(file))
-  const paths = [
-    ...sources.map((file) => relative(DIST, placeOf(file))),
-    ...filesIn(join(dir, 'static')).map((file) => relative(root, file)),
-  ]
-  return new Map(paths.map((path) => [join(DIST, path), read(join(root, path))]))
+  const page = join(dir, 'src', 'browser')
+  const files = new Map(filesIn(join(dir, 'static')).map((file) => [join(DIST, relative(root, file)), read(file)]))
+  for (const source of filesIn(page).filter((file) => /(?<!\.d)\.ts$/.test(file)))
+    files.set(placeOf(source), String(await readScript(relative(page, source).replace(/ts$/, 'js'))))
+  return files
 }

@@ -6,8 +6,21 @@ import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 export const DIST = join(root, 'dist')
+export const SOURCE_COMMAND = join(root, 'packages', 'cli', 'bin', 'coppice.js')
+export const BUNDLED_COMMAND = join(DIST, 'packages', 'cli', 'bin', 'coppice.js')
+
+/** Runs `main` if the module of `meta` is the program. A failure prints its message, and sets the exit code. */
+export function runIfMain(meta, main) {
+  if (!meta.main) return
+  main().catch((error) => {
+    process.stderr.write(`${error.message}\n`)
+    process.exitCode = 1
+  })
+}
 
 export const read = (file) => readFileSync(file, 'utf8')
+
+export const hasContent = (file, content) => existsSync(file) && read(file) === content
 
 export const manifestOf = (dir) => JSON.parse(read(join(dir, 'package.json')))
 
@@ -25,7 +38,7 @@ export function specifierOf(from, to) {
 
 /** Replaces a file atomically, and leaves it untouched if it already has this content. */
 export function writeIfChanged(file, content) {
-  if (existsSync(file) && read(file) === content) return
+  if (hasContent(file, content)) return
   mkdirSync(dirname(file), { recursive: true })
   const temporary = `${file}.${process.pid}.tmp`
   writeFileSync(temporary, content)

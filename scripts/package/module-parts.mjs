@@ -2,20 +2,24 @@
 // evaluate everything that it exports, so an import of a workspace resolves to a module with only the imported names.
 import { createHash } from 'node:crypto'
 import { kindOf } from '../api/describe.mjs'
+import { declarationFileOf, sourceFileOf } from './declare.mjs'
+import { ownModules } from './entries.mjs'
 import { read, root } from './files.mjs'
 
 /** A static or dynamic import of a workspace. The first group has the names, if it lists them. */
 const IMPORT = /(?:\{([^{}]*)\} (?:from |= await import\())?'(@coppice\/[^']+)'/g
 
-/** `modules` are those of the workspaces by specifier, and `declarations` knows where each name is declared. */
-export function moduleParts(modules, declarations) {
+/** `declarations` knows where each name is declared. */
+export function moduleParts(declarations) {
+  const modules = ownModules()
+
   /** Returns the statement that exports `name` from the file that declares it, or nothing if it is a type. */
-  function exportOf(name, { source, types }) {
-    const found = declarations.resolve(types, name)
+  function exportOf(name, { source }) {
+    const found = declarations.resolve(declarationFileOf(source), name)
     if (found !== undefined && (found.isTypeOnly || kindOf(found) === 'type')) return ''
     if (found === undefined || declarations.resolve(found.file, found.name) === undefined)
       return `export { ${name} } from ${JSON.stringify(source)}\n`
-    return `export { ${found.name} as ${name} } from ${JSON.stringify(declarations.sourceFileOf(found.file))}\n`
+    return `export { ${found.name} as ${name} } from ${JSON.stringify(sourceFileOf(found.file))}\n`
   }
 
   const setup = ({ onResolve, onLoad }) => {

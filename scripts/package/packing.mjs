@@ -4,7 +4,6 @@
 import { createHash } from 'node:crypto'
 import { existsSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { DIST, filesIn, read, root } from './files.mjs'
 
 /** Holds the fingerprint of `dist` as `prepare` left it. It stays, because a second pack may still need it. */
@@ -26,8 +25,7 @@ export function beginPack() {
 
 const isUnchanged = () => existsSync(MARKER) && read(MARKER) === fingerprint()
 
-const isPostpack = process.argv[1] !== undefined && import.meta.url === pathToFileURL(process.argv[1]).href
-if (isPostpack && process.env.npm_command === 'pack' && !isUnchanged()) {
+if (import.meta.main && process.env.npm_command === 'pack' && !isUnchanged()) {
   const { INIT_CWD = root, npm_config_pack_destination: destination = '.', npm_config_dry_run: isDry } = process.env
   const tarball = resolve(INIT_CWD, destination, `coppice-${process.env.npm_package_version}.tgz`)
   if (isDry !== 'true') rmSync(tarball, { force: true })

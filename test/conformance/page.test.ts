@@ -32,8 +32,9 @@ test('the dashboard may load only its own files, and cannot be framed', async ()
   const named = [...html.matchAll(/(?:href|src)="([^"#]+)"/g)].map(([, path]) => path!)
   // A proxy may serve the page below a path of its own.
   expect(named.filter((path) => path.startsWith('/'))).toEqual([])
-  const own = [FILES, join(FILES, '../dist/browser')]
+  const own = [FILES, join(FILES, '../src/browser')]
     .flatMap((each) => readdirSync(each, { recursive: true, encoding: 'utf8' }))
+    .map((name) => name.replace(/(?<!\.d)\.ts$/, '.js'))
     .filter((name) => /\.(js|css|svg)$/.test(name))
   for (const path of [...named, ...own.map((name) => `/page/${name}`), '/page/uplot.js']) {
     const file = await fetch(new URL(path, origin))
@@ -47,7 +48,7 @@ test('every module that the page imports is served', async () => {
   for (const url of urls) {
     const file = await fetch(url)
     expect([url, file.status]).toEqual([url, 200])
-    for (const [, path] of (await file.text()).matchAll(/^import .*'(.+)';$/gm)) urls.add(new URL(path!, url).href)
+    for (const [, path] of (await file.text()).matchAll(/ from "(.+)";$/gm)) urls.add(new URL(path!, url).href)
   }
   expect(urls).toContain(`${origin}/page/uplot.js`)
 })

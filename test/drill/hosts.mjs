@@ -7,10 +7,10 @@ import { fileURLToPath } from 'node:url'
 import { askHttp, Credentials, secureConnect } from '@coppice/runtime'
 import { adminOf, readMachine } from '@coppice/server/internal/host'
 import { until } from '../kit/index.mjs'
-import { makeCommand } from '../../scripts/one-package.mjs'
+import { build } from '../../scripts/build.mjs'
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url))
-const COMMAND = await makeCommand()
+const COMMAND = await build()
 const START_TIMEOUT_MS = 300_000
 const ip = (...args) => execFileSync('ip', args)
 

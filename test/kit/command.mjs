@@ -1,6 +1,7 @@
 // Runs the coppice command as a user does, and returns its output.
 import { spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { build } from '../../scripts/build.mjs'
+import { BUNDLED_COMMAND } from '../../scripts/package/files.mjs'
 import { within } from './wait.mjs'
 import { WITHOUT_AWS } from './without-aws.mjs'
 
@@ -15,8 +16,8 @@ import { WITHOUT_AWS } from './without-aws.mjs'
  * @property {(child: import('node:child_process').ChildProcess) => void} [onStarted]
  */
 
-/** The bundled command, as users have it. `npm run setup` builds it. */
-export const COMMAND = fileURLToPath(new URL('../../dist/packages/cli/bin/coppice.js', import.meta.url))
+/** The bundled command, as users have it. A program that is not a test file calls `build` before it starts this. */
+export const COMMAND = process.env.VITEST === undefined ? BUNDLED_COMMAND : await build()
 
 const running = new Set()
 process.once('exit', () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setup } from '../../scripts/setup.mjs'
 
-/** Installs and builds. TEST_RUN_DIR then names a directory for what the test files share, such as the tarball. */
+/** Installs the packages. TEST_RUN_DIR then names a directory for what the test files share, such as the tarball. */
 export async function prepareRun() {
   await setup()
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-run-')))

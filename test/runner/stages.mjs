@@ -1,6 +1,6 @@
 // Runs the stages of a tier, and adds their results to a report.
 import { spawn } from 'node:child_process'
-import { buildAdapters } from '../../scripts/build-adapters.mjs'
+import { setUpAdapters } from '../../scripts/setup-adapters.mjs'
 import { root } from '../../scripts/setup.mjs'
 import { endOf } from '../kit/command.mjs'
 import { cpuSeconds, recordedCpuTimes } from './cpu-time.mjs'
@@ -48,7 +48,7 @@ export async function runStages({ stages, stopsAtFailure }, report, onEnd = () =
 async function runStage(stage, report) {
   if (stage.checks !== undefined) return runChecks(stage, report)
   if (stage.folders !== undefined) return runFolders(stage, report)
-  await buildAdapters()
+  await setUpAdapters()
   const { files, failed } = await runSuites(stage.adapters)
   report.add(stage.name, { files, ok: failed === 0 })
 }

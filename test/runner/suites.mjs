@@ -8,9 +8,10 @@
 // What they need is installed below adapters/, with a lock file of its own: `npm ci` stays as it is.
 import { basename, join, relative, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { buildAdapters } from '../../scripts/build-adapters.mjs'
+import { build } from '../../scripts/build.mjs'
+import { setUpAdapters } from '../../scripts/setup-adapters.mjs'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
-import { root, setup } from '../../scripts/setup.mjs'
+import { root } from '../../scripts/setup.mjs'
 import { ClusterUnderKills } from './suites/cluster-under-kills.mjs'
 import { SHARED_FOLDERS, textTable, writeTable } from './suites/table.mjs'
 import { runVitest } from './vitest.mjs'
@@ -57,8 +58,8 @@ async function main() {
   if (unknown !== undefined) throw new Error(`no suites of ${unknown}; there are ${known.join(', ')}`)
   const write = flags.includes('--write')
   if (write && names.length > 0) throw new Error('--write replaces the whole table, so it takes no adapter names')
-  await setup()
-  await buildAdapters()
+  await build()
+  await setUpAdapters()
 
   const chaos = flags.includes('--chaos')
   // The tests that cover all adapters do not run under kills.

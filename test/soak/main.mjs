@@ -4,7 +4,8 @@
 //   npm run test:soak                  everything but those of ONLY_BY_NAME
 //   npm run test:soak -- seeds drill   the named runs
 import { spawnSync } from 'node:child_process'
-import { root, setup } from '../../scripts/setup.mjs'
+import { build } from '../../scripts/build.mjs'
+import { root } from '../../scripts/setup.mjs'
 import { TestReport } from '../runner/report.mjs'
 
 const RUNS = {
@@ -33,7 +34,7 @@ if (unknown !== undefined) {
   process.exit(2)
 }
 
-await setup()
+await build()
 const report = new TestReport({ skipsFail: false })
 for (const name of named.length > 0 ? named : Object.keys(RUNS).filter((each) => !ONLY_BY_NAME.includes(each))) {
   process.stdout.write(`soak: ${name}: node ${RUNS[name]}\n`)

@@ -12,8 +12,8 @@ afterAll(() => db.close())
 const KEYS = [...AWKWARD_KEYS, '', 42, 7n, undefined, null, 'half \ud83d', 'half \ud83e']
 const VERSIONS = {}
 for (const [major, installed] of Object.entries({ 7: 'express-rate-limit-7', 8: 'express-rate-limit' })) {
-  const { load } = await projectWith(['express-rate-limit'], { 'express-rate-limit': installed })
-  VERSIONS[major] = { ...(await load('express-rate-limit')), ...(await load('@coppice/express-rate-limit')) }
+  const { load } = await projectWith({ 'express-rate-limit': installed })
+  VERSIONS[major] = { ...(await load('express-rate-limit')), ...(await load('coppice/express-rate-limit')) }
 }
 
 /** Serves an application whose limiter counts `GET /I` under `KEYS[I]`. */

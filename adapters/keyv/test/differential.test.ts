@@ -17,8 +17,8 @@ const db = await connect()
 afterAll(() => db.close())
 
 async function version(keyv: string, redis: string) {
-  const { load } = await projectWith(['keyv'], { keyv, '@keyv/redis': redis })
-  const [{ Keyv }, { KeyvCoppice }] = [await load('keyv'), await load('@coppice/keyv')]
+  const { load } = await projectWith({ keyv, '@keyv/redis': redis })
+  const [{ Keyv }, { KeyvCoppice }] = [await load('keyv'), await load('coppice/keyv')]
   return { Keyv, KeyvCoppice, KeyvRedis: (await load('@keyv/redis')).default }
 }
 const VERSIONS = { 5: await version('keyv', '@keyv/redis'), 6: await version('keyv-6', 'keyv-redis-6') }

@@ -1,5 +1,5 @@
 // Cron jobs of providers. Only one of the application's processes executes each scheduled run.
-import { CoppiceRunCoordinator } from '@coppice/node-cron'
+import { CoppiceRunCoordinator } from '../../node-cron/src/index.ts'
 import { CoppiceError, type Db } from '@coppice/vkv'
 import { Inject, Injectable, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common'
 import { DiscoveryService } from '@nestjs/core'
@@ -28,14 +28,20 @@ export function CronOnce(expression: string, options: CronOnceOptions = {}): Met
 }
 
 /** Starts and stops the jobs together with the application. */
-@Injectable()
 export class CronOnceJobs implements OnApplicationBootstrap, OnModuleDestroy {
+  // Node runs no decorators, so they are applied by hand.
+  static {
+    Inject(DiscoveryService)(this, undefined, 0)
+    Inject(COPPICE)(this, undefined, 1)
+    Injectable()(this)
+  }
+
   readonly #discovery: DiscoveryService
   readonly #db: Db
   #coordinator: CoppiceRunCoordinator | undefined
   readonly #tasks: ScheduledTask[] = []
 
-  constructor(@Inject(DiscoveryService) discovery: DiscoveryService, @Inject(COPPICE) db: Db) {
+  constructor(discovery: DiscoveryService, db: Db) {
     this.#discovery = discovery
     this.#db = db
   }

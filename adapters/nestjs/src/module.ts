@@ -30,11 +30,15 @@ type Connection = ReturnType<typeof openOrUse>
 const CONNECTION = Symbol('coppice connection')
 
 /** Provides the `Db` globally, and enables `@CronOnce` and `@Locked`: `imports: [CoppiceModule.forRoot({ url })]`. */
-@Module({})
 export class CoppiceModule implements OnApplicationShutdown {
+  static {
+    Inject(CONNECTION)(this, undefined, 0)
+    Module({})(this)
+  }
+
   readonly #connection: Connection
 
-  constructor(@Inject(CONNECTION) connection: Connection) {
+  constructor(connection: Connection) {
     this.#connection = connection
   }
 

@@ -11,8 +11,8 @@ const TSC = join(import.meta.dirname, '../../node_modules/typescript-5/bin/tsc')
 const run = promisify(execFile)
 
 const APP = `import 'reflect-metadata'
-import { CoppiceModule, CronOnce, heldLock, InjectCoppice, Locked } from '@coppice/nestjs'
-import { Db } from '@coppice/vkv'
+import { CoppiceModule, CronOnce, heldLock, InjectCoppice, Locked } from 'coppice/nestjs'
+import { Db } from 'coppice'
 import { Injectable, Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 
@@ -48,14 +48,7 @@ async function main() {
 }
 void main()
 `
-/** The old resolution ignores `exports`. The package has `typesVersions` for it, which the workspaces lack. */
-const paths = {
-  '@coppice/*': [
-    './node_modules/@coppice/*/dist/index.d.ts',
-    join(import.meta.dirname, '../../../packages/*/dist/index.d.ts'),
-  ],
-}
-const OPTIONS = { module: 'commonjs', target: 'es2021', strict: true, skipLibCheck: true, types: ['node'], paths }
+const OPTIONS = { module: 'commonjs', target: 'es2021', strict: true, skipLibCheck: true, types: ['node'] }
 const DECORATORS = { experimentalDecorators: true, emitDecoratorMetadata: true }
 
 const projects = {}
@@ -66,9 +59,9 @@ for (const major of [10, 11, 12]) {
     '@nestjs/core': installed('core'),
     'node-cron': major === 10 ? 'node-cron-oldest' : 'node-cron',
   }
-  projects[major] = (await projectWith(['nestjs'], libraries)).dir
+  projects[major] = (await projectWith(libraries)).dir
 }
-const withOldCron = await projectWith(['nestjs', 'node-cron'], { 'node-cron': 'node-cron-refused' })
+const withOldCron = await projectWith({ 'node-cron': 'node-cron-refused' })
 
 describe('@coppice/nestjs', () => {
   test.each([10, 11, 12])(
@@ -89,7 +82,7 @@ describe('@coppice/nestjs', () => {
   test('with a node-cron that has no run coordinators, only an application with jobs refuses to start', async () => {
     const { dir, load } = withOldCron
     const [{ Module }, { NestFactory }] = [await load('@nestjs/common'), await load('@nestjs/core')]
-    const { CoppiceModule, CronOnce } = await load('@coppice/nestjs')
+    const { CoppiceModule, CronOnce } = await load('coppice/nestjs')
     const db = await connect()
     onTestFinished(() => db.close())
     class Jobs {

@@ -19,10 +19,10 @@ afterAll(() => db.close())
 const VERSIONS = {}
 for (const major of [5, 6, 7, 8, 9, 10, 11]) {
   const installed = major === 11 ? 'rate-limiter-flexible' : `rate-limiter-flexible-${major}`
-  const { load } = await projectWith(['rate-limiter-flexible'], { 'rate-limiter-flexible': installed })
+  const { load } = await projectWith({ 'rate-limiter-flexible': installed })
   VERSIONS[major] = {
     ...(await load('rate-limiter-flexible')).default,
-    ...(await load('@coppice/rate-limiter-flexible')),
+    ...(await load('coppice/rate-limiter-flexible')),
   }
 }
 

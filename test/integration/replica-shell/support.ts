@@ -116,8 +116,7 @@ export async function reopen(t: TestStore, dir: string): Promise<TestStore> {
 
 /** Starts writer.ts on `dir` in a process of its own, which is killed at the end of the test. */
 export function startWriter(dir: string): ChildProcessByStdio<null, Readable, null> {
-  const here = import.meta.dirname
-  const child = spawn(process.execPath, [join(here, 'run-typescript.mjs'), join(here, 'writer.ts'), dir], {
+  const child = spawn(process.execPath, [join(import.meta.dirname, 'writer.ts'), dir], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   onCleanup(() => void child.kill('SIGKILL'))

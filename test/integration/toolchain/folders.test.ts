@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const MOST_FILES = 25
 /** The simulator, and whatever is installed or built. */
-const EXEMPT = /^packages\/sim$|\/(node_modules|dist|bundle|\.[^/]+)$/
+const EXEMPT = /^packages\/sim$|\/(node_modules|bundle|\.[^/]+)$/
 
 function sourceCounts(folder: string): [string, number][] {
   const entries = readdirSync(join(ROOT, folder), { withFileTypes: true })

@@ -27,7 +27,7 @@ const FORBIDDEN: [file: string, imported: string][] = [
   ['clerk/src/shell', '@coppice/replica/server'],
   ['clerk/src/shell', '@coppice/runtime/server'],
   ['clerk/src/client', '@coppice/runtime'],
-  ['clerk/src/client', '../shell/x.js'],
+  ['clerk/src/client', '../shell/x.ts'],
   ['clerk/src/client', 'node:fs'],
   ['vkv/src/client', '@coppice/clerk'],
   ['vkv/src/client', '@coppice/replica'],
@@ -36,16 +36,18 @@ const FORBIDDEN: [file: string, imported: string][] = [
   ['embedded/src/shell', '@coppice/sim'],
   ['mergeable/src/types', 'node:fs'],
   ['mergeable/src/client', 'node:fs'],
-  ['mergeable/src/client', '../shell/x.js'],
+  ['mergeable/src/client', '../shell/x.ts'],
   ['mergeable/src/shell', '@coppice/vkv'],
   ['replica/src/core', '@coppice/runtime'],
-  ['replica/src/core', '../shell/x.js'],
-  ['replica/src/core', '../client/x.js'],
-  ['replica/src/core/journal', '../state/x.js'],
-  ['replica/src/core/state', '../storage/x.js'],
-  ['replica/src/core/storage', '../services/x.js'],
-  ['replica/src/core/services', '../parts/x.js'],
-  ['replica/src/core/parts', '../node/x.js'],
+  ['replica/src/core', '../shell/x.ts'],
+  ['replica/src/core', '../client/x.ts'],
+  ['replica/src/core/journal', '../state/x.ts'],
+  ['replica/src/core/journal', '../io.ts'],
+  ['replica/src/core/state', '../options.ts'],
+  ['replica/src/core/state', '../storage/x.ts'],
+  ['replica/src/core/storage', '../services/x.ts'],
+  ['replica/src/core/services', '../parts/x.ts'],
+  ['replica/src/core/parts', '../node/x.ts'],
   ['replica/src/core/parts', 'node:fs'],
   ['configsvc/src/core', 'node:crypto'],
   ['sim/src', '@coppice/clerk'],
@@ -57,7 +59,7 @@ const ALLOWED: [file: string, imported: string][] = [
   ['configsvc/src/shell', '@coppice/runtime/server'],
   ['replica/src/shell', '@coppice/runtime/server'],
   ['replica/src/core', '@coppice/protocol'],
-  ['replica/src/core/parts', '../services/x.js'],
+  ['replica/src/core/parts', '../services/x.ts'],
   ['clerk/src/shell', '@coppice/runtime'],
   ['vkv/src/core', '@coppice/replica'],
   ['vkv/src/client', '@coppice/clerk/core'],
@@ -120,7 +122,7 @@ test('timers that a test may fake are refused in the runtime and in shells', () 
   ]
   for (const dir of ['runtime/src', 'replica/src/shell', 'embedded/src/shell'])
     expect(refusals(sources.map((source) => ({ dir, source })))).toEqual([true, true, true])
-  const taken = `import { setTimeout } from './timers.js'\nsetTimeout(() => undefined, 1)`
+  const taken = `import { setTimeout } from './timers.ts'\nsetTimeout(() => undefined, 1)`
   expect(refusals([{ dir: 'runtime/src', source: taken }])).toEqual([false])
 })
 
@@ -145,7 +147,7 @@ function loadedBy(entry: string): { files: Set<string>; packages: Set<string> } 
     // `from '…'` ends an import or export; one of types alone is gone at run time.
     const imports = /^(?:import|export) (?!type |function )(?:[^;'=]*? from )?'([^']+)'/gm
     for (const [, imported] of readFileSync(file, 'utf8').matchAll(imports)) {
-      if (imported!.startsWith('.')) follow(join(dirname(file), imported!.replace(/\.js$/, '.ts')))
+      if (imported!.startsWith('.')) follow(join(dirname(file), imported!))
       else if (!imported!.startsWith('node:')) packages.add(imported!)
     }
   }
@@ -163,7 +165,8 @@ test('the scripts that install load no package beforehand', () => {
   const installing = ['scripts', 'scripts/demo', 'bench', 'test/runner', 'test/soak']
     .flatMap((dir) => readdirSync(join(root, dir)).map((name) => `${dir}/${name}`))
     .filter(
-      (name) => name.endsWith('.mjs') && /await (setup|prepareRun)\(\)/.test(readFileSync(join(root, name), 'utf8')),
+      (name) =>
+        name.endsWith('.mjs') && /await (setup|build|prepareRun)\(\)/.test(readFileSync(join(root, name), 'utf8')),
     )
   expect(installing).toContain('test/runner/main.mjs')
   const early = installing.flatMap((name) => [...loadedBy(join(root, name)).packages].map((it) => `${name}: ${it}`))

@@ -111,14 +111,15 @@ describe('in a clone', () => {
     const log = () => readFileSync(join(clone.dir, 'npx.log'), 'utf8')
     await vi.waitFor(() => expect(log()).toContain('waiting for another command'), INSTALL_MS)
     expect(existsSync(join(clone.dir, 'node_modules'))).toBe(false)
-    // In a soak run it is interrupted at once. Otherwise it has installed and compiled, as the shared build did.
-    const copy = `cp -al '${shared.clone}/node_modules' . && cp -a '${shared.clone}/packages' .`
+    // In a soak run it is interrupted at once. Otherwise it has installed, as the shared build did.
+    const copy = `cp -al '${shared.clone}/node_modules' .`
     if (!isSoak) await withLock(join(shared.clone, '.build-lock'), () => runScript(clone, copy))
     rmSync(join(clone.dir, '.build-lock'))
     expect(await running, log()).toMatchObject({ code: 0, out: VERSION_LINE })
   })
 
   test('later commands leave the files of a running cluster alone', SLOW, async () => {
+    await clone.npm(['run', 'build'], INSTALL_MS)
     const before = modifiedIn(join(clone.dir, 'dist', 'packages'))
     const again = await clone.run(['coppice', '--version'], { command: 'npx', ...inHome })
     expect(again).toEqual({ code: 0, out: VERSION_LINE, err: '' })

@@ -11,11 +11,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { TestCa } from '../../conformance/tls-kit.ts'
-import { endOf } from '../../kit/command.mjs'
+import { COMMAND, endOf } from '../../kit/command.mjs'
 import { WITHOUT_AWS } from '../../kit/without-aws.mjs'
 
 const CHECKS = fileURLToPath(new URL('../support/s3-checks.mjs', import.meta.url))
-const COMMAND = fileURLToPath(new URL('../../../dist/packages/cli/bin/coppice.js', import.meta.url))
 const UNSHARE = [process.getuid?.() === 0 ? '-n' : '-rn', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
 const canIsolate = spawnSync('unshare', [...UNSHARE, 'true']).status === 0
 

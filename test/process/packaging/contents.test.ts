@@ -3,7 +3,6 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Declarations } from '../../../scripts/api/declarations.mjs'
 import { adapterDirs, entryPoints, ownModules, workspaceDirs } from '../../../scripts/package/entries.mjs'
 import { filesIn, manifestOf } from '../../../scripts/package/files.mjs'
 import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
@@ -68,7 +67,7 @@ test('no entry point loads more than 30 of our files', async () => {
 
 test('a client loads no server code', () => {
   const { own, libraries } = loadedBy('coppice', '.js')
-  expect(libraries.filter((name) => !name.startsWith('node:'))).toEqual(['#ws'])
+  expect(libraries.filter((name) => !name.startsWith('node:'))).toEqual(['#bundle-check', '#ws'])
   const hasServer = (files: readonly string[]) =>
     files.some((file) => /\b(ReplicaNode|ConfigNode|KvMachine)\b/.test(read(file)))
   expect([hasServer(own), hasServer(loadedBy('coppice/embedded', '.js').own)]).toEqual([false, true])
@@ -111,16 +110,15 @@ test('the command evaluates neither the client nor a server before it needs one'
   expect((libraries as string[]).filter((file) => !file.startsWith(installed))).toEqual([])
 })
 
-test('each entry point exports the names of the API reference, and no others', async () => {
-  const modules = ownModules()
-  const declarations = new Declarations((specifier: string) => modules.get(specifier)?.types)
+test('each entry point exports the names of its list, and no others', async () => {
+  const listed = (list: string) => /^export \{([^}]*)\}/m.exec(read(list))?.[1]!.match(/\w+/g) ?? []
   const specifiers = loadable.map(({ specifier }) => specifier)
   const exported =
     await printedBy(`const all = await Promise.all(${JSON.stringify(specifiers)}.map((name) => import(name)))
     // Node prints the name of an error's class, which a bundler may have changed.
     const nameOf = ([key, value]) => (value?.prototype instanceof Error ? value.name : key)
     console.log(JSON.stringify(all.map((module) => Object.entries(module).map(nameOf))))`)
-  expect(exported).toEqual(loadable.map(({ types }) => declarations.publicExportsOf(types).values.sort()))
+  expect(exported).toEqual(loadable.map(({ list }) => listed(list).sort()))
   expect((exported as string[][])[0]).toContain('connect')
   expect((exported as string[][]).flat()).not.toContain('checkConnectOptions')
 })

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { Declarations } from '../../../scripts/api/declarations.mjs'
-import { isInternal, referencesOf } from '../../../scripts/api/describe.mjs'
+import { referencesOf } from '../../../scripts/api/describe.mjs'
 import { entryPoints } from '../../../scripts/package/entries.mjs'
 import { DIST } from '../../../scripts/package/files.mjs'
 
@@ -24,9 +24,8 @@ const isWrittenOut = ({ nodes }: Declared): boolean =>
 
 /** Returns a line for each such type in the signatures of a public entry point. `dist` is that of an installed package. */
 export function unexportedTypes(dist: string): string[] {
-  const declarations = new Declarations(() => undefined)
+  const declarations = new Declarations()
   const exportsOf = (file: string): Declared[] => [...declarations.exportsOf(file).values()].filter(Boolean)
-  const isForUsers = (each: Declared): boolean => !isInternal(each, declarations.textOf(each.file))
   const files = entryPoints().map(({ file }) => join(dist, `${relative(DIST, file)}.d.ts`))
   return files.flatMap((entry: string) => {
     const loaded = loadedBy(entry)
@@ -36,19 +35,14 @@ export function unexportedTypes(dist: string): string[] {
         .flatMap(exportsOf)
         .map(keyOf),
     )
-    const named = new Map(
-      exportsOf(entry)
-        .filter(isForUsers)
-        .map((each) => [keyOf(each), each]),
-    )
+    const named = new Map(exportsOf(entry).map((each) => [keyOf(each), each]))
     const lines: string[] = []
     for (const user of named.values())
-      for (const name of isForUsers(user) ? referencesOf(user, declarations.textOf(user.file)) : []) {
+      for (const name of referencesOf(user, declarations.textOf(user.file))) {
         const type: Declared | undefined = declarations.lookUp(user.file, name)
         if (type === undefined || named.has(keyOf(type))) continue
-        named.set(keyOf(type), type)
-        if (!exported.has(keyOf(type)) && !isWrittenOut(type))
-          lines.push(`${relative(dist, entry)}: ${user.name} names ${type.name} of ${relative(dist, type.file)}`)
+        if (exported.has(keyOf(type)) || isWrittenOut(type)) named.set(keyOf(type), type)
+        else lines.push(`${relative(dist, entry)}: ${user.name} names ${type.name} of ${relative(dist, type.file)}`)
       }
     return lines
   })

@@ -29,10 +29,10 @@ export async function packed(): Promise<Packed> {
     // This also works in a source archive, which is not a git repository.
     const snapshot = `git init -q '${clone}' && ${git} --work-tree='${REPOSITORY}' add -A && ${git} commit -q -n -m snapshot`
     await runScript(builder, `${snapshot} && ${git} reset -q --hard`)
-    // With the repository's libraries and compiled packages, the copy neither installs nor compiles again.
+    // With the repository's libraries, the copy does not install them again.
     const filter = (path: string) => !/^\.(cache|vite|experimental)/.test(basename(path))
     const options = { recursive: true, verbatimSymlinks: true, preserveTimestamps: true, filter }
-    for (const name of ['node_modules', 'packages']) await cp(join(REPOSITORY, name), join(clone, name), options)
+    await cp(join(REPOSITORY, 'node_modules'), join(clone, 'node_modules'), options)
     await runScript(builder, PACK.replace(CLONE, `'${clone}'`))
     cpSync(builder.dir, dir, { recursive: true })
     builder.remove()

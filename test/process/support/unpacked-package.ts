@@ -16,7 +16,7 @@ export async function unpackTodaysPackage(project: string): Promise<void> {
   execFileSync('tar', ['xzf', (await packed()).tarball, '--strip-components=1'], { cwd: join(installed, 'coppice') })
   const modules = join(REPOSITORY, 'node_modules')
   for (const name of readdirSync(modules))
-    if (name !== 'coppice' && !name.startsWith('.')) symlinkSync(join(modules, name), join(installed, name), 'junction')
+    if (!name.startsWith('.')) symlinkSync(join(modules, name), join(installed, name), 'junction')
 }
 
 /** Copies a directory of `examples` into `project`, where it runs on today's package. */

@@ -1,5 +1,5 @@
-// Builds the project when vitest is started by hand, so that no test runs outdated code. The test runner has done that
-// already, and says so by setting TEST_RUN_DIR.
+// Prepares the run when vitest is started by hand. The test runner has done that already, and says so by setting
+// TEST_RUN_DIR.
 import { prepareRun } from '../prepare-run.mjs'
 
 export async function setup(): Promise<void> {

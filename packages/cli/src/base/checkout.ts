@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 
 /**
  * The path from this module to the checkout's root. There are two candidates, because the module can be in
- * packages/cli/dist/base or in the single package that is built into dist.
+ * packages/cli/src/base or in the bundle in dist.
  */
 const ROOTS = ['../../../..', '../../../../..']
 

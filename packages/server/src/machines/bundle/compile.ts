@@ -101,10 +101,10 @@ function inputsOf({ inputs, outputs }: Metafile, base: string): { own: string[];
   return { own, packages }
 }
 
-/** Whether an import leads into Coppice, by the package's name or by a path into its build. */
+/** Whether an import leads into Coppice, by the package's name or by a path into its build or into a workspace. */
 function isCoppice(file: string, specifier = ''): boolean {
   if (/^(coppice(\/|$)|@coppice\/)/.test(specifier)) return true
-  const [root] = /^.*(?=[\\/]dist[\\/])/.exec(file) ?? []
+  const [root] = /^.*(?=[\\/]dist[\\/])|^.*[\\/]packages[\\/][\w-]+(?=[\\/]src[\\/])/.exec(file) ?? []
   if (root === undefined || !existsSync(join(root, 'package.json'))) return false
   return /"name":\s*"(coppice|@coppice\/[^"]+)"/.test(readFileSync(join(root, 'package.json'), 'utf8'))
 }

@@ -1,20 +1,17 @@
-// Builds the adapters with their libraries, which checks their types, for `npm run suites`.
+// Installs the adapters' libraries and checks the adapters' types, for `npm run suites`.
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { adapterDirs } from './package/entries.mjs'
-import { build, install, root } from './setup.mjs'
+import { install, root, step } from './setup.mjs'
 
 const ADAPTERS = join(root, 'adapters')
 
-/**
- * Installs the libraries that the adapters are built against, and builds the adapters. Links let them resolve each
- * other as if they were installed.
- */
-export async function buildAdapters() {
+/** The adapters are not workspaces, so links let their tests import them by name. */
+export async function setUpAdapters() {
   await install(ADAPTERS, '--ignore-scripts')
   const scope = join(ADAPTERS, 'node_modules', '@coppice')
   mkdirSync(scope, { recursive: true })
   for (const dir of adapterDirs())
     if (!existsSync(join(scope, basename(dir)))) symlinkSync(dir, join(scope, basename(dir)), 'junction')
-  await build(ADAPTERS)
+  await step('checking the types of the adapters', 'node', [join(root, 'node_modules/typescript/bin/tsc')], ADAPTERS)
 }
