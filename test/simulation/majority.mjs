@@ -1,11 +1,9 @@
 // Runs sequences of events on simulated hosts, and counts the violations by kind. docs/simulator.md has the
 // options and the notation. The exit code is 1 after a violation.
 import { Command, InvalidArgumentError } from 'commander'
-import { importTypeScript } from '../kit/typescript.mjs'
-
-const { allSequences, NAMED_SEQUENCES, randomLosses, randomSequence, runSequences, sliceOf } = await importTypeScript(
-  new URL('majority/index.ts', import.meta.url),
-)
+import { allSequences, randomLosses, randomSequence } from './majority/generate.ts'
+import { NAMED_SEQUENCES } from './majority/named.ts'
+import { runSequences, sliceOf } from './majority/run-many.ts'
 
 /** @param {string} text */
 function count(text) {

@@ -1,6 +1,7 @@
-// Defines the tests of mutants. A mutant is a copy of the built packages in which one rule of the protocol is disabled.
+// Defines the tests of mutants. A mutant is a patch of the sources that disables one rule of the protocol.
 import { beforeAll, describe, expect, test } from 'vitest'
 import { runCleanScenario } from './clean-run.ts'
+import { runMutants } from './mutants.mjs'
 import { MUTANTS } from './mutants/index.ts'
 import { MUTANT_SCENARIOS } from './scenarios/index.ts'
 
@@ -8,9 +9,6 @@ interface Result {
   readonly name: string
   readonly ok: boolean
   readonly by: string
-}
-interface Script {
-  runMutants(options: { only: string[]; fallback: number; real: boolean }): Promise<Result[]>
 }
 
 /** The mutants of the rules on which safety rests most directly. */
@@ -67,9 +65,7 @@ export function testMutants(names: string[]): void {
   describe('mutant', () => {
     let results: Result[] = []
     beforeAll(async () => {
-      const url = new URL('./mutants.mjs', import.meta.url).href
-      const script = (await import(/* @vite-ignore */ url)) as Script
-      results = await script.runMutants({ only: names, fallback: 0, real: false })
+      results = await runMutants({ only: names, fallback: 0, real: false })
     })
 
     test.each(names)('"%s" is caught by its scenario', (name) => {

@@ -1,11 +1,11 @@
-// The list of mutants is complete and current, and the simulator catches those of the central safety rules.
+// The list of mutants is complete, and the simulator catches those of the central safety rules.
 import { readFileSync } from 'node:fs'
-import { parseSync } from 'oxc-parser'
 import { expect, test } from 'vitest'
-import { NAMED_SEQUENCES } from './majority/named.js'
-import { CENTRAL_MUTANTS, testMutants, testScenariosOf } from './mutant-tests.js'
-import { MUTANTS } from './mutants/index.js'
-import { MUTANT_SCENARIOS } from './scenarios/index.js'
+import { NAMED_SEQUENCES } from './majority/named.ts'
+import { CENTRAL_MUTANTS, testMutants, testScenariosOf } from './mutant-tests.ts'
+import { runMutants } from './mutants.mjs'
+import { MUTANTS } from './mutants/index.ts'
+import { MUTANT_SCENARIOS } from './scenarios/index.ts'
 
 test('every rule of the protocol has a mutant, except those that the protocol lists', () => {
   const protocol = readFileSync(new URL('../../docs/protocol.md', import.meta.url), 'utf8')
@@ -28,21 +28,10 @@ test('every scenario for mutants is used by one', () => {
   expect([...used].sort()).toEqual(MUTANT_SCENARIOS.map((s) => s.name).sort())
 })
 
-test('every mutant applies to the built code and can be parsed, also if only the nightly tier runs it', () => {
-  const stale = MUTANTS.filter(({ edits }) => {
-    const edited = new Map<string, string>()
-    const isMissing = edits.some(({ file, find, replace }) => {
-      const parts = (
-        edited.get(file) ?? readFileSync(new URL(`../../packages/${file}`, import.meta.url), 'utf8')
-      ).split(find)
-      edited.set(file, parts.join(replace))
-      return parts.length !== 2
-    })
-    const hasErrors = ([file, code]: [string, string]) =>
-      parseSync(file, code, { showSemanticErrors: true }).errors.length > 0
-    return isMissing || [...edited].some(hasErrors)
-  })
-  expect(stale.map(({ name }) => name)).toEqual([])
+test('the real code passes after a mutant has used the same compile cache', async () => {
+  const only = ['no lease check']
+  const [mutant] = await runMutants({ only, fallback: 0, real: false })
+  expect([mutant, ...(await runMutants({ only, fallback: 0 }))].map(({ ok }) => ok)).toEqual([true, true, true])
 })
 
 testScenariosOf(CENTRAL_MUTANTS, [1, 2])

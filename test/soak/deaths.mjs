@@ -9,13 +9,10 @@
 import { writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { isMainThread, parentPort, Worker } from 'node:worker_threads'
-import { nodeBytes, nodeText } from '../../packages/runtime/src/index.ts'
-import { runSeed } from '../../packages/sim/src/index.ts'
-import { importTypeScript } from '../kit/typescript.mjs'
+import { nodeBytes, nodeText } from '@coppice/runtime'
+import { runSeed } from '@coppice/sim'
+import { ARROWS, DEATHS, DISTURBANCES } from '../simulation/deaths/index.ts'
 
-const { ARROWS, DEATHS, DISTURBANCES } = await importTypeScript(
-  new URL('../simulation/deaths/index.ts', import.meta.url),
-)
 const ports = { bytes: nodeBytes, text: nodeText }
 const SCENARIOS = [...DEATHS, ...DISTURBANCES]
 /** Each moment of a cell uses its own seeds, so that the cell covers as many clusters as possible. */

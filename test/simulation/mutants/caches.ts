@@ -1,5 +1,5 @@
 // Mutants of the client cache (PROTOCOL 9).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const CACHE_MUTANTS: readonly Mutant[] = [
   {
@@ -7,14 +7,14 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'vkv/dist/core/store/cache-leases.js',
+        file: 'vkv/src/core/store/cache-leases.ts',
         find: 'if (waitMs < 0) {',
         replace: 'if (true) {',
       },
       {
-        file: 'vkv/dist/core/store/cache-leases.js',
-        find: 'changes.change(STREAM_CACHES, LEASE_REVOKED, topic, 0, ID_BYTES, b, keyStart, keyEnd);',
-        replace: ';',
+        file: 'vkv/src/core/store/cache-leases.ts',
+        find: 'changes.change(STREAM_CACHES, LEASE_REVOKED, topic, 0, ID_BYTES, b, keyStart, keyEnd)',
+        replace: '',
       },
     ],
     scenario: 'cached-key-is-written',
@@ -25,9 +25,9 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'vkv/dist/client/cache/cache-holder.js',
-        find: 'return this.#deadline.holds(latest);',
-        replace: 'return this.#id !== 0;',
+        file: 'vkv/src/client/cache/cache-holder.ts',
+        find: 'return this.#deadline.holds(latest)',
+        replace: 'return this.#id !== 0',
       },
     ],
     scenario: 'cache-is-cut-off',
@@ -39,9 +39,9 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'protocol/dist/leases/lease-deadline.js',
-        find: 'return clock.latest === undefined ? clock.now() : clock.latest();',
-        replace: 'return clock.now();',
+        file: 'protocol/src/leases/lease-deadline.ts',
+        find: 'return clock.latest === undefined ? clock.now() : clock.latest()',
+        replace: 'return clock.now()',
       },
     ],
     scenario: 'cache-sleeps-while-its-key-is-written',

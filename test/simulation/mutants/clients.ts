@@ -1,6 +1,6 @@
 // Mutants of the KV store's clients: what a connection releases when it is closed, and how updates of one key are
 // ordered.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
@@ -10,8 +10,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/locks/held-lock.js',
-        find: 'heldResourcesOf(clerk).add(this.#giveBack);',
+        file: 'vkv/src/client/locks/held-lock.ts',
+        find: 'heldResourcesOf(clerk).add(this.#giveBack)',
         replace: '',
       },
     ],
@@ -23,8 +23,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/calls/held-resources.js',
-        find: 'this.#all.add(settled);',
+        file: 'vkv/src/client/calls/held-resources.ts',
+        find: 'this.#all.add(settled)',
         replace: '',
       },
     ],
@@ -38,9 +38,9 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 update',
     edits: [
       {
-        file: 'vkv/dist/client/kv/writes/update.js',
-        find: 'return encodeCondPut(this.#key, value, bytes, guards, this.#lifetime);',
-        replace: 'return encodePut(this.#key, bytes, { guards }, this.#lifetime);',
+        file: 'vkv/src/client/kv/writes/update.ts',
+        find: 'return encodeCondPut(this.#key, value, bytes, guards, this.#lifetime)',
+        replace: 'return encodePut(this.#key, bytes, { guards }, this.#lifetime)',
       },
     ],
     scenario: 'updates-of-several-clients',
@@ -51,7 +51,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/sessions/sessions.js',
+        file: 'vkv/src/client/sessions/sessions.ts',
         find: 'session.close({ timeout: FAREWELL_MS })',
         replace: "session.lose('it was closed')",
       },
@@ -64,8 +64,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/cache/cache-holder.js',
-        find: 'heldResourcesOf(this.#clerk).add(this.#giveBack);',
+        file: 'vkv/src/client/cache/cache-holder.ts',
+        find: 'heldResourcesOf(this.#clerk).add(this.#giveBack)',
         replace: '',
       },
     ],
@@ -79,13 +79,13 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/sessions/sessions.js',
+        file: 'vkv/src/client/sessions/sessions.ts',
         find: 'session.close({ timeout: FAREWELL_MS })',
         replace: "session.lose('it was closed')",
       },
       {
-        file: 'vkv/dist/client/locks/lock.js',
-        find: 'this.#waiting.leave(this.#holding, this.#session);',
+        file: 'vkv/src/client/locks/lock.ts',
+        find: 'this.#waiting.leave(this.#holding, this.#session)',
         replace: ';',
       },
     ],
@@ -97,8 +97,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/locks/lock.js',
-        find: 'throw closedError(this.#holding.what);\n        const held = new',
+        file: 'vkv/src/client/locks/lock.ts',
+        find: 'throw closedError(this.#holding.what)\n    const held = new',
         replace: ';\n        const held = new',
       },
     ],
@@ -110,7 +110,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 close',
     edits: [
       {
-        file: 'vkv/dist/client/locks/take-over.js',
+        file: 'vkv/src/client/locks/take-over.ts',
         find: 'if (heldResourcesOf(clerk).closing)',
         replace: 'if (false)',
       },

@@ -1,13 +1,13 @@
 // Mutants of the config service (PROTOCOL 1–3).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const CORE = 'configsvc/dist/core'
+const CORE = 'configsvc/src/core'
 
 export const CONFIG_MUTANTS: readonly Mutant[] = [
   {
     name: 'grant without confirm',
     rule: 'L2, P4',
-    edits: [{ file: `${CORE}/group/controller.js`, find: 'this.#host.afterRound(grant);', replace: 'grant();' }],
+    edits: [{ file: `${CORE}/group/controller.ts`, find: 'this.#host.afterRound(grant)', replace: 'grant()' }],
     scenario: 'deposed-leader-is-asked-for-leases',
     seeds: 3,
   },
@@ -16,9 +16,9 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'L4',
     edits: [
       {
-        file: `${CORE}/liveness/leases.js`,
-        find: 'const byOthers = this.#electedAt + params.leaseMs;',
-        replace: 'const byOthers = -Infinity;',
+        file: `${CORE}/liveness/leases.ts`,
+        find: 'const byOthers = this.#electedAt + params.leaseMs',
+        replace: 'const byOthers = -Infinity',
       },
     ],
     scenario: 'new-leader-is-asked-at-once',
@@ -29,9 +29,9 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'L4',
     edits: [
       {
-        file: `${CORE}/liveness/leases.js`,
-        find: 'granted === undefined ? -Infinity : granted + params.leaseMs;',
-        replace: '-Infinity;',
+        file: `${CORE}/liveness/leases.ts`,
+        find: 'granted === undefined ? -Infinity : granted + params.leaseMs',
+        replace: '-Infinity',
       },
     ],
     scenario: 'member-is-cut-off-and-left-out',
@@ -40,7 +40,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
   {
     name: 'a refused port says nothing',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${CORE}/liveness/detector.js`, find: 'this.#known(id).goneAt = now;', replace: '' }],
+    edits: [{ file: `${CORE}/liveness/detector.ts`, find: 'this.#known(id).goneAt = now', replace: '' }],
     scenario: 'primary-is-killed-and-its-port-refuses',
     seeds: 3,
   },
@@ -50,14 +50,14 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'L4',
     edits: [
       {
-        file: `${CORE}/attempt/relinquish.js`,
-        find: 'const over = (id) => released.has(id) ||',
-        replace: 'const over = (id) => released.has(id) || env.detector.isGone(id) ||',
+        file: `${CORE}/attempt/relinquish.ts`,
+        find: '=> released.has(id) ||',
+        replace: '=> released.has(id) || env.detector.isGone(id) ||',
       },
       {
-        file: `${CORE}/attempt/relinquish.js`,
-        find: 'const dead = prev.members.filter((id) => !next.includes(id) && env.detector.silent(env.now, id));',
-        replace: 'const dead = [];',
+        file: `${CORE}/attempt/relinquish.ts`,
+        find: 'const dead = prev.members.filter((id) => !next.includes(id) && env.detector.silent(env.now, id))',
+        replace: 'const dead = []',
       },
     ],
     scenario: 'holder-seems-to-have-ended',
@@ -70,19 +70,21 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2.6',
     edits: [
       {
-        file: `${CORE}/group/controller.js`,
-        find: "this.#update(wait.mutate, (value) => this.#resume({ kind: 'chosen', value }));",
-        replace: `if (running.stage === 'activate') running.abandonAt = this.#host.now + 150;
-        this.#host.update(wait.mutate, (value) => {
-            if (this.#running === running) this.#resume({ kind: 'chosen', value });
-        });`,
+        file: `${CORE}/group/controller.ts`,
+        find: "this.#update(wait.mutate, (value) => this.#resume({ kind: 'chosen', value }))",
+        replace:
+          "if (running.stage === 'activate') running.abandonAt = this.#host.now + 150\n" +
+          'this.#host.update(wait.mutate, (value) => {\n' +
+          "  if (this.#running === running) this.#resume({ kind: 'chosen', value })\n" +
+          '})',
       },
       {
-        file: `${CORE}/group/controller.js`,
-        find: 'const until = this.#running?.until;',
-        replace: `if (this.#running?.abandonAt <= this.#host.now)
-            return this.#finish(this.#running, { kind: 'abandoned', reason: 'not chosen', failed: [], overtaken: false });
-        const until = this.#running?.until;`,
+        file: `${CORE}/group/controller.ts`,
+        find: 'const until = this.#running?.until',
+        replace:
+          'if (this.#running?.abandonAt <= this.#host.now)\n' +
+          "  return this.#finish(this.#running, { kind: 'abandoned', reason: 'not chosen', failed: [], overtaken: false })\n" +
+          'const until = this.#running?.until',
       },
     ],
     scenario: 'activation-on-its-way',
@@ -94,7 +96,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2.1',
     edits: [
       {
-        file: `${CORE}/attempt/reconfigure.js`,
+        file: `${CORE}/attempt/reconfigure.ts`,
         find: 'reservedEpoch: highestEpoch(env, s) + 1 }',
         replace: 'reservedEpoch: s.epoch + 1 }',
       },
@@ -108,8 +110,8 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     name: 'amnesia as source',
     rule: 'PROTOCOL 2.3',
     edits: [
-      { file: 'replica/dist/core/parts/epochs/seal.js', find: 'if (epoch < m.prev)', replace: 'if (false)' },
-      { file: `${CORE}/attempt/seal.js`, find: 'if (a.ownEpoch < prev.epoch)', replace: 'if (false)' },
+      { file: 'replica/src/core/parts/epochs/seal.ts', find: 'if (epoch < m.prev)', replace: 'if (false)' },
+      { file: `${CORE}/attempt/seal.ts`, find: 'if (a.ownEpoch < prev.epoch)', replace: 'if (false)' },
     ],
     scenario: 'member-comes-back-from-an-old-image',
     seeds: 3,
@@ -121,13 +123,14 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'P3, P6',
     edits: [
       {
-        file: `${CORE}/register/proposer.js`,
-        find: 'this.#propose(this.#first, () => { });',
-        replace: `if (this.#first.version === 1) return this.#propose(this.#first, () => { });
-        this.chosen = this.#first;
-        this.#holders = new Set(this.#host.electorate.servers.map((s) => s.storeId));
-        this.#host.onChosen(this.#first);
-        this.#pump();`,
+        file: `${CORE}/register/proposer.ts`,
+        find: 'this.#propose(this.#first, () => {})',
+        replace:
+          'if (this.#first.version === 1) return this.#propose(this.#first, () => { })\n' +
+          'this.chosen = this.#first\n' +
+          'this.#holders = new Set(this.#host.electorate.servers.map((s) => s.storeId))\n' +
+          'this.#host.onChosen(this.#first)\n' +
+          'this.#pump()',
       },
     ],
     scenario: 'next-leader-changes-servers-at-once',
@@ -140,7 +143,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'P6',
     edits: [
       {
-        file: `${CORE}/register/formation.js`,
+        file: `${CORE}/register/formation.ts`,
         find: 's.id === sender.id && (!voters.formed || s.storeId === sender.storeId)',
         replace: 's.id === sender.id',
       },
@@ -155,7 +158,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'P6',
     edits: [
       {
-        file: `${CORE}/config-server-changes.js`,
+        file: `${CORE}/config-server-changes.ts`,
         find: 'changed(this.#main, entry, null)',
         replace: 'changed(this.#main, entry, p.change.remove)',
       },
@@ -168,7 +171,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     // not hold the chosen value yet.
     name: 'added before it holds what is chosen',
     rule: 'P6',
-    edits: [{ file: `${CORE}/config-server-changes.js`, find: '!holdsAll || ', replace: '' }],
+    edits: [{ file: `${CORE}/config-server-changes.ts`, find: '!holdsAll || ', replace: '' }],
     scenario: 'values-reach-the-new-server-late',
     seeds: 1,
   },
@@ -176,8 +179,8 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     name: 'members are unregistered like spares',
     rule: 'PROTOCOL 1 P7',
     edits: [
-      { file: `${CORE}/group/operator-plans.js`, find: 'if (next.length === members.length)', replace: 'if (true)' },
-      { file: `${CORE}/group/operators.js`, find: '(id) => !s.members.includes(id)', replace: '() => true' },
+      { file: `${CORE}/group/operator-plans.ts`, find: 'if (next.length === members.length)', replace: 'if (true)' },
+      { file: `${CORE}/group/operators.ts`, find: '(id) => !s.members.includes(id)', replace: '() => true' },
     ],
     scenario: 'lost-members-are-removed-and-return',
     seeds: 3,
@@ -187,8 +190,8 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 1 P6',
     edits: [
       {
-        file: 'configsvc/dist/core/config-node.js',
-        find: 'this.#meet(message.value.configServers);',
+        file: 'configsvc/src/core/config-node.ts',
+        find: 'this.#meet(message.value.configServers)',
         replace: '',
       },
     ],

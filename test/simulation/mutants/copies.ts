@@ -1,11 +1,11 @@
 // Mutants of the rules for moved and copied stores (PROTOCOL M1 to M8, P5).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a ping round lets a rolled-back member serve reads',
     rule: 'M7',
-    edits: [{ file: 'replica/dist/core/parts/reads/ping.js', find: '!isLogComplete', replace: 'false' }],
+    edits: [{ file: 'replica/src/core/parts/reads/ping.ts', find: '!isLogComplete', replace: 'false' }],
     scenario: 'rolled-back-member-is-asked-for-a-key',
     seeds: 1,
   },
@@ -14,7 +14,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     rule: 'M7',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/backup.js',
+        file: 'replica/src/core/parts/writes/backup.ts',
         find: 'acknowledgedAtMost <= s.log.nextIndex',
         replace: 'true',
       },
@@ -25,7 +25,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a member that has lost data does not count as a spare',
     rule: 'M8',
-    edits: [{ file: 'configsvc/dist/core/group/planner.js', find: 'detector.lostData(now, id)', replace: 'false' }],
+    edits: [{ file: 'configsvc/src/core/group/planner.ts', find: 'detector.lostData(now, id)', replace: 'false' }],
     scenario: 'member-without-a-spare-loses-entries',
     seeds: 1,
   },
@@ -34,7 +34,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     rule: 'M8',
     edits: [
       {
-        file: 'configsvc/dist/core/attempt/reconfigure.js',
+        file: 'configsvc/src/core/attempt/reconfigure.ts',
         find: 'plan.rebuilds?.includes(id) !== true',
         replace: 'true',
       },
@@ -46,7 +46,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     name: 'a second process with one store gets a link',
     rule: 'M1',
     edits: [
-      { file: 'protocol/dist/identity/holders.js', find: 'if (!displaces(process, rival))', replace: 'if (false)' },
+      { file: 'protocol/src/identity/holders.ts', find: 'if (!displaces(process, rival))', replace: 'if (false)' },
     ],
     scenario: 'copies-start-beside-their-originals',
     seeds: 1,
@@ -54,7 +54,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a former store takes the links of the registered one',
     rule: 'M1',
-    edits: [{ file: 'protocol/dist/identity/holders.js', find: 'if (owner !== undefined)', replace: 'if (false)' }],
+    edits: [{ file: 'protocol/src/identity/holders.ts', find: 'if (owner !== undefined)', replace: 'if (false)' }],
     scenario: 'snapshot-of-a-lost-disk-starts',
     seeds: 1,
   },
@@ -63,7 +63,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     rule: 'M1',
     edits: [
       {
-        file: 'protocol/dist/identity/holders.js',
+        file: 'protocol/src/identity/holders.ts',
         find: 'residence !== undefined && isElsewhere',
         replace: 'false && isElsewhere',
       },
@@ -74,7 +74,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a store moves although its original has links',
     rule: 'M2',
-    edits: [{ file: 'protocol/dist/identity/store-guard.js', find: 'this.#mustYieldTo(linked)', replace: 'false' }],
+    edits: [{ file: 'protocol/src/identity/store-guard.ts', find: 'this.#mustYieldTo(linked)', replace: 'false' }],
     scenario: 'copies-reach-all-but-their-originals',
     seeds: 1,
   },
@@ -83,7 +83,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     rule: 'M2',
     edits: [
       {
-        file: 'protocol/dist/identity/store-guard.js',
+        file: 'protocol/src/identity/store-guard.ts',
         find: '2 * heard.length > voters.length',
         replace: 'true',
       },
@@ -95,7 +95,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     name: 'a restarted acceptor recalls no values',
     rule: 'M3',
     edits: [
-      { file: 'configsvc/dist/core/register/recall.js', find: 'this.#borrowed.set(a.value.group, a)', replace: '' },
+      { file: 'configsvc/src/core/register/recall.ts', find: 'this.#borrowed.set(a.value.group, a)', replace: ';' },
     ],
     scenario: 'config-server-is-rolled-back',
     seeds: 1,
@@ -103,7 +103,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a restarted acceptor waits for all others',
     rule: 'M3',
-    edits: [{ file: 'configsvc/dist/core/register/recall.js', find: 'answers > 0', replace: 'false' }],
+    edits: [{ file: 'configsvc/src/core/register/recall.ts', find: 'answers > 0', replace: 'false' }],
     scenario: 'config-server-restarts-while-another-is-down',
     seeds: 1,
   },
@@ -112,7 +112,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     rule: 'M4',
     edits: [
       {
-        file: 'configsvc/dist/core/register/relocation.js',
+        file: 'configsvc/src/core/register/relocation.ts',
         find: '({ ...s, address: UNKNOWN_ADDRESS })',
         replace: 's',
       },
@@ -124,7 +124,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     name: 'a relocated replica dials its stored config servers',
     rule: 'M4',
     edits: [
-      { file: 'protocol/dist/identity/relocation.js', find: ' || isRelocation(stored, given, history)', replace: '' },
+      { file: 'protocol/src/identity/relocation.ts', find: ' || isRelocation(stored, given, history)', replace: '' },
     ],
     scenario: 'all-servers-get-new-addresses',
     seeds: 1,
@@ -132,7 +132,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'an outdated list counts as a new one',
     rule: 'M4',
-    edits: [{ file: 'protocol/dist/identity/relocation.js', find: '!isOutdated &&', replace: '' }],
+    edits: [{ file: 'protocol/src/identity/relocation.ts', find: '!isOutdated &&', replace: '' }],
     scenario: 'config-servers-move-one-at-a-time',
     seeds: 1,
   },
@@ -141,7 +141,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     rule: 'M4',
     edits: [
       {
-        file: 'protocol/dist/identity/relocation.js',
+        file: 'protocol/src/identity/relocation.ts',
         find: '.filter((entry) => isIn(given, entry))',
         replace: '.filter((entry) => isIn(given, entry) || before.includes(entry))',
       },
@@ -152,7 +152,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a ballot depends on the store alone',
     rule: 'M5',
-    edits: [{ file: 'configsvc/dist/core/register/ballot.js', find: 'random * ROUNDS_PER_ELECTION', replace: '0' }],
+    edits: [{ file: 'configsvc/src/core/register/ballot.ts', find: 'random * ROUNDS_PER_ELECTION', replace: '0' }],
     scenario: 'copy-repeats-a-candidacy',
     seeds: 1,
   },
@@ -161,7 +161,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     rule: 'M6',
     edits: [
       {
-        file: 'configsvc/dist/core/register/formation.js',
+        file: 'configsvc/src/core/register/formation.ts',
         find: '!areForked(accepted, promise.accepted, hasDiverged)',
         replace: 'true',
       },
@@ -172,7 +172,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a voter that is only behind counts as another history',
     rule: 'M6',
-    edits: [{ file: 'configsvc/dist/core/register/forks.js', find: '!isBehind(value, earlier)', replace: 'true' }],
+    edits: [{ file: 'configsvc/src/core/register/forks.ts', find: '!isBehind(value, earlier)', replace: 'true' }],
     scenario: 'outdated-voter-has-the-higher-ballot',
     seeds: 1,
   },
@@ -180,8 +180,8 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     name: 'a replica of another history is registered',
     rule: 'M6',
     edits: [
-      { file: 'configsvc/dist/core/register/forks.js', find: 'entriesFrom === undefined ||', replace: 'true ||' },
-      { file: 'configsvc/dist/core/register/forks.js', find: 'committedIn === undefined ||', replace: 'true ||' },
+      { file: 'configsvc/src/core/register/forks.ts', find: 'entriesFrom === undefined ||', replace: 'true ||' },
+      { file: 'configsvc/src/core/register/forks.ts', find: 'committedIn === undefined ||', replace: 'true ||' },
     ],
     scenario: 'two-histories-meet',
     seeds: 1,
@@ -190,7 +190,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     name: 'a leader that cannot commit stays',
     rule: 'P5',
     edits: [
-      { file: 'configsvc/dist/core/config-node.js', find: 'this.#leadership?.isStuck === true', replace: 'false' },
+      { file: 'configsvc/src/core/config-node.ts', find: 'this.#leadership?.isStuck === true', replace: 'false' },
     ],
     scenario: 'leader-is-confirmed-and-cannot-commit',
     seeds: 1,

@@ -1,5 +1,5 @@
 // Mutants of increments, of writes that keep or set a ttl, and of `transact`.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 const SCENARIO = 'numbers-are-added-to'
 
@@ -9,7 +9,7 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 idempotencyKey',
     edits: [
       {
-        file: 'vkv/dist/core/apply-once.js',
+        file: 'vkv/src/core/apply-once.ts',
         find: 'if (!isDone)',
         replace: "if (!isDone || OPERATIONS[op.kind].name === 'increment')",
       },
@@ -22,7 +22,7 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/native/apply-increment.js',
+        file: 'vkv/src/core/native/apply-increment.ts',
         find: 'handle === 0 ? newTtlMs : KEPT_TTL',
         replace: 'newTtlMs',
       },
@@ -35,10 +35,9 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/store/lifetimes/lifetimes.js',
-        find: `if (ttlMs === KEPT_TTL && session === 0)
-            return;`,
-        replace: 'if (ttlMs === KEPT_TTL) ttlMs = 0;',
+        file: 'vkv/src/core/store/lifetimes/lifetimes.ts',
+        find: 'if (ttlMs === KEPT_TTL && session === 0) return',
+        replace: 'if (ttlMs === KEPT_TTL) ttlMs = 0',
       },
     ],
     scenario: SCENARIO,
@@ -47,21 +46,21 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
   {
     name: 'expire removes the ttl',
     rule: 'PROTOCOL 9 ttl',
-    edits: [{ file: 'vkv/dist/core/native/apply-expire.js', find: 'w.length, op.ttlMs,', replace: 'w.length, 0,' }],
+    edits: [{ file: 'vkv/src/core/native/apply-expire.ts', find: 'w.length, op.ttlMs,', replace: 'w.length, 0,' }],
     scenario: SCENARIO,
     seeds: 2,
   },
   {
     name: 'transact reads keys that are newer than its snapshot',
     rule: 'PROTOCOL 9 transactions',
-    edits: [{ file: 'vkv/dist/client/kv/reads/read-many.js', find: 'if (!isCertain)', replace: 'if (false)' }],
+    edits: [{ file: 'vkv/src/client/kv/reads/read-many.ts', find: 'if (!isCertain)', replace: 'if (false)' }],
     scenario: SCENARIO,
     seeds: 2,
   },
   {
     name: 'transact does not check the keys that it has read',
     rule: 'PROTOCOL 9 transactions',
-    edits: [{ file: 'vkv/dist/client/kv/transactions/transact.js', find: 'of this.#seen.values()', replace: 'of []' }],
+    edits: [{ file: 'vkv/src/client/kv/transactions/transact.ts', find: 'of this.#seen.values()', replace: 'of []' }],
     scenario: SCENARIO,
     seeds: 2,
   },

@@ -1,5 +1,5 @@
 // Mutants of a group's automatic handling of full and slow disks.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const DISK_MUTANTS: readonly Mutant[] = [
   {
@@ -7,7 +7,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
+        file: 'configsvc/src/core/group/planner.ts',
         find: 'if (handover !== undefined)',
         replace: 'if (false)',
       },
@@ -21,7 +21,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 5 R4',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/operations.js',
+        file: 'replica/src/core/parts/writes/operations.ts',
         find: 'if (ofGroup === undefined)',
         replace: 'if (true)',
       },
@@ -35,9 +35,9 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 5 R4',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/operations.js',
-        find: 'return this.#s.rules.allowedWhenFull?.(buffer, start, end) === true;',
-        replace: 'return false;',
+        file: 'replica/src/core/parts/writes/operations.ts',
+        find: 'return this.#s.rules.allowedWhenFull?.(buffer, start, end) === true',
+        replace: 'return false',
       },
     ],
     scenario: 'disks-of-all-run-full',
@@ -48,7 +48,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
+        file: 'configsvc/src/core/group/planner.ts',
         find: 'if (without !== undefined)',
         replace: 'if (false)',
       },
@@ -61,7 +61,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
+        file: 'configsvc/src/core/group/planner.ts',
         find: 'if (slow === undefined',
         replace: 'if (true',
       },
@@ -74,7 +74,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
+        file: 'configsvc/src/core/group/planner.ts',
         find: 'if (replaced !== undefined)',
         replace: 'if (false)',
       },

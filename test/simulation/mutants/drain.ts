@@ -1,7 +1,7 @@
 // Mutants of planned changes (PROTOCOL 2.2).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const CORE = 'replica/dist/core'
+const CORE = 'replica/src/core'
 
 export const DRAIN_MUTANTS: readonly Mutant[] = [
   {
@@ -10,18 +10,18 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: `${CORE}/parts/writes/proposer.js`,
+        file: `${CORE}/parts/writes/proposer.ts`,
         find: 'role.running && !role.draining &&',
         replace: 'role.running &&',
       },
       {
-        file: `${CORE}/parts/epochs/seal.js`,
-        find: `this.promise(epoch);
-        this.#answer(to, epoch, '');`,
-        replace: `const { meta } = this.#s.role;
-        this.#s.role.meta = { ...meta, sealedFor: epoch };
-        this.#answer(to, epoch, '');
-        this.#s.role.meta = meta;`,
+        file: `${CORE}/parts/epochs/seal.ts`,
+        find: 'this.promise(epoch)\n' + "    this.#answer(to, epoch, '')",
+        replace:
+          'const { meta } = this.#s.role\n' +
+          'this.#s.role.meta = { ...meta, sealedFor: epoch }\n' +
+          "this.#answer(to, epoch, '')\n" +
+          'this.#s.role.meta = meta',
       },
     ],
     scenario: 'handed-over-under-load',
@@ -32,7 +32,7 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: `${CORE}/parts/epochs/drain.js`,
+        file: `${CORE}/parts/epochs/drain.ts`,
         find: 's.role.leading && s.role.commitIndex === s.log.nextIndex',
         replace: 's.role.leading',
       },
@@ -47,20 +47,21 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2.3',
     edits: [
       {
-        file: `${CORE}/parts/epochs/drain.js`,
-        find: 'return s.step.now >= drain.until && !this.#namesOnly;',
-        replace: `if (s.step.now < drain.until) return false;
-        if (s.role.sealed && s.role.primary === s.options.id) {
-            s.role.meta.sealedFor = s.role.meta.epoch;
-            s.role.becomePrimary();
-            this.#replication.begin(s.log.nextIndex);
-        }
-        return true;`,
+        file: `${CORE}/parts/epochs/drain.ts`,
+        find: 'return s.step.now >= drain.until && !this.#namesOnly',
+        replace:
+          'if (s.step.now < drain.until) return false\n' +
+          'if (s.role.sealed && s.role.primary === s.options.id) {\n' +
+          '  s.role.meta.sealedFor = s.role.meta.epoch\n' +
+          '  s.role.becomePrimary()\n' +
+          '  this.#replication.begin(s.log.nextIndex)\n' +
+          '}\n' +
+          'return true',
       },
       {
-        file: `${CORE}/parts/epochs/drain.js`,
-        find: 'return drain === undefined || this.#namesOnly ? Infinity : drain.until;',
-        replace: 'return drain === undefined ? Infinity : drain.until;',
+        file: `${CORE}/parts/epochs/drain.ts`,
+        find: 'return drain === undefined || this.#namesOnly ? Infinity : drain.until',
+        replace: 'return drain === undefined ? Infinity : drain.until',
       },
     ],
     scenario: 'drained-and-sealed-and-asked-again',
@@ -73,8 +74,8 @@ export const DRAIN_MUTANTS: readonly Mutant[] = [
     name: 'drained primary resumes its epoch',
     rule: 'PROTOCOL 2.7',
     edits: [
-      { file: `${CORE}/parts/writes/primary.js`, find: 'if (s.recovered.meta.claim === epoch)', replace: 'if (false)' },
-      { file: `${CORE}/parts/health/report.js`, find: 's.recovered.meta.claim === meta.epoch', replace: 'false' },
+      { file: `${CORE}/parts/writes/primary.ts`, find: 'if (s.recovered.meta.claim === epoch)', replace: 'if (false)' },
+      { file: `${CORE}/parts/health/report.ts`, find: 's.recovered.meta.claim === meta.epoch', replace: 'false' },
     ],
     scenario: 'drained-and-restarted-and-asked-again',
     seeds: 3,

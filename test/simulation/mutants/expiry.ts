@@ -1,5 +1,5 @@
 // Mutants of expiry by the log's time (PROTOCOL 6, expiry by log position; the sessions and idempotency keys of vKV).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const ENDING_MUTANTS: readonly Mutant[] = [
   {
@@ -8,21 +8,22 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/machine-time.js',
-        find: 'return this.#s.role.leading;',
-        replace: 'return true;',
+        file: 'replica/src/core/parts/writes/machine-time.ts',
+        find: 'return this.#s.role.leading',
+        replace: 'return true',
       },
       {
-        file: 'replica/dist/core/parts/writes/machine-time.js',
+        file: 'replica/src/core/parts/writes/machine-time.ts',
         find: 'if (!this.#proposer.mayPropose)',
         replace: 'if (!s.role.running || s.role.draining)',
       },
       {
-        file: 'replica/dist/core/parts/writes/machine-time.js',
-        find: 'this.#proposer.machineTick(this.#trouble);',
-        replace: `const s = this.#s;
-        if (s.role.leading) this.#proposer.machineTick(this.#trouble);
-        else Array.from(s.state.applier.tick(s.log.nextIndex - 1, s.time.elapsedMs));`,
+        file: 'replica/src/core/parts/writes/machine-time.ts',
+        find: 'this.#proposer.machineTick(this.#trouble)',
+        replace:
+          'const s = this.#s\n' +
+          'if (s.role.leading) this.#proposer.machineTick(this.#trouble)\n' +
+          'else Array.from(s.state.applier.tick(s.log.nextIndex - 1, s.time.elapsedMs))',
       },
     ],
     scenario: 'keys-end-in-their-tick',
@@ -33,8 +34,8 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'vkv/dist/core/store/key-store.js',
-        find: 'this.history.record(index, CHANGE_EXPIRE, handle, key, start, end, EMPTY_BYTES, 0, 0, false, changes);',
+        file: 'vkv/src/core/store/key-store.ts',
+        find: 'this.history.record(index, CHANGE_EXPIRE, handle, key, start, end, EMPTY_BYTES, 0, 0, false, changes)',
         replace: ';',
       },
     ],
@@ -45,7 +46,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     name: 'operations before the tick that is due',
     rule: 'PROTOCOL 9 ttl',
     edits: [
-      { file: 'replica/dist/core/parts/writes/primary.js', find: 'this.machineTime.beforeOperations();', replace: '' },
+      { file: 'replica/src/core/parts/writes/primary.ts', find: 'this.machineTime.beforeOperations()', replace: '' },
     ],
     scenario: 'primary-stands-still-past-a-ttl',
     seeds: 2,
@@ -55,15 +56,16 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/machine-time.js',
-        find: 'return Math.min(logAt, s.step.now + Math.max(0, dueAt - s.time.elapsedMs));',
-        replace: `void dueAt;
-        return Math.max(s.step.now + Math.max(0, machineDueAt - s.time.elapsedMs), (this.lastAt ?? 0) + UPKEEP.tickMs);`,
+        file: 'replica/src/core/parts/writes/machine-time.ts',
+        find: 'return Math.min(logAt, s.step.now + Math.max(0, dueAt - s.time.elapsedMs))',
+        replace:
+          'void dueAt\n' +
+          'return Math.max(s.step.now + Math.max(0, machineDueAt - s.time.elapsedMs), (this.lastAt ?? 0) + UPKEEP.tickMs)',
       },
       {
-        file: 'replica/dist/core/parts/writes/machine-time.js',
-        find: 'this.#lastElapsed = this.#s.time.elapsedMs;',
-        replace: 'this.lastAt = this.#s.step.now;',
+        file: 'replica/src/core/parts/writes/machine-time.ts',
+        find: 'this.#lastElapsed = this.#s.time.elapsedMs',
+        replace: 'this.lastAt = this.#s.step.now',
       },
     ],
     scenario: 'primary-sleeps-past-a-ttl-and-leads-on',
@@ -74,7 +76,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/table/expiry-index.js',
+        file: 'vkv/src/core/table/expiry-index.ts',
         find: 'if (this.dueAt > now)',
         replace: 'if (this.dueAt > now || (this.skips = !this.skips) === false)',
       },
@@ -87,7 +89,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/store/key-store.js',
+        file: 'vkv/src/core/store/key-store.ts',
         find: 'if (ttlMs !== 0 || session !== 0 || this.lifetimes.table.count > 0) {',
         replace: 'if (ttlMs !== 0 || session !== 0) {',
       },
@@ -100,7 +102,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/operations.js',
+        file: 'replica/src/core/parts/writes/operations.ts',
         find: 'isStale && s.rules.readsTime?.(buffer, start, end) === true',
         replace: 'false',
       },
@@ -113,9 +115,9 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 sessions',
     edits: [
       {
-        file: 'vkv/dist/core/store/lifetimes/session-table.js',
-        find: 'const expiry = Math.max(before, endOf(now, readU53(w.buffer, 8)));',
-        replace: 'const expiry = before;',
+        file: 'vkv/src/core/store/lifetimes/session-table.ts',
+        find: 'const expiry = Math.max(before, endOf(now, readU53(w.buffer, 8)))',
+        replace: 'const expiry = before',
       },
     ],
     scenario: 'session-outlives-its-ttl-and-a-primary',
@@ -126,7 +128,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 sessions',
     edits: [
       {
-        file: 'vkv/dist/core/store/expiry.js',
+        file: 'vkv/src/core/store/expiry.ts',
         find: 'state.expire(index, name, 1, name.length, changes)',
         replace: '(state.lifetimes.remove(index, name, 1, name.length), 0)',
       },
@@ -141,9 +143,9 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 sessions',
     edits: [
       {
-        file: 'vkv/dist/client/sessions/sessions.js',
-        find: 'kept.session.kept(sentAt);',
-        replace: 'kept.session.kept(this.#clerk.clock.now());',
+        file: 'vkv/src/client/sessions/sessions.ts',
+        find: 'kept.session.kept(sentAt)',
+        replace: 'kept.session.kept(this.#clerk.clock.now())',
       },
     ],
     scenario: 'answer-of-a-keep-alive-comes-late',
@@ -154,9 +156,9 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 idempotencyKey',
     edits: [
       {
-        file: 'vkv/dist/core/apply-once.js',
-        find: 'once.writeReply(out);',
-        replace: 'return void OPERATIONS[op.kind].apply(op, index, b, store, out, changes, merges);',
+        file: 'vkv/src/core/apply-once.ts',
+        find: 'once.writeReply(out)',
+        replace: 'return void OPERATIONS[op.kind].apply(op, index, b, store, out, changes, merges)',
       },
     ],
     scenario: 'repeated-under-its-idempotency-key',
@@ -167,8 +169,8 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'vkv/dist/core/operation-table.js',
-        find: "name: 'acquire',\n        readsTime: always,",
+        file: 'vkv/src/core/operation-table.ts',
+        find: "name: 'acquire',\n    readsTime: always,",
         replace: "name: 'acquire',",
       },
     ],
@@ -180,8 +182,8 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'vkv/dist/core/operation-table.js',
-        find: "name: 'renew',\n        readsTime: always,",
+        file: 'vkv/src/core/operation-table.ts',
+        find: "name: 'renew',\n    readsTime: always,",
         replace: "name: 'renew',",
       },
     ],
@@ -193,7 +195,7 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'vkv/dist/core/operation-table.js',
+        file: 'vkv/src/core/operation-table.ts',
         find: 'OP_CACHE_LEASE]: { ...ofCache, readsTime: always }',
         replace: 'OP_CACHE_LEASE]: ofCache',
       },

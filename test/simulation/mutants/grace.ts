@@ -1,11 +1,11 @@
 // Mutants of the rule for expiry (PROTOCOL 6, rules G1 to G3).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const GRACE = 'vkv/dist/core/store/grace.js'
-const TIMES = 'vkv/dist/core/store/trouble-times.js'
-const TROUBLE = 'replica/dist/core/parts/writes/trouble.js'
-const HELD_LOCK = 'vkv/dist/client/locks/held-lock.js'
-const LOCKS = 'vkv/dist/core/store/locks/lock-table.js'
+const GRACE = 'vkv/src/core/store/grace.ts'
+const TIMES = 'vkv/src/core/store/trouble-times.ts'
+const TROUBLE = 'replica/src/core/parts/writes/trouble.ts'
+const HELD_LOCK = 'vkv/src/client/locks/held-lock.ts'
+const LOCKS = 'vkv/src/core/store/locks/lock-table.ts'
 const OUTAGES = 'holders-through-outages'
 const STORM = 'holders-wait-to-connect'
 const SUSPENDED = 'suspended-holders-wait-to-connect'
@@ -13,16 +13,16 @@ const SHORT = 'dead-holders-after-short-trouble'
 const ENDLESS = 'dead-holders-in-endless-trouble'
 
 export const GRACE_MUTANTS: readonly Mutant[] = [
-  mutant('a stall is no trouble', 'G1', OUTAGES, TROUBLE, "this.#note('stall', this.stalledMs);", ';'),
+  mutant('a stall is no trouble', 'G1', OUTAGES, TROUBLE, "this.#note('stall', this.stalledMs)", ';'),
   mutant(
     'an idle primary does not probe',
     'G1',
     OUTAGES,
     TROUBLE,
-    'this.#probe(this.#s.step.now);',
-    'this.#probedAt = this.#s.step.now;',
+    'this.#probe(this.#s.step.now)',
+    'this.#probedAt = this.#s.step.now',
   ),
-  mutant('a new epoch is no trouble', 'G1', OUTAGES, TROUBLE, "this.#note('epoch', gapMs, harm);", ';'),
+  mutant('a new epoch is no trouble', 'G1', OUTAGES, TROUBLE, "this.#note('epoch', gapMs, harm)", ';'),
   mutant('a backlog is no trouble', 'G1', STORM, TROUBLE, "hasBacklog ? 'backlog'", "false ? 'backlog'"),
   mutant('trouble postpones no expiry', 'G2', STORM, TIMES, 'after(times.restartAt)', '0'),
   mutant(
@@ -39,7 +39,7 @@ export const GRACE_MUTANTS: readonly Mutant[] = [
   mutant('a server without holders reports its stalls', 'G1', SHORT, TROUBLE, '!hasHolders && !hasBacklog', 'false'),
   mutant('short trouble restarts the TTL', 'G2', SHORT, TIMES, 'deadline + SHORT_GRACE_MS', 'Infinity'),
   mutant('trouble keeps no lock', 'G2', SUSPENDED, LOCKS, 'mayReturn ?', 'false ?'),
-  mutant('trouble keeps a plain lock', 'G2', SHORT, LOCKS, ' && !lock.isPlain;', ';'),
+  mutant('trouble keeps a plain lock', 'G2', SHORT, LOCKS, ' && !lock.isPlain', ''),
   mutant(
     'a suspension ends the renewals',
     'G2',

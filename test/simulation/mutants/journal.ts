@@ -1,11 +1,11 @@
 // Mutants of the journal: when it is durable, where it continues after a restart, and how it reaches a new member.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 const CRASHES = 'journal-is-torn-by-crashes'
 const TRANSFER = 'journal-arrives-with-a-snapshot'
 
 function mutant(name: string, scenario: string, file: string, find: string, replace: string, seeds = 2): Mutant {
-  const edits = [{ file: `replica/dist/core/${file}.js`, find, replace }]
+  const edits = [{ file: `replica/src/core/${file}.ts`, find, replace }]
   return { name, rule: 'PROTOCOL 7 journal', edits, scenario, seeds }
 }
 
@@ -93,8 +93,8 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     'a restart forgets the open block',
     CRASHES,
     'journal/journal',
-    'this.#free = bytes.length - open.length;',
-    'this.#end -= open.length; open.length = 0; this.#free = bytes.length;',
+    'this.#free = bytes.length - open.length',
+    'this.#end -= open.length; open.length = 0; this.#free = bytes.length',
   ),
   {
     ...mutant('a copied block is not stored', TRANSFER, 'parts/history/backfill', 'span.fetchedBytes === 0', 'true'),
@@ -118,7 +118,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     name: 'the last holder of the history is removed',
     rule: 'H3',
     edits: [
-      { file: 'configsvc/dist/core/attempt/history-handover.js', find: "plan.cause === 'operator'", replace: 'false' },
+      { file: 'configsvc/src/core/attempt/history-handover.ts', find: "plan.cause === 'operator'", replace: 'false' },
     ],
     scenario: 'last-holder-of-the-history-is-replaced',
     seeds: 2,
@@ -127,7 +127,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     name: 'the last holder of the history exits at once',
     rule: 'H4',
     edits: [
-      { file: 'configsvc/dist/core/group/controller.js', find: 'isHistoryNeeded(this.detector, id)', replace: 'false' },
+      { file: 'configsvc/src/core/group/controller.ts', find: 'isHistoryNeeded(this.detector, id)', replace: 'false' },
     ],
     scenario: 'last-holder-of-the-history-shuts-down',
     seeds: 6,
@@ -164,7 +164,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     'a spare without journal files receives no changes',
     'older-program-receives-the-history',
     'storage/snapshot/snapshot-loader',
-    'return this.#changes.add(piece);',
-    'return;',
+    'return this.#changes.add(piece)',
+    'return',
   ),
 ]

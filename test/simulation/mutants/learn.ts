@@ -1,12 +1,12 @@
 // Mutants of learning (PROTOCOL 2.2).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
 export const LEARN_MUTANTS: readonly Mutant[] = [
   mutant(
     'a learner is asked to copy from an epoch below its own',
     'PROTOCOL 2.2',
     'only-the-spare-has-entered',
-    'configsvc/dist/core/group/planner.js',
+    'configsvc/src/core/group/planner.ts',
     'planned.plan?.planned === true',
     'false',
   ),
@@ -17,11 +17,11 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2.2',
     edits: [
       {
-        file: 'replica/dist/core/parts/epochs/learn.js',
+        file: 'replica/src/core/parts/epochs/learn.ts',
         find: 'if (this.#running && m.source.id !== this.#source && this.#fetch.isFruitless)',
         replace: 'if (false)',
       },
-      { file: 'replica/dist/core/parts/epochs/learn.js', find: 'this.#fetch.alsoFrom(m.source.id);', replace: ';' },
+      { file: 'replica/src/core/parts/epochs/learn.ts', find: 'this.#fetch.alsoFrom(m.source.id)', replace: ';' },
     ],
     scenario: 'source-of-a-learner-dies',
     seeds: 2,
@@ -33,9 +33,9 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 5',
     edits: [
       {
-        file: 'replica/dist/core/services/lifecycle.js',
-        find: 'recallState() {',
-        replace: 'recallState() { return false;',
+        file: 'replica/src/core/services/lifecycle.ts',
+        find: 'recallState(): boolean {',
+        replace: 'recallState(): boolean { return false;',
       },
     ],
     scenario: 'snapshot-ends-halfway',
@@ -48,7 +48,7 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 5',
     edits: [
       {
-        file: 'replica/dist/core/parts/transfer/fetch.js',
+        file: 'replica/src/core/parts/transfer/fetch.ts',
         find: 'left !== undefined && haveSameState(left.origin.snapshotId, snapshotId) ? left : undefined',
         replace: 'left',
       },
@@ -63,9 +63,9 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 5',
     edits: [
       {
-        file: 'replica/dist/core/parts/transfer/fetch.js',
-        find: 'this.#incoming.found(resumed.have);',
-        replace: 'this.#incoming.found([...Array(chunks).keys()]);',
+        file: 'replica/src/core/parts/transfer/fetch.ts',
+        find: 'this.#incoming.found(resumed.have)',
+        replace: 'this.#incoming.found([...Array(chunks).keys()])',
       },
     ],
     scenario: 'killed-learner-goes-on',
@@ -77,9 +77,9 @@ export const LEARN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/parts/transfer/rebuild.js',
-        find: 'this.#loader.add(next);',
-        replace: 'if (next[0] !== 1) this.#loader.add(next);',
+        file: 'replica/src/core/parts/transfer/rebuild.ts',
+        find: 'this.#loader.add(next)',
+        replace: 'if (next[0] !== 1) this.#loader.add(next)',
       },
     ],
     scenario: 'spare-learns-a-snapshot',

@@ -1,10 +1,10 @@
 // Mutants of locks (PROTOCOL 9).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const HOLD = 'vkv/dist/client/calls/hold.js'
-const HELD_LOCK = 'vkv/dist/client/locks/held-lock.js'
+const HOLD = 'vkv/src/client/calls/hold.ts'
+const HELD_LOCK = 'vkv/src/client/locks/held-lock.ts'
 const TOO_LATE = 'suspended-holder-returns-too-late'
-const TABLE = 'vkv/dist/core/store/locks/lock-table.js'
+const TABLE = 'vkv/src/core/store/locks/lock-table.ts'
 /** A patch that makes the client's deadline for a lock or a session ignore any later suspension of the host. */
 const SLEEPLESS = {
   find: 'new Hold(clerk,',
@@ -13,7 +13,7 @@ const SLEEPLESS = {
 
 export const LOCK_MUTANTS: readonly Mutant[] = [
   mutant('suspended holder is valid', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'this.#hold.valid', "this.state !== 'ended'"),
-  mutant('suspension aborts no signal', 'PROTOCOL 9', TOO_LATE, HOLD, 'this.#abortSignal(() => reason);', ''),
+  mutant('suspension aborts no signal', 'PROTOCOL 9', TOO_LATE, HOLD, 'this.#abortSignal(() => reason)', ''),
   mutant('refused renewal ends a suspension', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'if (!held)', 'if (false)'),
   mutant(
     'suspended holder never resumes',
@@ -36,7 +36,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: 'grant to a lapsed waiter',
     rule: 'PROTOCOL 9',
-    edits: [{ file: TABLE, find: 'const lives = this.#lives(waiter.session);', replace: 'const lives = true;' }],
+    edits: [{ file: TABLE, find: 'const lives = this.#lives(waiter.session)', replace: 'const lives = true' }],
     scenario: 'waiter-lapses-just-before-the-release',
     seeds: 1,
   },
@@ -44,11 +44,11 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     name: 'places outlive their session',
     rule: 'PROTOCOL 9',
     edits: [
-      { file: TABLE, find: 'const lives = this.#lives(waiter.session);', replace: 'const lives = true;' },
+      { file: TABLE, find: 'const lives = this.#lives(waiter.session)', replace: 'const lives = true' },
       {
         file: TABLE,
-        find: 'if (this.#queue.someOf(session) === undefined)\n            return;',
-        replace: 'return;',
+        find: 'if (this.#queue.someOf(session) === undefined) return',
+        replace: 'return',
       },
     ],
     scenario: 'waiter-dies',
@@ -61,8 +61,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: TABLE,
-        find: 'return this.#publish(CHANGE_LOCK_GRANTED, name, next);',
-        replace: 'return;',
+        find: 'return this.#publish(CHANGE_LOCK_GRANTED, name, next)',
+        replace: 'return',
       },
     ],
     scenario: 'waiter-is-woken',
@@ -74,8 +74,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'vkv/dist/core/store/expiry.js',
-        find: 'state.locks.endDue(due.name.slice(0, due.nameEnd));',
+        file: 'vkv/src/core/store/expiry.ts',
+        find: 'state.locks.endDue(due.name.slice(0, due.nameEnd))',
         replace: '',
       },
     ],
@@ -94,14 +94,14 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'vkv/dist/client/locks/lock.js',
+        file: 'vkv/src/client/locks/lock.ts',
         find: 'decodeConfirmation(await this.#clerk.submit(renewal, options), grant.fence)',
         replace: 'grant.fence',
       },
       // This second edit is needed because the holder would otherwise confirm the lock with its first renewal.
       {
         file: HELD_LOCK,
-        find: 'this.#renewIn(firstMs);',
+        find: 'this.#renewIn(firstMs)',
         replace: '{}',
       },
     ],
@@ -121,12 +121,12 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: HOLD,
-        find: 'get valid() {',
-        replace: 'get valid() { return this.#state.value === "held"; }\nget looked() {',
+        find: 'get valid(): boolean {',
+        replace: 'get valid(): boolean { return this.#state.value === "held"; }\nget looked() {',
       },
       {
         file: HOLD,
-        find: '=> {\n            if (this.valid)',
+        find: '=> {\n      if (this.valid)',
         replace: '=> { if (this.looked)',
       },
       { file: HOLD, find: 'void this.valid', replace: 'void this.looked' },
@@ -144,7 +144,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: 'session counts after a sleep',
     rule: 'PROTOCOL 9',
-    edits: [{ file: 'vkv/dist/client/sessions/session.js', ...SLEEPLESS }],
+    edits: [{ file: 'vkv/src/client/sessions/session.ts', ...SLEEPLESS }],
     scenario: 'holder-sleeps',
     seeds: 1,
   },
@@ -154,8 +154,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: HELD_LOCK,
-        find: 'this.#renewIn(firstMs);',
-        replace: 'this.#renewIn(holding.ttlMs / 3);',
+        find: 'this.#renewIn(firstMs)',
+        replace: 'this.#renewIn(holding.ttlMs / 3)',
       },
     ],
     scenario: 'lock-is-answered-late',

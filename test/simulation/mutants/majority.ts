@@ -1,11 +1,11 @@
 // Mutants of the rules by which a majority serves, and writes that it lacks are kept (PROTOCOL 2, M2, M6, M4, M9, M10, P9).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'two histories number their epochs alike',
     rule: '2.1',
-    edits: [{ file: 'configsvc/dist/core/attempt/epoch-numbers.js', find: 's.epoch + skipped', replace: 's.epoch' }],
+    edits: [{ file: 'configsvc/src/core/attempt/epoch-numbers.ts', find: 's.epoch + skipped', replace: 's.epoch' }],
     scenario: 'same-disks-start-twice',
     seeds: 1,
   },
@@ -14,8 +14,8 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: '2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
-        find: 'detector.report(id).epoch > 0 || mayUseEmptySpares(at, left)',
+        file: 'configsvc/src/core/group/planner.ts',
+        find: 'detector.report(id)!.epoch > 0 || mayUseEmptySpares(at, left)',
         replace: 'false',
       },
     ],
@@ -27,7 +27,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: '2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
+        file: 'configsvc/src/core/group/planner.ts',
         find: 'detector.report(id)?.restarted !== true',
         replace: 'true',
       },
@@ -40,7 +40,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: 'M2',
     edits: [
       {
-        file: 'protocol/dist/identity/store-guard.js',
+        file: 'protocol/src/identity/store-guard.ts',
         find: '2 * heard.length > voters.length',
         replace: 'heard.length === voters.length',
       },
@@ -51,28 +51,28 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a witness does not name the voters that call it',
     rule: 'M2',
-    edits: [{ file: 'protocol/dist/identity/store-guard.js', find: "each.address !== ''", replace: 'false' }],
+    edits: [{ file: 'protocol/src/identity/store-guard.ts', find: "each.address !== ''", replace: 'false' }],
     scenario: 'two-of-five-move-and-meet-at-a-third',
     seeds: 1,
   },
   {
     name: 'a pre-vote does not pass addresses on',
     rule: 'M2',
-    edits: [{ file: 'configsvc/dist/core/voter-addresses.js', find: 'this.#out.dial(id, address)', replace: '' }],
+    edits: [{ file: 'configsvc/src/core/voter-addresses.ts', find: 'this.#out.dial(id, address)', replace: ';' }],
     scenario: 'second-mover-knows-only-a-follower',
     seeds: 8,
   },
   {
     name: 'a restart forgets the commit index',
     rule: 'M9',
-    edits: [{ file: 'replica/dist/core/storage/log/known-commit.js', find: 'stored ?? 0', replace: '0' }],
+    edits: [{ file: 'replica/src/core/storage/log/known-commit.ts', find: 'stored ?? 0', replace: '0' }],
     scenario: 'power-cut-follows-the-last-write',
     seeds: 1,
   },
   {
     name: 'the commit of the last record is never saved',
     rule: 'M9',
-    edits: [{ file: 'replica/dist/core/storage/log/known-commit.js', find: 'isOfThisLog ?', replace: 'false ?' }],
+    edits: [{ file: 'replica/src/core/storage/log/known-commit.ts', find: 'isOfThisLog ?', replace: 'false ?' }],
     scenario: 'group-lacks-a-single-old-write',
     seeds: 1,
   },
@@ -80,7 +80,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     name: 'the config leader compares only epochs',
     rule: 'M6',
     edits: [
-      { file: 'configsvc/dist/core/register/forks.js', find: 'report.commitIndex > endOf(s, epoch)', replace: 'false' },
+      { file: 'configsvc/src/core/register/forks.ts', find: 'report.commitIndex > endOf(s, epoch)', replace: 'false' },
     ],
     scenario: 'power-cut-follows-the-last-write',
     seeds: 1,
@@ -88,14 +88,14 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a learner keeps a fork to itself',
     rule: 'M6',
-    edits: [{ file: 'replica/dist/core/parts/epochs/learn.js', find: 'reportFork(s, to)', replace: '' }],
+    edits: [{ file: 'replica/src/core/parts/epochs/learn.ts', find: 'reportFork(s, to)', replace: ';' }],
     scenario: 'learner-finds-the-fork-in-the-log',
     seeds: 1,
   },
   {
     name: 'a snapshot replaces committed entries',
     rule: 'M6',
-    edits: [{ file: 'replica/dist/core/parts/transfer/fetch.js', find: 'common < committed', replace: 'false' }],
+    edits: [{ file: 'replica/src/core/parts/transfer/fetch.ts', find: 'common < committed', replace: 'false' }],
     scenario: 'learner-finds-the-fork-in-a-snapshot',
     seeds: 1,
   },
@@ -104,7 +104,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: 'M6',
     edits: [
       {
-        file: 'configsvc/dist/core/attempt/reconfigure.js',
+        file: 'configsvc/src/core/attempt/reconfigure.ts',
         find: 'env.detector.committed(prev.epoch) > start',
         replace: 'false',
       },
@@ -117,12 +117,12 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: 'M9',
     edits: [
       {
-        file: 'replica/dist/core/storage/log/known-commit.js',
+        file: 'replica/src/core/storage/log/known-commit.ts',
         find: 'return Math.max(',
         replace: 'return Math.min(0, ',
       },
       {
-        file: 'configsvc/dist/core/attempt/seal.js',
+        file: 'configsvc/src/core/attempt/seal.ts',
         find: 'a.nextIndex - b.nextIndex',
         replace: 'b.nextIndex - a.nextIndex',
       },
@@ -133,9 +133,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a complete epoch counts as a fork',
     rule: 'M6',
-    edits: [
-      { file: 'configsvc/dist/core/register/forks.js', find: '> endOf(s, epoch)', replace: '>= endOf(s, epoch)' },
-    ],
+    edits: [{ file: 'configsvc/src/core/register/forks.ts', find: '> endOf(s, epoch)', replace: '>= endOf(s, epoch)' }],
     scenario: 'stopped-host-returns',
     seeds: 1,
   },
@@ -143,7 +141,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     name: 'a fork is never reported',
     rule: 'M6',
     edits: [
-      { file: 'replica/dist/core/parts/epochs/divergence.js', find: "step.event('historyForked',", replace: 'void (' },
+      { file: 'replica/src/core/parts/epochs/divergence.ts', find: "step.event('historyForked',", replace: 'void (' },
     ],
     scenario: 'primary-returns-to-two-older-disks',
     seeds: 1,
@@ -153,7 +151,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: 'M10',
     edits: [
       {
-        file: 'replica/dist/core/parts/epochs/divergence.js',
+        file: 'replica/src/core/parts/epochs/divergence.ts',
         find: 'Math.max(sharedEnd, log.base) >= log.nextIndex',
         replace: 'true',
       },
@@ -164,21 +162,21 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a spare keeps the place of a host that votes',
     rule: 'P9',
-    edits: [{ file: 'configsvc/dist/core/group/placement.js', find: 'joining.length === 0 ||', replace: 'true ||' }],
+    edits: [{ file: 'configsvc/src/core/group/placement.ts', find: 'joining.length === 0 ||', replace: 'true ||' }],
     scenario: 'member-returns-after-a-spare-has-stood-in',
     seeds: 1,
   },
   {
     name: 'a host that keeps failing displaces a spare',
     rule: 'S5',
-    edits: [{ file: 'configsvc/dist/core/group/placement.js', find: '!isHeldBack(id)', replace: 'true' }],
+    edits: [{ file: 'configsvc/src/core/group/placement.ts', find: '!isHeldBack(id)', replace: 'true' }],
     scenario: 'host-fails-again-after-its-return',
     seeds: 1,
   },
   {
     name: 'an idle config server loses its id',
     rule: 'P9',
-    edits: [{ file: 'configsvc/dist/core/config-server-changes.js', find: 'p.keepsId ?', replace: 'false ?' }],
+    edits: [{ file: 'configsvc/src/core/config-server-changes.ts', find: 'p.keepsId ?', replace: 'false ?' }],
     scenario: 'five-shrink-to-one-and-grow-again',
     seeds: 1,
   },
@@ -187,7 +185,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: '2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
+        file: 'configsvc/src/core/group/planner.ts',
         find: '...returningFull(chosen, at.detector, at.now)',
         replace: '',
       },
@@ -200,7 +198,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: '2',
     edits: [
       {
-        file: 'configsvc/dist/core/group/planner.js',
+        file: 'configsvc/src/core/group/planner.ts',
         find: '...fullFormerMembers(chosen, detector, now)',
         replace: '',
       },
@@ -213,7 +211,7 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     rule: 'M4',
     edits: [
       {
-        file: 'server/dist/core/learned.js',
+        file: 'server/src/core/learned.ts',
         find: 'learned?.configServers ?? []',
         replace: '[]',
       },
@@ -224,14 +222,14 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'a host asks for a vote without recording that',
     rule: 'P9',
-    edits: [{ file: 'server/dist/core/reconciler.js', find: '...(isCandidate && { isCandidate })', replace: '' }],
+    edits: [{ file: 'server/src/core/reconciler.ts', find: '...(isCandidate && { isCandidate })', replace: '' }],
     scenario: 'second-voter-crashes-before-it-learns-of-its-vote',
     seeds: 1,
   },
   {
     name: 'a starting replica adopts no groups',
     rule: '2',
-    edits: [{ file: 'replica/dist/core/adoption.js', find: 'isStandby || !this.#isDone', replace: 'isStandby' }],
+    edits: [{ file: 'replica/src/core/adoption.ts', find: 'isStandby || !this.#isDone', replace: 'isStandby' }],
     scenario: 'spare-takes-over-in-two-groups',
     seeds: 1,
   },

@@ -1,5 +1,5 @@
 // Mutants of merges in the store.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 const SCENARIO = 'copies-merge'
 
@@ -9,7 +9,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 idempotencyKey',
     edits: [
       {
-        file: 'vkv/dist/core/apply-once.js',
+        file: 'vkv/src/core/apply-once.ts',
         find: 'if (!isDone)',
         replace: 'if (!isDone || op.kind === OP_MERGE)',
       },
@@ -22,7 +22,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 merges',
     edits: [
       {
-        file: 'vkv/dist/core/native/merges/judge-edit.js',
+        file: 'vkv/src/core/native/merges/judge-edit.ts',
         find: 'edit.lcaVersion === version',
         replace: 'edit.lcaVersion > 0',
       },
@@ -37,7 +37,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 merges',
     edits: [
       {
-        file: 'vkv/dist/core/store/merge-table.js',
+        file: 'vkv/src/core/store/merge-table.ts',
         find: 'past.length - first < maxVersions',
         replace: 'past.length - first < 1 + ((this.seen = (this.seen ?? 0) + 1) % 16)',
       },
@@ -50,7 +50,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 merges',
     edits: [
       {
-        file: 'vkv/dist/core/store/key-store.js',
+        file: 'vkv/src/core/store/key-store.ts',
         find: 'this.merges.types, this.merges.past]',
         replace: 'this.merges.types]',
       },

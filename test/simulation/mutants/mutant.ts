@@ -1,4 +1,4 @@
-// A mutant disables one rule of the protocol by a textual patch of the built packages. Each mutant names a hand-written
+// A mutant disables one rule of the protocol by a textual patch of the sources. Each mutant names a hand-written
 // scenario in which the missing rule causes a violation. If that scenario fails with the patch, the simulator is proven
 // to check the rule. Production code contains no switches for mutants.
 
@@ -17,14 +17,15 @@ export interface Mutant {
   readonly seeds: number
 }
 
-/** One replacement in the built code. The text to replace must exist. */
+/** One replacement in a source file. */
 export interface Edit {
-  /** The path of the built file, relative to packages/. */
+  /** The path of the file, relative to packages/. */
   readonly file: string
   /**
    * The text to replace. It must occur exactly once in the file; otherwise the mutant is out of date and the run fails.
    */
   readonly find: string
+  /** The sources have no semicolons, so a statement that begins with a bracket needs one before it. */
   readonly replace: string
 }
 

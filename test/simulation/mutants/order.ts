@@ -1,14 +1,14 @@
 // Mutants of the rules that keep streams and writes in order (O1 to O4).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const STREAMS = 'protocol/dist/codec/streams.js'
-const BARRIER = 'replica/dist/core/parts/writes/write-order.js'
+const STREAMS = 'protocol/src/codec/streams.ts'
+const BARRIER = 'replica/src/core/parts/writes/write-order.ts'
 
 export const ORDER_MUTANTS: readonly Mutant[] = [
   {
     name: 'small change overtakes a large one',
     rule: 'O1',
-    edits: [{ file: STREAMS, find: 'return -1 - readU53(encoded, 1);', replace: 'return NO_STREAM;' }],
+    edits: [{ file: STREAMS, find: 'return -1 - readU53(encoded, 1)', replace: 'return NO_STREAM' }],
     scenario: 'small-messages-follow-a-large-one',
     seeds: 6,
   },
@@ -31,9 +31,9 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
     rule: 'O2',
     edits: [
       {
-        file: 'clerk/dist/client/writes/sessions.js',
-        find: 'if (ordered)\n',
-        replace: 'if (ordered && bytes <= BULK_OPERATION_BYTES)\n',
+        file: 'clerk/src/client/writes/sessions.ts',
+        find: 'if (ordered) ',
+        replace: 'if (ordered && bytes <= BULK_OPERATION_BYTES) ',
       },
     ],
     scenario: 'writes-of-several-kinds-and-sizes',
@@ -44,7 +44,7 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
     rule: 'O2',
     edits: [
       {
-        file: 'vkv/dist/client/kv/transactions/txn.js',
+        file: 'vkv/src/client/kv/transactions/txn.ts',
         find: 'Array.isArray(counted) ? counted : await counted',
         replace: 'await counted',
       },
@@ -56,7 +56,7 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
     name: 'write overtakes a reservation',
     rule: 'O4',
     edits: [
-      { file: 'clerk/dist/client/writes/reservations.js', find: 'MAX_DEPENDENT = 100', replace: 'MAX_DEPENDENT = -1' },
+      { file: 'clerk/src/client/writes/reservations.ts', find: 'MAX_DEPENDENT = 100', replace: 'MAX_DEPENDENT = -1' },
     ],
     scenario: 'write-follows-a-condition-that-the-client-evaluates',
     seeds: 1,
@@ -66,7 +66,7 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
     rule: 'O4',
     edits: [
       {
-        file: 'vkv/dist/core/native/json/json-comparer.js',
+        file: 'vkv/src/core/native/json/json-comparer.ts',
         find: 'return sameJson(',
         replace: 'return false && sameJson(',
       },
@@ -77,35 +77,35 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
   {
     name: 'no barrier at a condition without a verdict',
     rule: 'O4',
-    edits: [{ file: 'vkv/dist/core/native/repeats.js', find: 'reply[0] === WRITE_UNDECIDED ||', replace: '' }],
+    edits: [{ file: 'vkv/src/core/native/repeats.ts', find: 'reply[0] === WRITE_UNDECIDED ||', replace: '' }],
     scenario: 'write-follows-a-condition-without-a-verdict',
     seeds: 2,
   },
   {
     name: 'pattern compared as a value',
     rule: 'O2',
-    edits: [{ file: 'vkv/dist/core/native/apply-write.js', find: 'op.isPattern ?', replace: 'false ?' }],
+    edits: [{ file: 'vkv/src/core/native/apply-write.ts', find: 'op.isPattern ?', replace: 'false ?' }],
     scenario: 'write-follows-a-condition-without-its-default',
     seeds: 3,
   },
   {
     name: 'no barrier at a blocked write',
     rule: 'O3',
-    edits: [{ file: 'vkv/dist/core/native/repeats.js', find: 'reply[0] === WRITE_BLOCKED ||', replace: '' }],
+    edits: [{ file: 'vkv/src/core/native/repeats.ts', find: 'reply[0] === WRITE_BLOCKED ||', replace: '' }],
     scenario: 'write-follows-a-blocked-one',
     seeds: 1,
   },
   {
     name: 'no pause while a write is repeated',
     rule: 'O3',
-    edits: [{ file: 'clerk/dist/client/writes/sender.js', find: ' || this.holds > 0', replace: '' }],
+    edits: [{ file: 'clerk/src/client/writes/sender.ts', find: ' || this.holds > 0', replace: '' }],
     scenario: 'write-follows-a-blocked-one',
     seeds: 1,
   },
   {
     name: 'unapplied lease request overlooked',
     rule: 'O3',
-    edits: [{ file: 'vkv/dist/core/native/repeats.js', find: 'if (kind === OP_CACHE_LEASE)', replace: 'if (false)' }],
+    edits: [{ file: 'vkv/src/core/native/repeats.ts', find: 'if (kind === OP_CACHE_LEASE)', replace: 'if (false)' }],
     scenario: 'write-follows-a-lease-request',
     seeds: 1,
   },
@@ -119,7 +119,7 @@ export const ORDER_MUTANTS: readonly Mutant[] = [
   {
     name: 'unsupported write loses its place',
     rule: 'O3',
-    edits: [{ file: 'clerk/dist/client/writes/write-slot.js', find: '? result.unsupported ||', replace: '? false ||' }],
+    edits: [{ file: 'clerk/src/client/writes/write-slot.ts', find: '? result.unsupported ||', replace: '? false ||' }],
     scenario: 'write-follows-an-unsupported-one',
     seeds: 1,
   },

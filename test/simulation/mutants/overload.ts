@@ -1,10 +1,10 @@
 // Mutants of the handling of overload (PROTOCOL 5 R9). They violate only the progress invariants.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const INBOX = 'replica/dist/core/parts/inbox/inbox.js'
-const WINDOW = 'replica/dist/core/parts/inbox/write-window.js'
-const PRIMARY = 'replica/dist/core/parts/writes/primary.js'
-const SHEDDER = 'clerk/dist/client/calls/load-shedder.js'
+const INBOX = 'replica/src/core/parts/inbox/inbox.ts'
+const WINDOW = 'replica/src/core/parts/inbox/write-window.ts'
+const PRIMARY = 'replica/src/core/parts/writes/primary.ts'
+const SHEDDER = 'clerk/src/client/calls/load-shedder.ts'
 const TEN_TIMES = 'load-is-ten-times-the-capacity'
 const ERRATIC = 'burst-on-erratic-disks'
 const ADMITTED = 'renewal-arrives-behind-admitted-writes'
@@ -19,7 +19,7 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'clients do not take turns',
     BURST,
-    'replica/dist/core/parts/inbox/queue.js',
+    'replica/src/core/parts/inbox/queue.ts',
     'lanes.add(lane)',
     'new Set([lane, ...lanes])',
   ),
@@ -30,15 +30,15 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'writes that wait for a slice do not take turns',
     'burst-is-applied-in-slices',
-    'replica/dist/core/parts/inbox/queue.js',
-    'this.waiting[lane.reason].pass(lane);',
+    'replica/src/core/parts/inbox/queue.ts',
+    'this.waiting[lane.reason].pass(lane)',
     '',
   ),
   {
     ...mutant(
       'every renewal waits for its batch',
       'quiet-clients-share-records',
-      'replica/dist/core/parts/writes/shared-renewals.js',
+      'replica/src/core/parts/writes/shared-renewals.ts',
       'renewer.slackMs(key, now)',
       'Infinity',
     ),
@@ -49,16 +49,16 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'window of a clerk is fixed',
     TEN_TIMES,
-    'clerk/dist/client/writes/sender.js',
+    'clerk/src/client/writes/sender.ts',
     'this.#congestion.space(now, this.#cursor - window.firstIncomplete)',
     'Infinity',
   ),
   mutant(
     'renewal waits in the queue of its clerk',
     TEN_TIMES,
-    'clerk/dist/client/writes/sessions.js',
-    'return this.#forRenewal();',
-    'return this.usual;',
+    'clerk/src/client/writes/sessions.ts',
+    'return this.#forRenewal()',
+    'return this.usual',
   ),
   mutant(
     'renewal waits in the queue of the primary',

@@ -1,5 +1,5 @@
 // Mutants of the KV store's history of earlier versions.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 const SCENARIO = 'past-is-read'
 
@@ -9,7 +9,7 @@ export const PAST_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 history',
     edits: [
       {
-        file: 'vkv/dist/core/store/history/range-search.js',
+        file: 'vkv/src/core/store/history/range-search.ts',
         find: ' || readU53(b, undoAt + UNDO.version) > at',
         replace: '',
       },
@@ -22,7 +22,7 @@ export const PAST_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 history',
     edits: [
       {
-        file: 'vkv/dist/core/store/history/key-history.js',
+        file: 'vkv/src/core/store/history/key-history.ts',
         find: 'return this.journal.undoFloor - 1',
         replace: 'return 0',
       },
@@ -35,7 +35,7 @@ export const PAST_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 history',
     edits: [
       {
-        file: 'vkv/dist/core/store/history/key-history.js',
+        file: 'vkv/src/core/store/history/key-history.ts',
         find: 'if (this.keptBytes === 0 ||',
         replace: 'if (kind !== CHANGE_PUT); else if (this.keptBytes === 0 ||',
       },

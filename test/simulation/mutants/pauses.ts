@@ -1,14 +1,14 @@
 // Mutants of the rules that keep the pause after a server's exit short, and copies out of the way of commits.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const PACE = 'replica/dist/core/parts/transfer/copy-pace.js'
-const BULK = 'replica/dist/core/services/bulk-pace.js'
+const PACE = 'replica/src/core/parts/transfer/copy-pace.ts'
+const BULK = 'replica/src/core/services/bulk-pace.ts'
 
 export const PAUSE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a lease outlasts several reports during rare writes',
     rule: 'L1',
-    edits: [{ file: 'replica/dist/core/parts/lease.js', find: 'ms < params.leaseMs', replace: 'false' }],
+    edits: [{ file: 'replica/src/core/parts/lease.ts', find: 'ms < params.leaseMs', replace: 'false' }],
     scenario: 'primary-dies-while-it-serves-rare-calls',
     seeds: 2,
   },
@@ -16,7 +16,7 @@ export const PAUSE_MUTANTS: readonly Mutant[] = [
     name: 'followers wait for a leader that has exited',
     rule: 'P5',
     edits: [
-      { file: 'configsvc/dist/core/register/election.js', find: 'this.#lastLeaderContact?.id !== id', replace: 'true' },
+      { file: 'configsvc/src/core/register/election.ts', find: 'this.#lastLeaderContact?.id !== id', replace: 'true' },
     ],
     scenario: 'primary-and-config-leader-exit-together',
     seeds: 2,
@@ -24,7 +24,7 @@ export const PAUSE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a new leader forgets which replicas have exited',
     rule: 'P5',
-    edits: [{ file: 'configsvc/dist/core/leadership.js', find: 'host.exits.recent(host.now)', replace: '[]' }],
+    edits: [{ file: 'configsvc/src/core/leadership.ts', find: 'host.exits.recent(host.now)', replace: '[]' }],
     scenario: 'primary-and-config-leader-exit-together',
     seeds: 2,
   },

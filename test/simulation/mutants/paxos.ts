@@ -1,12 +1,12 @@
 // Mutants of the Paxos register: acceptor, proposer and election (PROTOCOL 1, P1 to P5).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const CORE = 'configsvc/dist/core'
-const ACCEPTOR = `${CORE}/register/acceptor.js`
-const PROPOSER = `${CORE}/register/proposer.js`
-const ELECTION = `${CORE}/register/election.js`
-const FORMATION = `${CORE}/register/formation.js`
-const NODE = `${CORE}/config-node.js`
+const CORE = 'configsvc/src/core'
+const ACCEPTOR = `${CORE}/register/acceptor.ts`
+const PROPOSER = `${CORE}/register/proposer.ts`
+const ELECTION = `${CORE}/register/election.ts`
+const FORMATION = `${CORE}/register/formation.ts`
+const NODE = `${CORE}/config-node.ts`
 
 export const PAXOS_MUTANTS: readonly Mutant[] = [
   {
@@ -15,7 +15,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: ACCEPTOR,
-        find: 'return this.#refuse(ballot);\n        const writes',
+        find: 'return this.#refuse(ballot)\n    const writes',
         replace: ';\n        const writes',
       },
     ],
@@ -28,7 +28,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: ACCEPTOR,
-        find: 'return this.#refuse(ballot);\n        const { group }',
+        find: 'return this.#refuse(ballot)\n    const { group }',
         replace: ';\n        const { group }',
       },
     ],
@@ -38,7 +38,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
   {
     name: 'acceptor confirms a lower ballot',
     rule: 'P4',
-    edits: [{ file: ACCEPTOR, find: 'return { ...this.#refuse(ballot), learned: [] };', replace: ';' }],
+    edits: [{ file: ACCEPTOR, find: 'return { ...this.#refuse(ballot), learned: [] }', replace: ';' }],
     scenario: 'old-ballots-arrive-again',
     seeds: 1,
   },
@@ -55,8 +55,8 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: NODE,
-        find: 'this.#writes.after(this.#now, answer.writes, () => this.#out.send(from.id, answer.reply));',
-        replace: 'this.#writes.after(this.#now, answer.writes, () => {}); this.#out.send(from.id, answer.reply);',
+        find: 'this.#writes.after(this.#now, answer.writes, () => this.#out.send(from.id, answer.reply))',
+        replace: 'this.#writes.after(this.#now, answer.writes, () => {}); this.#out.send(from.id, answer.reply)',
       },
     ],
     scenario: 'next-leader-has-missed-a-value',
@@ -68,8 +68,8 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: NODE,
-        find: 'this.#writes.after(this.#now, answer.writes, send);',
-        replace: 'this.#writes.after(this.#now, answer.writes, () => {}), send();',
+        find: 'this.#writes.after(this.#now, answer.writes, send)',
+        replace: 'this.#writes.after(this.#now, answer.writes, () => {}), send()',
       },
     ],
     scenario: 'old-proposals-arrive-again',
@@ -81,9 +81,9 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: NODE,
-        find: '() => this.#out.send(from.id, answer.reply));',
+        find: '() => this.#out.send(from.id, answer.reply))',
         replace:
-          "() => this.#out.send(from.id, 'accepted' in answer.reply ? { ...answer.reply, accepted: [] } : answer.reply));",
+          "() => this.#out.send(from.id, 'accepted' in answer.reply ? { ...answer.reply, accepted: [] } : answer.reply))",
       },
     ],
     scenario: 'next-leader-has-missed-a-value',
@@ -129,7 +129,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: ELECTION,
-        find: ' || !sameBallot(this.#role.ballot, ballot))\n            return;\n        this.#role.promises',
+        find: ' || !sameBallot(this.#role.ballot, ballot)) return\n    this.#role.promises',
         replace: ') return; ballot = this.#role.ballot; this.#role.promises',
       },
     ],
@@ -179,8 +179,8 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     name: 'leader without a majority stays',
     rule: 'P5',
     edits: [
-      { file: `${CORE}/leadership.js`, find: 'this.#host.now - this.#rounds.confirmedSince >', replace: '0 >' },
-      { file: `${CORE}/leadership.js`, find: 'const steppingDownAt = ', replace: 'const steppingDownAt = Infinity + ' },
+      { file: `${CORE}/leadership.ts`, find: 'this.#host.now - this.#rounds.confirmedSince >', replace: '0 >' },
+      { file: `${CORE}/leadership.ts`, find: 'const steppingDownAt = ', replace: 'const steppingDownAt = Infinity + ' },
     ],
     scenario: 'two-values-under-one-version',
     seeds: 1,

@@ -1,14 +1,14 @@
 // Mutants of probation (PROTOCOL 2.8, S5).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const CORE = 'configsvc/dist/core'
+const CORE = 'configsvc/src/core'
 
 export const PROBATION_MUTANTS: readonly Mutant[] = [
   mutant(
     'a spare waits although a place is vacant',
     'S5',
     'backup-dies-before-a-spare-has-joined',
-    `${CORE}/group/planner.js`,
+    `${CORE}/group/planner.ts`,
     '!isVacant',
     'true',
   ),
@@ -16,7 +16,7 @@ export const PROBATION_MUTANTS: readonly Mutant[] = [
     'a server on probation waits like an empty spare',
     'S5',
     'member-dies-while-another-is-on-probation',
-    `${CORE}/group/planner.js`,
+    `${CORE}/group/planner.ts`,
     '!isVacant && left.length + ready.length < least',
     'true',
   ),
@@ -24,7 +24,7 @@ export const PROBATION_MUTANTS: readonly Mutant[] = [
     'a server on probation does not follow the log',
     'S5',
     'member-dies-while-another-is-on-probation',
-    'replica/dist/core/parts/epochs/learn.js',
+    'replica/src/core/parts/epochs/learn.ts',
     'this.#bringLog(m.source.id)',
     'm.standby || this.#bringLog(m.source.id)',
   ),
@@ -32,7 +32,7 @@ export const PROBATION_MUTANTS: readonly Mutant[] = [
     'a server on probation acknowledges no records',
     'S5',
     'backup-has-a-thin-link',
-    'replica/dist/core/parts/transfer/source.js',
+    'replica/src/core/parts/transfer/source.ts',
     'q.isFollower === true',
     'false',
   ),
@@ -40,7 +40,7 @@ export const PROBATION_MUTANTS: readonly Mutant[] = [
     'probation needs no proof',
     'S5',
     'backup-stalls',
-    `${CORE}/group/probation.js`,
+    `${CORE}/group/probation.ts`,
     'mayEnd && now - term.keptPaceSince',
     'now - term.since',
   ),
@@ -48,7 +48,7 @@ export const PROBATION_MUTANTS: readonly Mutant[] = [
     'probation does not grow',
     'S5',
     'member-is-sick-only-while-it-is-a-member',
-    `${CORE}/group/probation.js`,
+    `${CORE}/group/probation.ts`,
     'last.times + 1',
     '1',
   ),
@@ -56,7 +56,7 @@ export const PROBATION_MUTANTS: readonly Mutant[] = [
     'a timeout shortens the probation for lag',
     'S5',
     'member-times-out-after-a-probation-for-lag',
-    `${CORE}/group/probation.js`,
+    `${CORE}/group/probation.ts`,
     'wasJustSlow &&',
     'false &&',
   ),
@@ -64,7 +64,7 @@ export const PROBATION_MUTANTS: readonly Mutant[] = [
     'old lag prolongs the probation for a timeout',
     'S5',
     'member-times-out-after-a-probation-for-lag',
-    `${CORE}/group/probation.js`,
+    `${CORE}/group/probation.ts`,
     'cleanMs < MARGIN * PROBATION.longestMs',
     'true',
   ),

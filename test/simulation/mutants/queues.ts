@@ -1,9 +1,9 @@
 // Mutants of the queues, in the store and in the worker.
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const JOBS = 'vkv/dist/core/store/queues/jobs.js'
-const WORKERS = 'vkv/dist/core/store/queues/workers.js'
-const ATTEMPT = 'vkv/dist/client/queues/attempt.js'
+const JOBS = 'vkv/src/core/store/queues/jobs.ts'
+const WORKERS = 'vkv/src/core/store/queues/workers.ts'
+const ATTEMPT = 'vkv/src/client/queues/attempt.ts'
 const ofQueues = (name: string, rule: string, file: string, find: string, replace: string): Mutant =>
   mutant(name, `PROTOCOL 9 ${rule}`, 'jobs-are-run', file, find, replace)
 
@@ -11,7 +11,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   ofQueues(
     'a job takes an id that the store has yet to generate',
     'Q1',
-    'vkv/dist/core/native/apply-txn.js',
+    'vkv/src/core/native/apply-txn.ts',
     'txn.hasJobs && takesFutureId(',
     'false && takesFutureId(',
   ),
@@ -33,11 +33,11 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   ofQueues(
     'a claim in the failure branch completes its job',
     'Q3',
-    'vkv/dist/core/native/apply-txn.js',
+    'vkv/src/core/native/apply-txn.ts',
     'txn.completesJob &&',
     'txn.claimAt !== 0 &&',
   ),
-  ofQueues('a cancelled job is not revoked', 'Q3', JOBS, 'this.#revoke(name, job);', ''),
+  ofQueues('a cancelled job is not revoked', 'Q3', JOBS, 'this.#revoke(name, job)', ''),
   ofQueues('a job has one attempt too many', 'Q4', JOBS, 'job.attempt >= attempts', 'job.attempt > attempts'),
   ofQueues('a released job has used an attempt', 'Q4', JOBS, 'job.attempt - 1', 'job.attempt'),
   ofQueues(
@@ -50,22 +50,22 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   ofQueues(
     'an enqueued job is not offered',
     'Q6',
-    'vkv/dist/core/native/job-steps.js',
-    'store.workers.dispatch(queue);',
+    'vkv/src/core/native/job-steps.ts',
+    'store.workers.dispatch(queue)',
     '',
   ),
   ofQueues(
     'a delayed job wakes no worker',
     'Q6',
     WORKERS,
-    'this.#expiries.add(index, at, EXPIRY_QUEUE, queue, 0, queue.length);',
+    'this.#expiries.add(index, at, EXPIRY_QUEUE, queue, 0, queue.length)',
     '',
   ),
   ofQueues(
     'an ended session keeps its jobs',
     'Q7',
-    'vkv/dist/core/store/expiry.js',
-    'bound += yield* state.workers.endSession(id);',
+    'vkv/src/core/store/expiry.ts',
+    'bound += yield* state.workers.endSession(id)',
     '',
   ),
   ofQueues(
@@ -79,8 +79,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     'a snapshot has no jobs',
     'PROTOCOL 9 Q1',
     'jobs-in-value-files',
-    'vkv/dist/core/kv-state.js',
-    'return this.store.tables;',
-    'return this.store.etcdTables;',
+    'vkv/src/core/kv-state.ts',
+    'return this.store.tables',
+    'return this.store.etcdTables',
   ),
 ]

@@ -1,36 +1,36 @@
 // Mutants of quiescent groups (PROTOCOL 2).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const GROUP = 'configsvc/dist/core/group'
-const REPORT = 'replica/dist/core/parts/health/report.js'
-const LIVENESS = 'configsvc/dist/core/liveness'
+const GROUP = 'configsvc/src/core/group'
+const REPORT = 'replica/src/core/parts/health/report.ts'
+const LIVENESS = 'configsvc/src/core/liveness'
 
 export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a process does not prove the liveness of its quiescent groups',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${LIVENESS}/processes.js`, find: '-Infinity : lastContactAt', replace: '-Infinity : -Infinity' }],
+    edits: [{ file: `${LIVENESS}/processes.ts`, find: '-Infinity : lastContactAt', replace: '-Infinity : -Infinity' }],
     scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
   {
     name: 'the leader ignores quiescent groups whose process is silent',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${GROUP}/alarm-clock.js`, find: 'Math.min(until, this.#silentAt(voucher))', replace: 'Infinity' }],
+    edits: [{ file: `${GROUP}/alarm-clock.ts`, find: 'Math.min(until, this.#silentAt(voucher))', replace: 'Infinity' }],
     scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
   {
     name: 'a process proves the liveness of a quiescent replica in an active group',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${LIVENESS}/detector.js`, find: 'k.doubtedAt ?? Infinity', replace: 'Infinity' }],
+    edits: [{ file: `${LIVENESS}/detector.ts`, find: 'k.doubtedAt ?? Infinity', replace: 'Infinity' }],
     scenario: 'primary-of-a-group-that-rests-ends-alone',
     seeds: 1,
   },
   {
     name: 'a process that has ended speaks for its groups',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${LIVENESS}/processes.js`, find: '-Infinity : lastContactAt', replace: '-Infinity : Infinity' }],
+    edits: [{ file: `${LIVENESS}/processes.ts`, find: '-Infinity : lastContactAt', replace: '-Infinity : Infinity' }],
     scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
@@ -50,7 +50,7 @@ export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
   {
     name: 'an idle config leader sends heartbeats too rarely',
     rule: 'P5',
-    edits: [{ file: `${LIVENESS}/idle-pace.js`, find: '/ HEARTBEATS_PER_TIMEOUT', replace: '* 2' }],
+    edits: [{ file: `${LIVENESS}/idle-pace.ts`, find: '/ HEARTBEATS_PER_TIMEOUT', replace: '* 2' }],
     scenario: 'first-group-quiesces-and-loses-its-primary',
     seeds: 1,
   },
@@ -71,7 +71,7 @@ export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a light load keeps the config leader busy',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${LIVENESS}/idle-pace.js`, find: ' || message.knownVersion !== undefined', replace: '' }],
+    edits: [{ file: `${LIVENESS}/idle-pace.ts`, find: ' || message.knownVersion !== undefined', replace: '' }],
     scenario: 'lightly-loaded-cluster-shares-one-heartbeat',
     seeds: 1,
   },
@@ -85,21 +85,21 @@ export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a member reports rarely after a stall',
     rule: 'PROTOCOL 2',
-    edits: [{ file: 'replica/dist/core/parts/health/light-load.js', find: ' || isDelayed', replace: '' }],
+    edits: [{ file: 'replica/src/core/parts/health/light-load.ts', find: ' || isDelayed', replace: '' }],
     scenario: 'lightly-loaded-cluster-shares-one-heartbeat',
     seeds: 1,
   },
   {
     name: 'a heartbeat hides a new configuration',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${GROUP}/controller.js`, find: '!== chosen.version ||', replace: '=== undefined ||' }],
+    edits: [{ file: `${GROUP}/controller.ts`, find: '!== chosen.version ||', replace: '=== undefined ||' }],
     scenario: 'idle-cluster-gets-news',
     seeds: 1,
   },
   {
     name: 'a heartbeat hides a shortage of space',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${GROUP}/controller.js`, find: ' || this.#noSpace.noSpace !== undefined', replace: '' }],
+    edits: [{ file: `${GROUP}/controller.ts`, find: ' || this.#noSpace.noSpace !== undefined', replace: '' }],
     scenario: 'idle-cluster-gets-news',
     seeds: 1,
   },
@@ -108,7 +108,7 @@ export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: 'replica/dist/core/parts/quiescence.js',
+        file: 'replica/src/core/parts/quiescence.ts',
         find: 'shortage !== undefined || ofGroup !== undefined',
         replace: 'false',
       },
@@ -127,7 +127,7 @@ export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
     name: 'a replica that gets heartbeats has no ticks',
     rule: 'PROTOCOL 2',
     edits: [
-      { file: 'replica/dist/core/node/replica-node.js', find: "input.message.kind === 'heartbeat'", replace: 'false' },
+      { file: 'replica/src/core/node/replica-node.ts', find: "input.message.kind === 'heartbeat'", replace: 'false' },
     ],
     scenario: 'idle-backup-accepts-a-second-watch',
     seeds: 1,
@@ -136,7 +136,7 @@ export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
     name: 'an open watch keeps the first group awake',
     rule: 'PROTOCOL 2',
     edits: [
-      { file: 'replica/dist/core/parts/quiescence.js', find: ' && s.options.restAfterMs !== undefined', replace: '' },
+      { file: 'replica/src/core/parts/quiescence.ts', find: ' && s.options.restAfterMs !== undefined', replace: '' },
     ],
     scenario: 'first-group-quiesces-while-it-is-watched',
     seeds: 1,
@@ -145,7 +145,7 @@ export const QUIESCENCE_MUTANTS: readonly Mutant[] = [
     name: 'a request does not wake a quiescent replica',
     rule: 'PROTOCOL 2',
     edits: [
-      { file: 'replica/dist/core/node/replica-node.js', find: 'this.#parts.quiescence.onInput(input);', replace: '' },
+      { file: 'replica/src/core/node/replica-node.ts', find: 'this.#parts.quiescence.onInput(input)', replace: '' },
     ],
     scenario: 'first-group-quiesces-and-is-read',
     seeds: 1,

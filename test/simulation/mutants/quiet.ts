@@ -1,14 +1,14 @@
 // Mutants of the rules for clients with one connection (PROTOCOL 6, rules K2 and K3).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const POLICY = 'clerk/dist/client/routing/connection.js'
-const FORWARDER = 'replica/dist/core/parts/quiet-clerks/forwarder.js'
+const POLICY = 'clerk/src/client/routing/connection.ts'
+const FORWARDER = 'replica/src/core/parts/quiet-clerks/forwarder.ts'
 
 export const QUIET_MUTANTS: readonly Mutant[] = [
   {
     name: 'quiet clerk stays at a home that is cut off',
     rule: 'K2',
-    edits: [{ file: POLICY, find: 'this.#waitedMs += isActive ? tickMs : tickMs + lateMs;', replace: '' }],
+    edits: [{ file: POLICY, find: 'this.#waitedMs += isActive ? tickMs : tickMs + lateMs', replace: '' }],
     scenario: 'home-is-cut-off',
     seeds: 2,
   },
@@ -18,8 +18,8 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: POLICY,
-        find: 'this.#waitedMs += isActive ? tickMs : tickMs + lateMs;',
-        replace: 'this.#waitedMs += tickMs / 3;',
+        find: 'this.#waitedMs += isActive ? tickMs : tickMs + lateMs',
+        replace: 'this.#waitedMs += tickMs / 3',
       },
     ],
     scenario: 'home-freezes',

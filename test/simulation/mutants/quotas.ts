@@ -1,7 +1,7 @@
 // Mutants of the quotas of prefixes.
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const ADMISSION = 'replica/dist/core/parts/writes/operations.js'
+const ADMISSION = 'replica/src/core/parts/writes/operations.ts'
 const ofQuotas = (name: string, file: string, find: string, replace: string): Mutant =>
   mutant(name, 'PROTOCOL 5 R4', 'quotas-are-filled', file, find, replace)
 
@@ -13,5 +13,5 @@ export const QUOTA_MUTANTS: readonly Mutant[] = [
     's.state.quotaRefusal(...op, asker) === overQuota',
     'true',
   ),
-  ofQuotas('a loaded snapshot has no quotas', 'vkv/dist/core/kv-state.js', 'store.quotas.loaded();', ''),
+  ofQuotas('a loaded snapshot has no quotas', 'vkv/src/core/kv-state.ts', 'store.quotas.loaded()', ''),
 ]

@@ -1,7 +1,7 @@
 // Mutants of the rule that the primary can be dialed (PROTOCOL 2.8, S8).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const CORE = 'configsvc/dist/core'
+const CORE = 'configsvc/src/core'
 const SCENARIO = 'peers-cannot-dial-the-primary'
 
 export const REACHABILITY_MUTANTS: readonly Mutant[] = [
@@ -9,7 +9,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'a config leader that cannot be dialed stays',
     'S8',
     'peers-cannot-dial-the-config-leader',
-    `${CORE}/leadership.js`,
+    `${CORE}/leadership.ts`,
     'this.handOver(ids)',
     'void ids',
   ),
@@ -17,7 +17,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'a primary that cannot be dialed stays',
     'S8',
     SCENARIO,
-    `${CORE}/group/planner.js`,
+    `${CORE}/group/planner.ts`,
     'at.detector.judge.isUndialable(primary)',
     'false',
   ),
@@ -25,7 +25,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'a failover chooses a primary that cannot be dialed',
     'S8',
     SCENARIO,
-    `${CORE}/attempt/reconfigure.js`,
+    `${CORE}/attempt/reconfigure.ts`,
     '!env.detector.judge.isUndialable(id)',
     'true',
   ),
@@ -33,7 +33,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'one witness moves the primary',
     'S8',
     SCENARIO,
-    `${CORE}/liveness/reachability.js`,
+    `${CORE}/liveness/reachability.ts`,
     '.length > witnesses.length',
     '.length > 0',
   ),
@@ -41,7 +41,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'an undialable source does not dial a learner',
     'S8',
     'voter-copies-from-a-closed-spare',
-    `${CORE}/attempt/prepare.js`,
+    `${CORE}/attempt/prepare.ts`,
     '...toUndialable(env, sources, announce),',
     '',
   ),
@@ -49,7 +49,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'an undialable source does not dial the targets of ENTER',
     'S8',
     'closed-member-has-the-longest-log',
-    `${CORE}/attempt/enter.js`,
+    `${CORE}/attempt/enter.ts`,
     '...toUndialable(env, sources, message),',
     '',
   ),
@@ -57,7 +57,7 @@ export const REACHABILITY_MUTANTS: readonly Mutant[] = [
     'an undialable leader hands over before the primary of an additional group',
     'S8',
     'leader-and-another-primary-close-their-ports',
-    `${CORE}/leadership.js`,
+    `${CORE}/leadership.ts`,
     '!controllers.some(',
     '!controllers.take(1).some(',
   ),

@@ -1,7 +1,7 @@
 // Mutants of the replica core and the clerk (PROTOCOL 2.7, 4, 5, 6).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const CORE = 'replica/dist/core'
+const CORE = 'replica/src/core'
 
 export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
@@ -11,14 +11,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'R2',
     edits: [
       {
-        file: `${CORE}/parts/writes/backup.js`,
-        find: 'const durableIndex = s.disk.durableIndex;',
-        replace: 'const durableIndex = s.log.nextIndex;',
+        file: `${CORE}/parts/writes/backup.ts`,
+        find: 'const durableIndex = s.disk.durableIndex',
+        replace: 'const durableIndex = s.log.nextIndex',
       },
       {
-        file: `${CORE}/parts/writes/backup.js`,
-        find: 'this.#early.delete(header.firstIndex);',
-        replace: 'this.#early.delete(header.firstIndex); this.#ackDue = true;',
+        file: `${CORE}/parts/writes/backup.ts`,
+        find: 'this.#early.delete(header.firstIndex)',
+        replace: 'this.#early.delete(header.firstIndex); this.#ackDue = true',
       },
     ],
     scenario: 'one-slow-disk-then-failover',
@@ -29,8 +29,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'R8',
     edits: [
       {
-        file: `${CORE}/parts/writes/chains.js`,
-        find: 'Math.min(durable, this.#ranges[0].from)',
+        file: `${CORE}/parts/writes/chains.ts`,
+        find: 'Math.min(durable, this.#ranges[0]!.from)',
         replace: 'durable',
       },
     ],
@@ -42,9 +42,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'R8',
     edits: [
       {
-        file: `${CORE}/state/continued-record.js`,
-        find: 'isOpenIn(epoch) {',
-        replace: 'isOpenIn(epoch) { return false;',
+        file: `${CORE}/state/continued-record.ts`,
+        find: 'isOpenIn(epoch: Epoch): boolean {',
+        replace: 'isOpenIn(epoch: Epoch): boolean { return false;',
       },
     ],
     scenario: 'snapshot-due-inside-a-chain',
@@ -55,10 +55,11 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'R3',
     edits: [
       {
-        file: `${CORE}/parts/writes/replication.js`,
-        find: 's.role.commitUpTo(this.#chains.wholeUpTo(least));',
-        replace: `const all = [s.disk.durableIndex, ...this.#backups.map((b) => b.durable)].sort((x, y) => y - x);
-        s.role.commitUpTo(all[Math.floor(all.length / 2)]);`,
+        file: `${CORE}/parts/writes/replication.ts`,
+        find: 's.role.commitUpTo(this.#chains.wholeUpTo(least))',
+        replace:
+          'const all = [s.disk.durableIndex, ...this.#backups.map((b) => b.durable)].sort((x, y) => y - x)\n' +
+          's.role.commitUpTo(all[Math.floor(all.length / 2)])',
       },
     ],
     scenario: 'one-slow-disk-then-failover',
@@ -69,9 +70,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 4 (a)',
     edits: [
       {
-        file: `${CORE}/parts/reads/reads.js`,
-        find: 'const leased = this.#lease.valid(s.step.now);',
-        replace: 'const leased = true;',
+        file: `${CORE}/parts/reads/reads.ts`,
+        find: 'const leased = this.#lease.valid(s.step.now)',
+        replace: 'const leased = true',
       },
     ],
     scenario: 'reader-stays-with-a-lost-member',
@@ -84,7 +85,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 4',
     edits: [
       {
-        file: `${CORE}/parts/reads/reads.js`,
+        file: `${CORE}/parts/reads/reads.ts`,
         find: 'if (mayWait && ',
         replace: 'if (!mayWait) return this.#answer(connection, m, 0); if (',
       },
@@ -98,8 +99,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'lease outlives a sleep',
     rule: 'PROTOCOL 3 guards',
     edits: [
-      { file: `${CORE}/parts/lease.js`, find: 'this.#doubtMs = doubtMs;', replace: '' },
-      { file: `${CORE}/parts/lease.js`, find: 'if (jumpedMs > READS.jumpMs)', replace: 'if (false)' },
+      { file: `${CORE}/parts/lease.ts`, find: 'this.#doubtMs = doubtMs', replace: '' },
+      { file: `${CORE}/parts/lease.ts`, find: 'if (jumpedMs > READS.jumpMs)', replace: 'if (false)' },
     ],
     scenario: 'member-sleeps-and-is-left-out',
     seeds: 1,
@@ -108,7 +109,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'no commit wait',
     rule: 'PROTOCOL 4 (c)',
     edits: [
-      { file: `${CORE}/parts/reads/queries.js`, find: 'if (s.role.commitIndex >= dep) {', replace: 'if (true) {' },
+      { file: `${CORE}/parts/reads/queries.ts`, find: 'if (s.role.commitIndex >= dep) {', replace: 'if (true) {' },
     ],
     scenario: 'one-slow-disk-then-failover',
     seeds: 3,
@@ -118,9 +119,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 4 (b)',
     edits: [
       {
-        file: `${CORE}/parts/reads/queries.js`,
-        find: 'const dep = Math.max(1 + version, atLeast);',
-        replace: 'const dep = Math.max(version, atLeast);',
+        file: `${CORE}/parts/reads/queries.ts`,
+        find: 'const dep = Math.max(1 + version, atLeast)',
+        replace: 'const dep = Math.max(version, atLeast)',
       },
     ],
     scenario: 'newest-value-dies-with-its-primary',
@@ -133,7 +134,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 4 (c)',
     edits: [
       {
-        file: `${CORE}/parts/reads/queries.js`,
+        file: `${CORE}/parts/reads/queries.ts`,
         find: 'if (s.role.commitIndex >= dep) {',
         replace: `const query = m.ops.buffer.slice(start, at).join();
             this.committed ??= new Map();
@@ -158,37 +159,37 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'ping in an epoch that never ran',
     rule: 'PROTOCOL 2.7, 4',
     edits: [
-      { file: `${CORE}/parts/reads/ping.js`, find: '!isLogComplete', replace: 'false' },
+      { file: `${CORE}/parts/reads/ping.ts`, find: '!isLogComplete', replace: 'false' },
       {
-        file: `${CORE}/parts/reads/ping.js`,
-        find: 's.role.activated && !s.role.sealed && !s.role.reloading;',
-        replace: '!s.role.sealed && !s.role.reloading;',
+        file: `${CORE}/parts/reads/ping.ts`,
+        find: 's.role.activated && !s.role.sealed && !s.role.reloading',
+        replace: '!s.role.sealed && !s.role.reloading',
       },
       {
-        file: `${CORE}/parts/reads/ping.js`,
+        file: `${CORE}/parts/reads/ping.ts`,
         find: 'if (!s.role.running)',
         replace: 'if (s.role.sealed || s.role.reloading)',
       },
       {
-        file: `${CORE}/parts/reads/ping.js`,
-        find: 'm.epoch !== s.role.meta.epoch ||\n            !s.role.isMember(from))',
+        file: `${CORE}/parts/reads/ping.ts`,
+        find: 'm.epoch !== s.role.meta.epoch ||\n      !s.role.isMember(from)\n    )',
         replace: 'm.epoch !== s.role.meta.epoch)',
       },
       {
-        file: `${CORE}/parts/reads/reads.js`,
+        file: `${CORE}/parts/reads/reads.ts`,
         find: 'if (!s.role.activated || !this.#stillChosen())',
         replace: 'if (!this.#stillChosen())',
       },
       {
-        file: `${CORE}/parts/epochs/install.js`,
-        find: 's.role.deactivate();',
-        replace: 's.role.deactivate(m.members.map((server) => server.id));',
+        file: `${CORE}/parts/epochs/install.ts`,
+        find: 's.role.deactivate()',
+        replace: 's.role.deactivate(m.members.map((server) => server.id))',
       },
-      { file: `${CORE}/services/epoch-state.js`, find: 'deactivate() {', replace: 'deactivate(members = []) {' },
+      { file: `${CORE}/services/epoch-state.ts`, find: 'deactivate()', replace: 'deactivate(members = [])' },
       {
-        file: `${CORE}/services/epoch-state.js`,
-        find: 'this.#change({}, SPARE);',
-        replace: 'this.#change({}, { ...SPARE, members });',
+        file: `${CORE}/services/epoch-state.ts`,
+        find: 'this.#change({}, SPARE)',
+        replace: 'this.#change({}, { ...SPARE, members })',
       },
     ],
     scenario: 'epoch-that-never-ran',
@@ -199,8 +200,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'C2',
     edits: [
       {
-        file: `${CORE}/parts/epochs/membership.js`,
-        find: 's.role.commitUpTo(configuration.start);',
+        file: `${CORE}/parts/epochs/membership.ts`,
+        find: 's.role.commitUpTo(configuration.start)',
         replace: '',
       },
     ],
@@ -212,9 +213,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 2.3',
     edits: [
       {
-        file: `${CORE}/parts/epochs/seal.js`,
+        file: `${CORE}/parts/epochs/seal.ts`,
         find: 's.disk.whenDurable(() => {',
-        replace: '[0].forEach(() => {',
+        replace: ';[0].forEach(() => {',
       },
     ],
     scenario: 'one-slow-disk-then-failover',
@@ -226,8 +227,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'primary resumes its epoch',
     rule: 'PROTOCOL 2.7',
     edits: [
-      { file: `${CORE}/parts/writes/primary.js`, find: 'if (s.recovered.meta.claim === epoch)', replace: 'if (false)' },
-      { file: `${CORE}/parts/health/report.js`, find: 's.recovered.meta.claim === meta.epoch', replace: 'false' },
+      { file: `${CORE}/parts/writes/primary.ts`, find: 'if (s.recovered.meta.claim === epoch)', replace: 'if (false)' },
+      { file: `${CORE}/parts/health/report.ts`, find: 's.recovered.meta.claim === meta.epoch', replace: 'false' },
     ],
     scenario: 'primary-restarts-at-once',
     seeds: 3,
@@ -237,9 +238,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: `${CORE}/parts/writes/pending-replies.js`,
-        find: 'const committed = index < this.#s.role.commitIndex;',
-        replace: 'const committed = true;',
+        file: `${CORE}/parts/writes/pending-replies.ts`,
+        find: 'const committed = index < this.#s.role.commitIndex',
+        replace: 'const committed = true',
       },
     ],
     scenario: 'sent-again-before-commit',
@@ -250,9 +251,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: `${CORE}/state/clerk-session.js`,
-        find: 'out.knownTo = clamp(next, out.staleTo, end);',
-        replace: 'out.knownTo = out.staleTo;',
+        file: `${CORE}/state/clerk-session.ts`,
+        find: 'out.knownTo = clamp(next, out.staleTo, end)',
+        replace: 'out.knownTo = out.staleTo',
       },
     ],
     scenario: 'sent-again-before-commit',
@@ -264,25 +265,26 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'clerk/dist/client/writes/session.js',
-        find: 'this.#window.abandon(call);',
-        replace: `if (call.id === this.#window.nextId - 1) {
-            this.#window.giveBack(call);
-            this.#sender.rewind(call.id);
-            return 'unknown';
-        }
-        this.#window.abandon(call);`,
+        file: 'clerk/src/client/writes/session.ts',
+        find: 'this.#window.abandon(call)',
+        replace:
+          'if (call.id === this.#window.nextId - 1) {\n' +
+          '  this.#window.giveBack(call)\n' +
+          '  this.#sender.rewind(call.id)\n' +
+          "  return 'unknown'\n" +
+          '}\n' +
+          'this.#window.abandon(call)',
       },
       {
-        file: 'clerk/dist/client/writes/window.js',
-        find: 'complete(call) {',
+        file: 'clerk/src/client/writes/window.ts',
+        find: 'complete(call: Call): void {',
         replace: `giveBack(call) {
         this.abandon(call);
         this.#ring[call.id % CLERK_WINDOW] = undefined;
         this.size--;
         this.nextId = call.id;
     }
-    complete(call) {`,
+    complete(call: Call): void {`,
       },
     ],
     scenario: 'given-up-and-another',
@@ -295,20 +297,20 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 4 (b)',
     edits: [
       {
-        file: `${CORE}/services/replicated-state.js`,
-        find: 'this.#settle();\n        return this.#machine;',
-        replace: 'return this.#machine;',
+        file: `${CORE}/services/replicated-state.ts`,
+        find: 'this.#settle()\n    return this.#machine',
+        replace: 'return this.#machine',
       },
       {
-        file: `${CORE}/parts/reads/queries.js`,
-        find: 'const { machine, changes: journal } = s.state;',
-        replace: 'const { machine } = s.state, journal = s.recovered.changes;',
+        file: `${CORE}/parts/reads/queries.ts`,
+        find: 'const { machine, changes: journal } = s.state',
+        replace: 'const { machine } = s.state, journal = s.recovered.changes',
       },
       {
-        file: `${CORE}/parts/reads/reads.js`,
+        file: `${CORE}/parts/reads/reads.ts`,
         find: 'if (!due.advance() || due.isSpent)',
         replace:
-          'if (due.any) return void Array.from(this.#queries.run(connection, m, permit, ageMs, atLeast, askedAt));\nif (false)',
+          'if (due.any) return void Array.from(this.#queries.run(connection, m, permit, ageMs, atLeast, askedAt))\nif (false)',
       },
     ],
     scenario: 'one-slow-disk-then-failover',
@@ -320,12 +322,12 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'R2',
     edits: [
       {
-        file: `${CORE}/services/disk-queue.js`,
-        find: 'const first = lane.shift();',
-        replace: 'const first = lane.pop();',
+        file: `${CORE}/services/disk-queue.ts`,
+        find: 'const first = lane.shift()',
+        replace: 'const first = lane.pop()',
       },
       {
-        file: `${CORE}/services/disk-queue.js`,
+        file: `${CORE}/services/disk-queue.ts`,
         find: 'first !== undefined && first.token === token',
         replace: 'first !== undefined',
       },
@@ -336,7 +338,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'ENTER repeated',
     rule: 'PROTOCOL 2.4',
-    edits: [{ file: `${CORE}/parts/epochs/install.js`, find: 'if (m.epoch === epoch) {', replace: 'if (false) {' }],
+    edits: [{ file: `${CORE}/parts/epochs/install.ts`, find: 'if (m.epoch === epoch) {', replace: 'if (false) {' }],
     scenario: 'enter-comes-again',
     seeds: 3,
   },
@@ -347,13 +349,12 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'D3',
     edits: [
       {
-        file: `${CORE}/storage/log/plan-delta.js`,
-        find: 'let d = Math.min(source.next, target.next);',
-        replace: `return Math.min(source.next, target.next);
-    let d = 0;`,
+        file: `${CORE}/storage/log/plan-delta.ts`,
+        find: 'let d = Math.min(source.next, target.next)',
+        replace: 'return Math.min(source.next, target.next)\n' + 'let d = 0',
       },
       {
-        file: `${CORE}/parts/transfer/source.js`,
+        file: `${CORE}/parts/transfer/source.ts`,
         find: 'if (m.from > s.log.nextIndex || s.role.epochAt(m.from - 1) !== m.fromEpoch)',
         replace: 'if (m.from > s.log.nextIndex)',
       },
@@ -366,14 +367,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 4',
     edits: [
       {
-        file: 'replica/dist/core/parts/inbox/inbox.js',
-        find: 'get wakeAt() {',
-        replace: 'get wakeAt() { if (this.#reads.gap.until > -Infinity) return this.#reads.gap.until;',
+        file: 'replica/src/core/parts/inbox/inbox.ts',
+        find: 'get wakeAt(): Millis {',
+        replace: 'get wakeAt(): Millis { if (this.#reads.gap.until > -Infinity) return this.#reads.gap.until;',
       },
       {
-        file: 'replica/dist/core/parts/inbox/inbox.js',
-        find: 'get isActive() {',
-        replace: 'get isActive() { return true;',
+        file: 'replica/src/core/parts/inbox/inbox.ts',
+        find: 'get isActive(): boolean {',
+        replace: 'get isActive(): boolean { return true;',
       },
     ],
     scenario: 'reader-leaves-between-two-epochs',
@@ -382,14 +383,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'woken for parts that wait for the next core',
     rule: 'I10',
-    edits: [{ file: 'replica/dist/core/parts/quiescence.js', find: ' || this.#s.role.reloading', replace: '' }],
+    edits: [{ file: 'replica/src/core/parts/quiescence.ts', find: ' || this.#s.role.reloading', replace: '' }],
     scenario: 'slow-disk-cuts-the-tail-of-an-old-primary',
     seeds: 2,
   },
   {
     name: 'a change of role activates no part of the core',
     rule: 'I10',
-    edits: [{ file: 'replica/dist/core/services/epoch-state.js', find: 'this.#onTransition();', replace: '' }],
+    edits: [{ file: 'replica/src/core/services/epoch-state.ts', find: 'this.#onTransition()', replace: '' }],
     scenario: 'slow-disk-cuts-the-tail-of-an-old-primary',
     seeds: 1,
   },

@@ -1,11 +1,11 @@
 // Mutants of the snapshots that keep a restart short (PROTOCOL 7).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 function mutant(name: string, scenario: string, file: string, find: string, replace: string): Mutant {
   return {
     name,
     rule: 'PROTOCOL 7',
-    edits: [{ file: `replica/dist/core/${file}.js`, find, replace }],
+    edits: [{ file: `replica/src/core/${file}.ts`, find, replace }],
     scenario,
     seeds: 1,
   }

@@ -1,12 +1,12 @@
 // Mutants of restores and recoveries (PROTOCOL P7, P8).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const RESTORE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a restore is known to the leader alone',
     rule: 'PROTOCOL P7',
     edits: [
-      { file: 'configsvc/dist/core/register/restored-start.js', find: '{ ...s, start: nextIndex }', replace: 's' },
+      { file: 'configsvc/src/core/register/restored-start.ts', find: '{ ...s, start: nextIndex }', replace: 's' },
     ],
     scenario: 'restored-replica-goes-down-and-the-leader-restarts',
     seeds: 1,
@@ -16,7 +16,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL P7',
     edits: [
       {
-        file: 'configsvc/dist/core/register/restored-start.js',
+        file: 'configsvc/src/core/register/restored-start.ts',
         find: 'awaitsRestoredState(s) && start <= GENESIS_NEXT',
         replace: 'false',
       },
@@ -27,7 +27,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   {
     name: 'a survivor that cut its log claims its whole epoch',
     rule: 'PROTOCOL P8',
-    edits: [{ file: 'replica/dist/core/storage/survivor.js', find: 'meta.rewoundIn === meta.epoch', replace: 'false' }],
+    edits: [{ file: 'replica/src/core/storage/survivor.ts', find: 'meta.rewoundIn === meta.epoch', replace: 'false' }],
     scenario: 'former-primary-cuts-committed-entries-to-catch-up',
     seeds: 1,
   },

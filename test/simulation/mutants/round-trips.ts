@@ -1,8 +1,8 @@
 // Mutants of the rules by which a write costs one round trip, and few messages (PROTOCOL R12, C1, C3).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const WRITES = 'replica/dist/core/parts/writes'
-const PACING = `${WRITES}/pacing.js`
+const WRITES = 'replica/src/core/parts/writes'
+const PACING = `${WRITES}/pacing.ts`
 
 export const ROUND_TRIP_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -25,7 +25,7 @@ export const ROUND_TRIP_MUTANTS: readonly Mutant[] = [
     'near members count as far',
     'R12',
     'puts-share-records-between-near-members',
-    `${WRITES}/distance.js`,
+    `${WRITES}/distance.ts`,
     'DISTANCE.farPart',
     '0',
   ),
@@ -49,7 +49,7 @@ export const ROUND_TRIP_MUTANTS: readonly Mutant[] = [
     'a backup answers every commit message',
     'C1',
     'puts-cross-regions-in-one-round-trip',
-    `${WRITES}/backup.js`,
+    `${WRITES}/backup.ts`,
     'isRepeated &&',
     '',
   ),
@@ -57,7 +57,7 @@ export const ROUND_TRIP_MUTANTS: readonly Mutant[] = [
     'a remote backup waits for the commit message',
     'C3',
     'remote-backups-count-acknowledgements',
-    `${WRITES}/shared-acks.js`,
+    `${WRITES}/shared-acks.ts`,
     'role.commitUpTo(least)',
     'undefined',
   ),
@@ -65,7 +65,7 @@ export const ROUND_TRIP_MUTANTS: readonly Mutant[] = [
     'a backup commits without the other backups',
     'C3',
     'remote-backups-count-acknowledgements',
-    `${WRITES}/shared-acks.js`,
+    `${WRITES}/shared-acks.ts`,
     'this.#acks.get(id)',
     'this.#acks.get(id === role.primary ? id : this.#s.options.id)',
   ),
@@ -73,7 +73,7 @@ export const ROUND_TRIP_MUTANTS: readonly Mutant[] = [
     'a backup commits without the disk of the primary',
     'C3',
     'remote-backups-count-acknowledgements',
-    `${WRITES}/shared-acks.js`,
+    `${WRITES}/shared-acks.ts`,
     'this.#acks.get(id)',
     'this.#acks.get(id === role.primary ? this.#s.options.id : id)',
   ),

@@ -1,22 +1,22 @@
 // Mutants of the rules that keep read leases from prolonging a failover (PROTOCOL 3).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const CORE = 'configsvc/dist/core'
+const CORE = 'configsvc/src/core'
 
 export const SHORT_LEASE_MUTANTS: readonly Mutant[] = [
   mutant(
     'a member that serves no reads holds a lease',
     'L1',
     'backup-dies-during-steady-writes',
-    'replica/dist/core/parts/health/report.js',
-    'const asks = (this.#lease.isNeeded',
+    'replica/src/core/parts/health/report.ts',
+    'const asks =\n      (this.#lease.isNeeded',
     'const asks = (true',
   ),
   mutant(
     'a status request takes a whole lease',
     'L1',
     'backup-dies-after-a-status-request',
-    'replica/dist/core/parts/health/report.js',
+    'replica/src/core/parts/health/report.ts',
     'singleLeaseMs ?? ',
     '',
   ),
@@ -24,7 +24,7 @@ export const SHORT_LEASE_MUTANTS: readonly Mutant[] = [
     'every backup enters an epoch with a lease',
     'L1',
     'backup-dies-just-after-a-spare-has-joined',
-    'replica/dist/core/parts/epochs/install.js',
+    'replica/src/core/parts/epochs/install.ts',
     ' && wantsLease',
     '',
   ),
@@ -32,7 +32,7 @@ export const SHORT_LEASE_MUTANTS: readonly Mutant[] = [
     'a holder counts a short lease as a long one',
     'L3',
     'backup-freezes-while-it-serves-reads',
-    'replica/dist/core/parts/lease.js',
+    'replica/src/core/parts/lease.ts',
     'asked.leaseMs ?? Infinity',
     'Infinity',
   ),
@@ -40,7 +40,7 @@ export const SHORT_LEASE_MUTANTS: readonly Mutant[] = [
     'a short lease ends an earlier long one',
     'L4',
     'member-seems-dead-after-its-first-short-lease',
-    `${CORE}/liveness/leases.js`,
+    `${CORE}/liveness/leases.ts`,
     'this.#grantedAtByMember.get(member) ?? -Infinity',
     '-Infinity',
   ),

@@ -1,8 +1,8 @@
 // Mutants of the slicing of long work.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 function mutant(name: string, file: string, find: string, replace: string, scenario: string): Mutant {
-  return { name, rule: 'R10', edits: [{ file: `replica/dist/core/${file}.js`, find, replace }], scenario, seeds: 1 }
+  return { name, rule: 'R10', edits: [{ file: `replica/src/core/${file}.ts`, find, replace }], scenario, seeds: 1 }
 }
 
 const NO_FAILOVER = 'long-deletes-cause-no-failover'
@@ -18,14 +18,14 @@ export const SLICE_MUTANTS: readonly Mutant[] = [
   mutant(
     'a read overtakes the rest of a long entry',
     'parts/reads/reads',
-    "return this.#hold(connection, m, 'slice', askedAt);",
-    `{
-            const { settle } = due;
-            due.settle = () => {};
-            Array.from(this.#queries.run(connection, m, permit, ageMs, atLeast, askedAt));
-            due.settle = settle;
-            return;
-        }`,
+    "return this.#hold(connection, m, 'slice', askedAt)",
+    '{\n' +
+      '  const { settle } = due\n' +
+      '  due.settle = () => {}\n' +
+      '  Array.from(this.#queries.run(connection, m, permit, ageMs, atLeast, askedAt))\n' +
+      '  due.settle = settle\n' +
+      '  return\n' +
+      '}',
     NO_FAILOVER,
   ),
   mutant(

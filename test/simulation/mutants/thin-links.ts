@@ -1,14 +1,14 @@
 // Mutants of the rules that let records and copies cross thin links (PROTOCOL R6).
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
-const CORE = 'configsvc/dist/core'
+const CORE = 'configsvc/src/core'
 
 export const THIN_LINK_MUTANTS: readonly Mutant[] = [
   mutant(
     'a learner is ready after a round of any length',
     'R6',
     'spare-learns-over-a-thin-link',
-    'replica/dist/core/parts/epochs/learn.js',
+    'replica/src/core/parts/epochs/learn.ts',
     'if (isClose)',
     'if (true)',
   ),
@@ -16,7 +16,7 @@ export const THIN_LINK_MUTANTS: readonly Mutant[] = [
     'a record is resent within a round trip',
     'R6',
     'records-cross-long-thin-links-once',
-    'replica/dist/core/parts/writes/backup-progress.js',
+    'replica/src/core/parts/writes/backup-progress.ts',
     '2 * this.usualMs',
     '0',
   ),
@@ -24,7 +24,7 @@ export const THIN_LINK_MUTANTS: readonly Mutant[] = [
     'a drain gives up on a record that is arriving',
     'R6',
     'records-cross-long-thin-links-once',
-    `${CORE}/attempt/drain.js`,
+    `${CORE}/attempt/drain.ts`,
     'env.detector.progressAt(id)',
     '0',
   ),
@@ -32,7 +32,7 @@ export const THIN_LINK_MUTANTS: readonly Mutant[] = [
     'a record that is still arriving counts as withheld',
     'R6',
     'large-value-crosses-thin-links',
-    'replica/dist/core/node/dispatch/health.js',
+    'replica/src/core/node/dispatch/health.ts',
     'parts.replication, ',
     '',
   ),
@@ -40,7 +40,7 @@ export const THIN_LINK_MUTANTS: readonly Mutant[] = [
     'a learner that is still receiving counts as stuck',
     'R6',
     'large-value-crosses-thin-links',
-    `${CORE}/attempt/prepare.js`,
+    `${CORE}/attempt/prepare.ts`,
     'env.detector.progressAt(id)',
     '0',
   ),

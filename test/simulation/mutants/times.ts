@@ -1,5 +1,5 @@
 // Mutants of the log's time while there is no primary (PROTOCOL 6), and of true time (PROTOCOL 3).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 export const TIME_MUTANTS: readonly Mutant[] = [
   {
@@ -7,9 +7,9 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/services/time/log-clock.js',
-        find: 'this.#offset = this.estimate(end, now, drift).sure - now;',
-        replace: 'this.#offset = end.elapsedMs - now;',
+        file: 'replica/src/core/services/time/log-clock.ts',
+        find: 'this.#offset = this.estimate(end, now, drift).sure - now',
+        replace: 'this.#offset = end.elapsedMs - now',
       },
     ],
     scenario: 'time-goes-on-without-a-primary',
@@ -20,7 +20,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'replica/dist/core/parts/reads/queries.js',
+        file: 'replica/src/core/parts/reads/queries.ts',
         find: 'if (overdueAt !== undefined &&',
         replace: 'if (false &&',
       },
@@ -33,7 +33,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'configsvc/dist/core/attempt/vouched-time.js',
+        file: 'configsvc/src/core/attempt/vouched-time.ts',
         find: 'kept.sort(latestFirst)[Math.floor(prev.members.length / 2)]',
         replace: 'kept.sort(latestFirst)[0]',
       },
@@ -46,12 +46,12 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/services/time/log-clock.js',
+        file: 'replica/src/core/services/time/log-clock.ts',
         find: 'if (mark.epoch < end.epoch)',
         replace: 'if (false)',
       },
       {
-        file: 'replica/dist/core/services/time/log-clock.js',
+        file: 'replica/src/core/services/time/log-clock.ts',
         find: 'if (this.#received.epoch < end.epoch)',
         replace: 'if (false)',
       },
@@ -64,7 +64,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'configsvc/dist/core/attempt/vouched-time.js',
+        file: 'configsvc/src/core/attempt/vouched-time.ts',
         find: 'if (together !== undefined)',
         replace: 'if (false)',
       },
@@ -77,7 +77,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/services/time/log-clock.js',
+        file: 'replica/src/core/services/time/log-clock.ts',
         find: 'Math.max(0, now - mark.at) / (1 + drift)',
         replace: 'Math.max(0, now - mark.at)',
       },
@@ -90,9 +90,9 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 3',
     edits: [
       {
-        file: 'replica/dist/core/services/time/true-time.js',
-        find: 'return isBehind ? undefined : range;',
-        replace: 'return range;',
+        file: 'replica/src/core/services/time/true-time.ts',
+        find: 'return isBehind ? undefined : range',
+        replace: 'return range',
       },
     ],
     scenario: 'clocks-are-set-back-in-an-outage-of-all',
@@ -103,7 +103,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 3',
     edits: [
       {
-        file: 'replica/dist/core/services/time/true-time.js',
+        file: 'replica/src/core/services/time/true-time.ts',
         find: 'this.#offsetLow - this.#errorMs',
         replace: 'this.#offsetLow',
       },
@@ -116,7 +116,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 3',
     edits: [
       {
-        file: 'clerk/dist/client/reads/times.js',
+        file: 'clerk/src/client/reads/times.ts',
         find: '?? Infinity) + passed',
         replace: '?? Infinity)',
       },
@@ -129,7 +129,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/node/replica-node.js',
+        file: 'replica/src/core/node/replica-node.ts',
         find: 's.time.isSavedTimeObsolete',
         replace: 'false',
       },
@@ -142,7 +142,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/store/lifetimes/returns-expired.js',
+        file: 'vkv/src/core/store/lifetimes/returns-expired.ts',
         find: 'return expiries.someDue(',
         replace: 'return false && expiries.someDue(',
       },
@@ -155,7 +155,7 @@ export const TIME_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 3',
     edits: [
       {
-        file: 'replica/dist/core/node/dispatch/control-requests.js',
+        file: 'replica/src/core/node/dispatch/control-requests.ts',
         find: "answer(outcome === 'confirmed')",
         replace: 'answer(false)',
       },

@@ -1,7 +1,7 @@
 // Mutants of access tokens (PROTOCOL 10), in which a server keeps serving a revoked token.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const CORE = 'replica/dist/core'
+const CORE = 'replica/src/core'
 const CUT_OFF = 'token-is-revoked-behind-those-cut-off'
 const LATE_REVOCATION = 'token-is-revoked-and-a-backup-hears-late'
 
@@ -12,7 +12,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, reads',
     edits: [
       {
-        file: `${CORE}/parts/reads/reads.js`,
+        file: `${CORE}/parts/reads/reads.ts`,
         find: 'if (m.stale && !s.access.asks(connection))',
         replace: 'if (m.stale)',
       },
@@ -25,12 +25,12 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, watches',
     edits: [
       {
-        file: `${CORE}/parts/watches/watches.js`,
+        file: `${CORE}/parts/watches/watches.ts`,
         find: 'if (m.from > 0 && !s.access.asks(connection))',
         replace: 'if (m.from > 0)',
       },
       {
-        file: `${CORE}/parts/watches/lease-guard.js`,
+        file: `${CORE}/parts/watches/lease-guard.ts`,
         find: 'if (!s.access.callers.anyAsked || ',
         replace: 'if (true || ',
       },
@@ -43,7 +43,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, other servers',
     edits: [
       {
-        file: `${CORE}/parts/access/questions.js`,
+        file: `${CORE}/parts/access/questions.ts`,
         find: 'if (this.#lease.valid(s.step.now))',
         replace: 'if (true)',
       },
@@ -56,9 +56,9 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, other servers',
     edits: [
       {
-        file: `${CORE}/parts/access/questions.js`,
-        find: 'notify(connection, message) {',
-        replace: `notify(connection, message) {
+        file: `${CORE}/parts/access/questions.ts`,
+        find: 'notify(connection: ConnectionId, message: ReplicaToClient): void {',
+        replace: `notify(connection: ConnectionId, message: ReplicaToClient): void {
         if (this.#s.access.permitOf(connection).refusal === undefined)
             return this.#s.step.reply(connection, message);`,
       },
@@ -71,14 +71,14 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, other servers',
     edits: [
       {
-        file: 'configsvc/dist/core/access.js',
+        file: 'configsvc/src/core/access.ts',
         find: "if (caller.hash === '')",
         replace: `if (this.good?.has(scopeOf(message) + caller.hash))
             return then.allowed();
         if (caller.hash === '')`,
       },
       {
-        file: 'configsvc/dist/core/access.js',
+        file: 'configsvc/src/core/access.ts',
         find: 'if (answer === undefined)',
         replace: `if (answer?.verdict === 'allowed')
                 (this.good ??= new Set()).add(scopeOf(message) + caller.hash);
@@ -91,7 +91,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
   {
     name: 'watches outlive their token',
     rule: 'PROTOCOL 10, what waits',
-    edits: [{ file: `${CORE}/parts/access/token-revalidator.js`, find: 'this.#watches.recheck();', replace: '' }],
+    edits: [{ file: `${CORE}/parts/access/token-revalidator.ts`, find: 'this.#watches.recheck()', replace: '' }],
     scenario: LATE_REVOCATION,
     seeds: 3,
   },
@@ -100,7 +100,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, R3',
     edits: [
       {
-        file: `${CORE}/parts/access/token-requests.js`,
+        file: `${CORE}/parts/access/token-requests.ts`,
         find: 'this.#waiting.push({ index, ',
         replace: `s.step.reply(connection, this.#answer(requestId, result));
             this.#waiting.push({ index: Infinity, `,
@@ -114,9 +114,9 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, whose a clerk is',
     edits: [
       {
-        file: `${CORE}/parts/writes/primary.js`,
-        find: 'return session !== undefined && session.token !== 0 && token !== 0 && session.token !== token;',
-        replace: 'return false;',
+        file: `${CORE}/parts/writes/primary.ts`,
+        find: 'return session !== undefined && session.token !== 0 && token !== 0 && session.token !== token',
+        replace: 'return false',
       },
     ],
     scenario: 'token-is-used-for-the-clerk-of-another',
@@ -127,9 +127,9 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 10, whose sessions and caches are',
     edits: [
       {
-        file: 'vkv/dist/core/store/lifetimes/owners.js',
-        find: 'if (this.asker === undefined)\n            return id;',
-        replace: 'return id;',
+        file: 'vkv/src/core/store/lifetimes/owners.ts',
+        find: 'if (this.asker === undefined) return id',
+        replace: 'return id',
       },
     ],
     scenario: 'token-is-used-for-the-cache-of-another',

@@ -1,8 +1,8 @@
 // Mutants of the atomicity of transactions (PROTOCOL 6, 9).
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
-const FILE = 'vkv/dist/core/native/apply-txn.js'
-const WRITE = 'return writeKeys(txn.stepsOf(branch, new StepCursor()), index, b, store, changes);'
+const FILE = 'vkv/src/core/native/apply-txn.ts'
+const WRITE = 'return writeKeys(txn.stepsOf(branch, new StepCursor()), index, b, store, changes)'
 const SCENARIO = 'moves-between-keys'
 
 export const TXN_MUTANTS: readonly Mutant[] = [
@@ -12,8 +12,8 @@ export const TXN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: FILE,
-        find: 'firstFailed(txn, b, store);\n    if (failed === undefined)',
-        replace: '-1;\n    if (false)',
+        find: 'firstFailed(txn, b, store)\n  if (failed === undefined)',
+        replace: '-1\nif (false)',
       },
     ],
     scenario: SCENARIO,
@@ -54,8 +54,8 @@ export const TXN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: FILE,
-        find: 'valueStart, valueEnd, ttlMs, session, changes);',
-        replace: 'valueStart, valueEnd, 0, 0, changes);',
+        find: 'valueStart, valueEnd, ttlMs, session, changes)',
+        replace: 'valueStart, valueEnd, 0, 0, changes)',
       },
     ],
     scenario: 'keys-of-transactions-end',
@@ -77,14 +77,14 @@ export const TXN_MUTANTS: readonly Mutant[] = [
   {
     name: 'transaction counts one key of a session',
     rule: 'PROTOCOL 9 sessions',
-    edits: [{ file: FILE, find: 'const more = (added.get(session) ?? 0) + 1;', replace: 'const more = 1;' }],
+    edits: [{ file: FILE, find: 'const more = (added.get(session) ?? 0) + 1', replace: 'const more = 1' }],
     scenario: 'session-filled-by-transactions',
     seeds: 1,
   },
   {
     name: 'ttl of a transaction counts from an older time',
     rule: 'PROTOCOL 6',
-    edits: [{ file: 'vkv/dist/core/operation-table.js', find: '...txn, readsTime: always', replace: '...txn' }],
+    edits: [{ file: 'vkv/src/core/operation-table.ts', find: '...txn, readsTime: always', replace: '...txn' }],
     scenario: 'ttl-of-a-transaction-in-a-record-begun-earlier',
     seeds: 2,
   },
@@ -93,7 +93,7 @@ export const TXN_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 idempotencyKey',
     edits: [
       {
-        file: 'vkv/dist/core/apply-once.js',
+        file: 'vkv/src/core/apply-once.ts',
         find: 'if (!isDone)',
         replace: 'if (!isDone || op.kind === OP_TXN || op.kind === OP_TXN_TIMED)',
       },

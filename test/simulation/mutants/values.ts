@@ -1,5 +1,5 @@
 // Mutants of the value files: when values are durable, that they are verified, and which of them are kept.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 const STORE = 'journal/values/value-store'
 const REPAIR = 'values-are-repaired'
@@ -7,7 +7,7 @@ const COLD = 'values-of-a-reply-are-cold'
 const HISTORY = 'journal-arrives-with-a-snapshot-with-values'
 
 function mutant(rule: string, name: string, scenario: string, [file, find, replace]: [string, string, string]): Mutant {
-  return { name, rule, edits: [{ file: `replica/dist/core/${file}.js`, find, replace }], scenario, seeds: 3 }
+  return { name, rule, edits: [{ file: `replica/src/core/${file}.ts`, find, replace }], scenario, seeds: 3 }
 }
 
 export const VALUE_MUTANTS: readonly Mutant[] = [
@@ -18,8 +18,8 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('V4', 'a full disk keeps the log before the snapshot', 'a-full-disk-compacts-the-log', [
     'node/dispatch/health',
-    'parts.snapshots.onHealth();',
-    ';',
+    'parts.snapshots.onHealth()',
+    '',
   ]),
   mutant('V4', 'a full disk compacts the log after the snapshot too', 'a-full-disk-compacts-the-log', [
     'parts/snapshots/snapshots',
@@ -49,11 +49,11 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   mutant('V2', 'a fetched chunk is stored before its values', 'values-arrive-with-a-snapshot', [
     'parts/transfer/incoming-values',
     'this.sync(',
-    '((then) => then())(',
+    ';((then) => then())(',
   ]),
   mutant('V2', 'unwritten values are not written again', 'values-wait-for-a-full-disk', [
     'parts/values/conversion',
-    'values.writer.flush();',
+    'values.writer.flush()',
     '',
   ]),
   mutant('V3', 'values that are read at once are not verified', REPAIR, [
@@ -68,7 +68,7 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('V3', 'repaired values get no snapshot', REPAIR, [
     'parts/scrub/value-repair',
-    "this.#snapshots.demand('repairedValues');",
+    "this.#snapshots.demand('repairedValues')",
     ';',
   ]),
   mutant('V3', 'an overwritten value stays lost', 'values-are-lost', [STORE, 'this.lost.delete(address)', 'false']),
@@ -146,13 +146,13 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('V3', 'each search reads the whole history', 'history-is-searched-once-for-a-lost-value', [
     'parts/values/value-source',
-    'this.#giveFilter(block, bytes);',
+    'this.#giveFilter(block, bytes)',
     ';',
   ]),
   mutant('V3', 'concurrent searches read each block again', 'history-is-searched-once-for-a-lost-value', [
     'parts/values/value-source',
-    'this.#reads.set(block, waiters);',
-    ';',
+    'this.#reads.set(block, waiters)',
+    '',
   ]),
   mutant('V3', 'a replica that cannot apply its log takes no snapshot', 'values-of-a-replay-are-gone', [
     'parts/epochs/learn',
@@ -186,8 +186,8 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('V6', 'a restart begins the scrub again', 'values-are-scrubbed-across-restarts', [
     'parts/scrub/scrub',
-    'let { cursor } = pass;',
-    'let cursor = FIRST_PIECE;',
+    'let { cursor } = pass',
+    'let cursor = FIRST_PIECE',
   ]),
   mutant('V7', 'a lost value ends a transfer', 'values-are-lost-before-a-failover', [
     'parts/transfer/outgoing-values',
@@ -201,7 +201,7 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('V5', 'moved values get no snapshot', 'values-are-converted', [
     'parts/values/conversion',
-    "this.#snapshots.demand('movedValues');",
+    "this.#snapshots.demand('movedValues')",
     ';',
   ]),
 ]

@@ -1,6 +1,6 @@
 // A mutant that computes a member's state hash at the wrong log index (I9). Operators compare these hashes between
 // members. Separate tests of the tables check that the hash is correct under concurrent changes.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 const SCENARIO = 'verified-while-written'
 
@@ -10,9 +10,9 @@ export const VERIFY_MUTANTS: readonly Mutant[] = [
     rule: 'I9',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/state-hash.js',
-        find: 'this.reached(s.log.nextIndex);',
-        replace: 'this.#begin();',
+        file: 'replica/src/core/parts/writes/state-hash.ts',
+        find: 'this.reached(s.log.nextIndex)',
+        replace: 'this.#begin()',
       },
     ],
     scenario: SCENARIO,

@@ -1,5 +1,5 @@
 // Mutants of a change of the group's version.
-import { mutant, type Mutant } from './mutant.js'
+import { mutant, type Mutant } from './mutant.ts'
 
 const SCENARIO = 'rolling-upgrade'
 
@@ -9,7 +9,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
     rule: 'D1',
     edits: [
       {
-        file: 'replica/dist/core/parts/transfer/source.js',
+        file: 'replica/src/core/parts/transfer/source.ts',
         find: '!previousReads(s.versions.current)',
         replace: 'false',
       },
@@ -21,7 +21,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
     'a new primary writes before its members have named their versions',
     'R13',
     'switch-before-the-first-write',
-    'replica/dist/core/parts/writes/proposer.js',
+    'replica/src/core/parts/writes/proposer.ts',
     'this.#olderMembers === undefined &&',
     'false &&',
   ),
@@ -30,7 +30,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
     'one upgraded backup is enough for a switch',
     'D1',
     'rolling-upgrade-with-value-files',
-    'replica/dist/core/state/versions.js',
+    'replica/src/core/state/versions.ts',
     'all.every((names) => names.includes(name))',
     'all.some((names) => names.includes(name))',
   ),
@@ -41,7 +41,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
     rule: 'D1',
     edits: [
       {
-        file: 'replica/dist/core/parts/writes/version-switch.js',
+        file: 'replica/src/core/parts/writes/version-switch.ts',
         find: ' || this.#missing().length > 0',
         replace: '',
       },
@@ -56,7 +56,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
     rule: 'I9',
     edits: [
       {
-        file: 'replica/dist/core/storage/stored-state.js',
+        file: 'replica/src/core/storage/stored-state.ts',
         find: 'this.applier = new Applier(',
         replace: 'this.versions.use(this.versions.names.at(-1)); this.applier = new Applier(',
       },

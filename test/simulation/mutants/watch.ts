@@ -1,5 +1,5 @@
 // Mutants of watches: which changes are sent, what a checkpoint carries, and how a watcher resumes.
-import type { Mutant } from './mutant.js'
+import type { Mutant } from './mutant.ts'
 
 /** Each mutant disables one rule of watches. */
 export const WATCH_MUTANTS: readonly Mutant[] = [
@@ -8,7 +8,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'I7',
     edits: [
       {
-        file: 'replica/dist/core/parts/watches/scan.js',
+        file: 'replica/src/core/parts/watches/scan.ts',
         find: 'if (index >= commitIndex)',
         replace: 'if (false)',
       },
@@ -21,9 +21,9 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 5',
     edits: [
       {
-        file: 'replica/dist/core/storage/snapshot/snapshot-loader.js',
-        find: 'journal.resume(decodeMark(mark));',
-        replace: 'journal.floor = 1;',
+        file: 'replica/src/core/storage/snapshot/snapshot-loader.ts',
+        find: 'journal.resume(decodeMark(mark))',
+        replace: 'journal.floor = 1',
       },
     ],
     scenario: 'new-member-serves-the-past',
@@ -34,8 +34,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'clerk/dist/client/watch-start.js',
-        find: 'own = Math.min(own, index);',
+        file: 'clerk/src/client/watch-start.ts',
+        find: 'own = Math.min(own, index)',
         replace: '',
       },
     ],
@@ -47,7 +47,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'clerk/dist/client/watch-start.js',
+        file: 'clerk/src/client/watch-start.ts',
         find: 'if (open)',
         replace: 'if (false)',
       },
@@ -60,7 +60,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'replica/dist/core/parts/watches/watches.js',
+        file: 'replica/src/core/parts/watches/watches.ts',
         find: 'else if (this.#lease.valid(s.step.now))',
         replace: 'else if (true)',
       },
@@ -73,7 +73,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'clerk/dist/client/watches.js',
+        file: 'clerk/src/client/watches.ts',
         find: 'from: watch.next,',
         replace: 'from: Math.max(0, watch.next - 1),',
       },
@@ -86,7 +86,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'clerk/dist/client/watches.js',
+        file: 'clerk/src/client/watches.ts',
         find: 'from: watch.next,',
         replace: 'from: watch.next === 0 ? 0 : watch.next + 1,',
       },
@@ -99,9 +99,9 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'clerk/dist/client/watches.js',
-        find: 'watch.skip = watch.partial;',
-        replace: 'watch.skip = 0;',
+        file: 'clerk/src/client/watches.ts',
+        find: 'watch.skip = watch.partial',
+        replace: 'watch.skip = 0',
       },
     ],
     scenario: 'entry-is-told-in-part',
@@ -112,9 +112,9 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'clerk/dist/client/watches.js',
-        find: 'this.#onConsumed(watch, bytes - sizeOf(fresh));',
-        replace: 'watch.consumed += bytes - sizeOf(fresh);',
+        file: 'clerk/src/client/watches.ts',
+        find: 'this.#onConsumed(watch, bytes - sizeOf(fresh))',
+        replace: 'watch.consumed += bytes - sizeOf(fresh)',
       },
     ],
     scenario: 'entry-is-told-in-part',
@@ -123,7 +123,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'watch joins the live scan within its first entry',
     rule: 'PROTOCOL 9 watch',
-    edits: [{ file: 'replica/dist/core/parts/watches/watches.js', find: ' && !this.#stoppedEarly)', replace: ')' }],
+    edits: [{ file: 'replica/src/core/parts/watches/watches.ts', find: ' && !this.#stoppedEarly)', replace: ')' }],
     scenario: 'watch-begins-within-a-large-entry',
     seeds: 3,
   },
@@ -131,7 +131,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     name: 'watch skips a block whose summary is longer than its prefix',
     rule: 'PROTOCOL 9 watch',
     edits: [
-      { file: 'replica/dist/core/parts/watches/scan.js', find: ' || this.#groupsOf(prefix).length > 0', replace: '' },
+      { file: 'replica/src/core/parts/watches/scan.ts', find: ' || this.#groupsOf(prefix).length > 0', replace: '' },
     ],
     scenario: 'journal-arrives-with-a-snapshot',
     seeds: 3,
@@ -141,15 +141,15 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'replica/dist/core/parts/watches/watches.js',
-        find: '#endAll() {',
-        replace: '#endAll() { return;',
+        file: 'replica/src/core/parts/watches/watches.ts',
+        find: '#endAll(): void {',
+        replace: '#endAll(): void { return;',
       },
       // A quiet clerk would also leave because its home sends it away (K2).
       {
-        file: 'replica/dist/core/parts/quiet-clerks/attached.js',
-        find: 'onAttach(connection, epoch) {',
-        replace: 'onAttach(connection, epoch) { return;',
+        file: 'replica/src/core/parts/quiet-clerks/attached.ts',
+        find: 'onAttach(connection: ConnectionId, epoch: Epoch): void {',
+        replace: 'onAttach(connection: ConnectionId, epoch: Epoch): void { return;',
       },
     ],
     scenario: 'members-are-replaced-under-watchers',
@@ -160,7 +160,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'clerk/dist/client/watches.js',
+        file: 'clerk/src/client/watches.ts',
         find: 'from: watch.next,',
         replace: 'from: watch.next || 1,',
       },
@@ -172,9 +172,9 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     name: 'now is what the client saw last',
     rule: 'PROTOCOL 9 watch',
     edits: [
-      { file: 'clerk/dist/client/watches.js', find: 'watch.next = next;', replace: 'this.seen = watch.next = next;' },
+      { file: 'clerk/src/client/watches.ts', find: 'watch.next = next', replace: 'this.seen = watch.next = next' },
       {
-        file: 'clerk/dist/client/watches.js',
+        file: 'clerk/src/client/watches.ts',
         find: 'from: watch.next,',
         replace: 'from: watch.next || (this.seen ?? 0),',
       },
