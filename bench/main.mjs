@@ -1,11 +1,11 @@
-// `npm run bench` lists the benchmarks. `npm run bench -- NAME` runs the setup, and then the program in bench/src/NAME:
-// the built main.ts, or main.mjs. Further arguments are passed on. The opening comment of a main.mjs is its --help.
+// `npm run bench` lists the benchmarks. `npm run bench -- NAME` builds the bundle, and runs the main.ts or main.mjs
+// of bench/src/NAME. Further arguments are passed on. The opening comment of a main.mjs is its --help.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { root, setup } from '../scripts/setup.mjs'
+import { build } from '../scripts/build.mjs'
 
-const SOURCES = join(root, 'bench', 'src')
+const SOURCES = join(import.meta.dirname, 'src')
 const mainOf = (name) => ['main.ts', 'main.mjs'].map((file) => join(SOURCES, name, file)).find(existsSync)
 const commentOf = (name) => /(^\/\/.*\n)+/m.exec(readFileSync(mainOf(name), 'utf8'))[0].replace(/^\/\/ ?/gm, '')
 /** The first clause of the opening comment, after the command if that comes first. */
@@ -27,16 +27,15 @@ if (!names.includes(name)) {
   process.stderr.write(`no benchmark ${name}; there are ${names.join(', ')}\n`)
   process.exit(2)
 }
-const isCompiled = mainOf(name).endsWith('.ts')
-if (!isCompiled && args.some(isHelp)) {
+if (mainOf(name).endsWith('.mjs') && args.some(isHelp)) {
   process.stdout.write(commentOf(name))
   process.exit()
 }
 try {
-  await setup()
+  await build()
 } catch (error) {
   process.stderr.write(`${error.message}\n`)
   process.exit(1)
 }
 process.argv = [process.execPath, script, ...args]
-await import(pathToFileURL(isCompiled ? join(root, 'bench', 'dist', name, 'main.js') : mainOf(name)).href)
+await import(pathToFileURL(mainOf(name)).href)

@@ -1,23 +1,18 @@
 // A cluster of `coppice dev` as one side of a comparison.
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { COPPICE_STORE } from '@coppice/cli/bench'
 import type { CoppiceOptions } from '@coppice/cli/bench'
+import { commandOf, entryOf } from '../harness/builds.ts'
 import { kit } from './kit.ts'
 import type { Side } from './side.ts'
 import type { AtEnd } from './tool.ts'
-
-export const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
 export interface ClusterOptions {
   readonly dataDir: string
   readonly replicas: number
   readonly configServers?: number | undefined
   readonly spares?: number | undefined
-  /** The built checkout whose servers run. Default: this one. */
+  /** The built checkout whose servers and SDK are measured. Default: this one. */
   readonly root?: string | undefined
-  /** The checkout whose SDK is measured; default this one. */
-  readonly sdkRoot?: string | undefined
   readonly name?: string | undefined
   readonly maxInFlight?: number | undefined
   /** The zones that are assigned to the replicas in turn. */
@@ -29,19 +24,9 @@ export interface CoppiceSide extends Side {
 }
 
 export async function coppiceSide(atEnd: AtEnd, options: ClusterOptions): Promise<CoppiceSide> {
-  const {
-    dataDir,
-    replicas,
-    configServers = 3,
-    spares = 0,
-    root = ROOT,
-    sdkRoot,
-    name = 'Coppice',
-    maxInFlight,
-    zones = [],
-  } = options
+  const { dataDir, replicas, configServers = 3, spares = 0, root, name = 'Coppice', maxInFlight, zones = [] } = options
   const flags = ['--config-servers', configServers, '--replicas', replicas, '--spares', spares].map(String)
-  const dev = new (await kit()).Dev(dataDir, join(root, 'packages/cli/bin/coppice.js'))
+  const dev = new (await kit()).Dev(dataDir, commandOf(root))
   // Ctrl-C then reaches only this process, which stops everything in order.
   dev.detached = true
   const stop = async (): Promise<void> => void (await dev.signal('SIGTERM'))
@@ -49,8 +34,7 @@ export async function coppiceSide(atEnd: AtEnd, options: ClusterOptions): Promis
   await dev.start(zones.length === 0 ? flags : [...flags, '--zones', zones.join()], process.env)
   const servers = dev.clusterJson
   const config = servers.configServers.map(({ address }) => address)
-  const sdk = sdkRoot === undefined ? undefined : new URL(`file://${sdkRoot}/packages/vkv/dist/index.js`).href
-  const store: CoppiceOptions = { addresses: config, connect: { maxInFlight }, sdk }
+  const store: CoppiceOptions = { addresses: config, connect: { maxInFlight }, sdk: entryOf('index', root) }
   return {
     name,
     replicas,

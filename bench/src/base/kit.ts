@@ -33,8 +33,16 @@ interface Kit {
     signal(name: NodeJS.Signals): Promise<unknown>
   }
   readonly Cluster: {
-    start(options: { parent: string; forward: Forward | undefined; detached: boolean; replicas?: number }): Promise<{
+    start(options: {
+      parent: string
+      forward?: Forward | undefined
+      detached: boolean
+      replicas?: number
+      wanted?: number
+      command?: string
+    }): Promise<{
       readonly addresses: string[]
+      readonly replicas: ServerProcess[]
       members(): Promise<ServerProcess[]>
       leader(): Promise<ServerProcess>
       whole(): Promise<number>

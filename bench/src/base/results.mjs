@@ -1,9 +1,9 @@
 // The figures of a comparison: for each row and each system, those of all runs. Less is always better.
 import { join, resolve } from 'node:path'
 import { COMMAND } from '../../../test/kit/command.mjs'
-import { markdownTable, short } from '../../dist/base/markdown.js'
-import { inOrderOf, median } from '../../dist/base/stats.js'
-import { note } from '../../dist/base/tool.js'
+import { markdownTable, short } from '../base/markdown.ts'
+import { inOrderOf, median } from '../base/stats.ts'
+import { note } from '../base/tool.ts'
 
 /** A row is marked if today's figure exceeds another system's by more than this factor, by which runs of one build differ. */
 const NOISE = 1.2

@@ -1,26 +1,26 @@
 // Counts the JavaScript calls that one put of a single caller causes at the primary and at a backup, with V8's call
 // counters. The counts include Node's own JavaScript, and the timers that fire meanwhile.
 //
-//   npm run bench -- calls [--puts 2000] [--functions 0] [--checkout BUILT_CHECKOUT]
+//   npm run bench -- calls [--puts 2000] [--functions 0] [--checkout CHECKOUT]
 //
-// --functions N also lists the N functions that are called most often.
+// --functions N also lists the N functions that are called most often. The servers run from the sources of the checkout.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { Cluster } from '../../../test/kit/cluster.mjs'
 import { until } from '../../../test/kit/index.mjs'
-import { ROOT } from '../../dist/base/coppice.js'
-import { markdownTable, whole } from '../../dist/base/markdown.js'
-import { numberOf } from '../../dist/base/tool.js'
+import { ROOT, SOURCE_COMMAND } from '../harness/builds.ts'
+import { markdownTable, whole } from '../base/markdown.ts'
+import { numberOf } from '../base/tool.ts'
 
 const WARM_UP_PUTS = 500
 /** The first matching pattern applies. */
 const PARTS = {
-  'state machine': /\/vkv\/dist\//,
-  'replica core': /\/replica\/dist\/core\//,
-  driver: /\/dist\/(process\/time|driver)\//,
-  codecs: /\/protocol\/dist\//,
+  'state machine': /\/vkv\/src\//,
+  'replica core': /\/replica\/src\/core\//,
+  driver: /\/src\/(process\/time|driver)\//,
+  codecs: /\/protocol\/src\//,
   'links and disk': /^file:/,
   Node: /^/,
 }
@@ -32,8 +32,8 @@ const listed = numberOf('functions', values.functions, 0)
 const dir = mkdtempSync(join(tmpdir(), 'coppice-calls-'))
 process.env.COPPICE_CALLS_DIR = dir
 process.env.NODE_OPTIONS = `--import ${new URL('counter.mjs', import.meta.url)}`
-// The modules are run unbundled, so that each function has its file.
-const cluster = await Cluster.start({ replicas: 3, command: resolve(values.checkout, 'packages/cli/dist/main.js') })
+// The servers run from source, so that each function has its file.
+const cluster = await Cluster.start({ replicas: 3, command: resolve(values.checkout, SOURCE_COMMAND) })
 
 /** The calls of a server since the last time, for one put. */
 async function takeCalls(server) {

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ROOT } from '../base/coppice.ts'
+import { ROOT } from '../harness/builds.ts'
 import { note, UsageError } from '../base/tool.ts'
 
 export interface Commit {
@@ -27,7 +27,8 @@ export function checkOut({ hash }: Commit, dir: string): void {
     // Links between the workspaces stay relative, and so lead to the copy's own packages.
     cpSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'), { recursive: true, verbatimSymlinks: true })
   } else run(dir, 'npm', 'ci', '--no-audit', '--no-fund', '--loglevel=error')
-  run(dir, process.execPath, join(dir, 'node_modules/typescript/bin/tsc'), '-b')
+  // Up to 0.11.0, the setup makes the bundle.
+  run(dir, 'npm', 'run', existsSync(join(dir, 'scripts/build.mjs')) ? 'build' : 'setup')
 }
 
 function sameLock(dir: string): boolean {

@@ -42,7 +42,7 @@ await runTool(async (atEnd) => {
   const root = join(dir, 'checkout')
   checkOut(commit, root)
   note('starting …')
-  const base = { name: BASE, dataDir: join(dir, BASE), root, sdkRoot: root, replicas }
+  const base = { name: BASE, dataDir: join(dir, BASE), root, replicas }
   const sides = [
     await coppiceSide(atEnd, base),
     await coppiceSide(atEnd, { name: NOW, dataDir: join(dir, NOW), replicas }),

@@ -1,8 +1,6 @@
 // Starts a cluster of Coppice or etcd whose processes are neither supervised nor restarted, with one client.
 import { mkdirSync } from 'node:fs'
-import { join } from 'node:path'
-import { connect } from '@coppice/vkv'
-import { ROOT } from '../base/coppice.ts'
+import { connect } from '../harness/sdk.ts'
 import { kit } from '../base/kit.ts'
 import { untilReady } from '../base/server-process.ts'
 import type { AtEnd } from '../base/tool.ts'
@@ -10,7 +8,6 @@ import type { Network } from './network.ts'
 
 /** A call that takes longer than this many ms counts as failed. */
 export const TIMEOUT_MS = 5_000
-export const COMMAND = join(ROOT, 'packages/cli/bin/coppice.js')
 export const VALUE = 'x'.repeat(100)
 
 export interface Cluster {

@@ -1,8 +1,9 @@
 // Offers a cluster of Coppice ten times the load that it can sustain, and measures how it copes and recovers.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, type Db } from '@coppice/vkv'
+import type { Db } from '@coppice/vkv'
 import { markdownTable, whole } from '../base/markdown.ts'
 import type { AtEnd } from '../base/tool.ts'
+import { connect } from '../harness/sdk.ts'
 import { coppiceUnderFaults, TIMEOUT_MS } from './clusters.ts'
 import { load, percentile } from './load.ts'
 

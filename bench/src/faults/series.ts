@@ -1,6 +1,6 @@
 // Kills and freezes the members of one cluster in turn, each soon after the previous one has returned.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect } from '@coppice/vkv'
+import { connect } from '../harness/sdk.ts'
 import { kit } from '../base/kit.ts'
 import { markdownTable, whole } from '../base/markdown.ts'
 import { note, type AtEnd } from '../base/tool.ts'

@@ -1,11 +1,11 @@
 // Loads three groups of one cluster to the full while busy loops take most of the host's processors.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { connectAdmin } from '@coppice/clerk'
-import { connect } from '@coppice/vkv'
+import { connect, connectAdmin } from '../harness/sdk.ts'
 import { markdownTable, whole } from '../base/markdown.ts'
 import type { AtEnd } from '../base/tool.ts'
-import { COMMAND, coppiceUnderFaults } from './clusters.ts'
+import { commandOf } from '../harness/builds.ts'
+import { coppiceUnderFaults } from './clusters.ts'
 import { startBusyLoops } from './faults.ts'
 
 const GROUPS = ['main', 'second', 'third']
@@ -31,7 +31,7 @@ export async function measureStarved(
 ): Promise<StarvedResult[]> {
   const { url } = await coppiceUnderFaults(atEnd, dir, undefined)
   for (const group of GROUPS.slice(1))
-    await promisify(execFile)(process.execPath, [COMMAND, 'group', 'create', group, '--config', url.join()])
+    await promisify(execFile)(process.execPath, [commandOf(), 'group', 'create', group, '--config', url.join()])
   const runs = await Promise.all(GROUPS.map((group) => prepare(atEnd, url, group)))
   startBusyLoops(atEnd, loops)
   return Promise.all(runs.map((run) => run(seconds)))

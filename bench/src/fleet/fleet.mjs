@@ -1,5 +1,5 @@
 // Spreads a fleet over client processes, and calls the commands of client-process.mjs in them.
-import { nextMessage, startScript } from '../../dist/base/script.js'
+import { nextMessage, startScript } from '../base/script.ts'
 
 /** With more, the reconnections after a fault would queue in the clients' own event loop. */
 const CLIENTS_PER_PROCESS = 2_500

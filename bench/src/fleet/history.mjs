@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../../../test/kit/index.mjs'
-import { note } from '../../dist/base/tool.js'
-import { usageOf } from '../../dist/idle/usage.js'
+import { note } from '../base/tool.ts'
+import { usageOf } from '../idle/usage.ts'
 import { decode, endOf, frame, messagesTo } from './grpc-client.mjs'
 
 const [RESUMED, LISTS, WATCHERS, DELETED] = [300, 24, 10, 200_000]

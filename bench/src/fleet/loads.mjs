@@ -1,8 +1,8 @@
 // The servers' cost under light loads: in their first minute, and when V8 has optimized their code.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { inOrderOf, median } from '../../dist/base/stats.js'
-import { note } from '../../dist/base/tool.js'
-import { usageOf } from '../../dist/idle/usage.js'
+import { inOrderOf, median } from '../base/stats.ts'
+import { note } from '../base/tool.ts'
+import { usageOf } from '../idle/usage.ts'
 import { segmentsBySocket } from './sockets.mjs'
 
 const COLD_SECONDS = 60

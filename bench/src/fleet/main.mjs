@@ -14,9 +14,9 @@
 //   --tls on                     TLS for clients. Coppice then also checks a token and encrypts between its servers.
 //   --warm-up 150  --seconds 2   the length of the warm-up and of a measurement. For restarts, the defaults are 2 and 1.
 //   --clients 1000  --runs 1  --loads renewals,puts,gets,fan-out,idle  -o json
-import { markdownTable, short } from '../../dist/base/markdown.js'
-import { median, pairRatios } from '../../dist/base/stats.js'
-import { namesOf, note, numberOf, optionsOf, runTool } from '../../dist/base/tool.js'
+import { markdownTable, short } from '../base/markdown.ts'
+import { median, pairRatios } from '../base/stats.ts'
+import { namesOf, note, numberOf, optionsOf, runTool } from '../base/tool.ts'
 import { startFleet } from './fleet.mjs'
 import { measureHistory } from './history.mjs'
 import { LOAD_NAMES, measureLoads } from './loads.mjs'

@@ -1,9 +1,10 @@
 // One member of the fleet, through the native client.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { encodeKeepAlive } from '../../../packages/vkv/dist/core/wire/operations/session-operations.js'
+import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
+import { entryOf } from '../harness/builds.ts'
 
 export async function nativeClient(
-  { url, token, suspend, library = '@coppice/vkv' },
+  { url, token, suspend, library = entryOf('index') },
   { key, ttlSeconds, prefix, onEvent },
 ) {
   const { connect } = await import(library)

@@ -1,7 +1,7 @@
 // A fleet's leases and watches through restarts. Returns its stats by the names of their rows.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { note } from '../../dist/base/tool.js'
-import { usageOf } from '../../dist/idle/usage.js'
+import { note } from '../base/tool.ts'
+import { usageOf } from '../idle/usage.ts'
 
 const KILLED = 100
 /** The TTL and the longest postponement, plus an allowance for the failovers and for polling. */

@@ -3,11 +3,10 @@
 // a share of the CPU however busy the clients are.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { connectAdmin } from '@coppice/clerk'
-import { connect } from '@coppice/vkv'
+import { connect, connectAdmin } from '../harness/sdk.ts'
 import { until } from '../../../test/kit/index.mjs'
 import { PATIENCE_MS, startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
-import { note } from '../../dist/base/tool.js'
+import { note } from '../base/tool.ts'
 
 /** The options are `tls`, `spares`, and `release`: the directory of an earlier release's built clone. */
 export const SYSTEMS = {
@@ -26,7 +25,7 @@ function fileOf({ release }, path) {
 }
 
 function libraryOf(options) {
-  return pathToFileURL(fileOf(options, 'packages/vkv/dist/index.js')).href
+  return pathToFileURL(fileOf(options, 'dist/entries/index.js')).href
 }
 
 async function etcd({ tls }) {

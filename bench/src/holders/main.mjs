@@ -16,8 +16,8 @@
 //
 // Each cell gets a new cluster. Exits with 1 if today's Coppice loses a live lease of grpc or suspend, or if it keeps a dead
 // holder for more than 3 s past its TTL (in restarts, for more than a minute).
-import { markdownTable } from '../../dist/base/markdown.js'
-import { namesOf, note, numberOf, numbersOf, optionsOf, runTool } from '../../dist/base/tool.js'
+import { markdownTable } from '../base/markdown.ts'
+import { namesOf, note, numberOf, numbersOf, optionsOf, runTool } from '../base/tool.ts'
 import { startFleet } from '../fleet/fleet.mjs'
 import { FREED_WITHIN_S, measureRestarts, secondsUntilFreed } from '../fleet/parts.mjs'
 import { SYSTEMS } from '../fleet/systems.mjs'

@@ -5,8 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
-import { ROOT } from '../base/coppice.ts'
+import { commandOf, ROOT } from '../harness/builds.ts'
 import { kit } from '../base/kit.ts'
 import { markdownTable } from '../base/markdown.ts'
 import { findProgram, freePorts } from '../base/server-process.ts'
@@ -45,7 +44,7 @@ await runTool(async (atEnd) => {
   const commands: [string, string[]][] = [['node -e 0', ['-e', '0']]]
   for (const [i, root] of [ROOT, ...(options.against === '' ? [] : [resolve(options.against)])].entries()) {
     const label = i === 0 ? '' : ' (--against)'
-    const command = await commandOf(root)
+    const command = commandOf(root)
     clusters.push({
       name: `three hosts${label}`,
       pids: (await startHosts(atEnd, command, join(dir, `hosts-${i}`))).pids,
@@ -95,14 +94,6 @@ await runTool(async (atEnd) => {
   const times = commands.map(([name], i) => [name, median(runs.map((run) => run[i]!)).toFixed(0)])
   process.stdout.write(`${markdownTable(['whole process', 'ms'], times)}\n`)
 })
-
-/** The bundled command of a checkout, which is the one that users install. */
-async function commandOf(root: string): Promise<string> {
-  const script = (await import(pathToFileURL(join(root, 'scripts/one-package.mjs')).href)) as {
-    makeCommand(): Promise<string>
-  }
-  return script.makeCommand()
-}
 
 async function startHosts(atEnd: AtEnd, command: string, dir: string): Promise<Hosts> {
   const host = async (name: string): Promise<string[]> => {

@@ -2,7 +2,7 @@
 // CPU to the servers, and compares every value after each event.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { connect } from '@coppice/vkv'
+import { connect } from '../harness/sdk.ts'
 import { figureOf, keyOf, secondsOf } from './measure.mjs'
 
 const CALLERS = 256

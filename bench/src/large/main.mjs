@@ -7,8 +7,8 @@
 //   --bytes 8000             the size of one value, which is JSON
 //   --runs 1  -o json
 //   --part comparison        or capacity: a failover, a replacement and a restore of Coppice alone, such as with --mib 10240
-import { short } from '../../dist/base/markdown.js'
-import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
+import { short } from '../base/markdown.ts'
+import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
 import { addFigure, printResults } from '../base/results.mjs'
 import { measureCapacity } from './capacity.mjs'
 import { measure } from './measure.mjs'

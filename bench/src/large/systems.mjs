@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import { connectAdmin } from '@coppice/clerk'
+import { connectAdmin } from '../harness/sdk.ts'
 import { COMMAND } from '../../../test/kit/command.mjs'
 import { allGone } from '../../../test/kit/dev.mjs'
 import { until } from '../../../test/kit/index.mjs'

@@ -19,7 +19,7 @@ import { isInstalled, startEtcd, stop } from '../../../test/kit/servers.mjs'
 import { supervise } from '../../../test/kit/command.mjs'
 import { Dev } from '../../../test/kit/dev.mjs'
 import { freePorts, pause, until } from '../../../test/kit/index.mjs'
-import { installClients } from '../../dist/peers/clients.js'
+import { installClients } from '../peers/clients.ts'
 
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 /** The number of increments by the other worker while the first one is stopped. */

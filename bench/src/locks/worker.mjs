@@ -107,7 +107,7 @@ async function etcd3() {
 
 /** A Coppice lock, with the counter in Coppice and written through the lock. */
 async function coppice() {
-  const { connect } = await import('@coppice/vkv')
+  const { connect } = await import('../harness/sdk.ts')
   const db = await connect(servers)
   return {
     under: (work) =>

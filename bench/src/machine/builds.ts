@@ -1,16 +1,16 @@
 // Compares two built checkouts. Each runs the same machine on its own three replicas, and they are measured in turns.
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { ROOT } from '../base/coppice.ts'
+import { commandOf, ROOT } from '../harness/builds.ts'
 import { markdownTable, whole } from '../base/markdown.ts'
 import { freePorts, startServer } from '../base/server-process.ts'
 import { median, pairRatios } from '../base/stats.ts'
 import { note, tempDir, type AtEnd } from '../base/tool.ts'
 import { usageOf } from '../idle/usage.ts'
 
-/** The module is written beside each checkout's packages, so that it imports those. */
-const MODULE = `import { command, defineMachine } from '@coppice/machine'
+/** The module is written beside a link to each checkout, so that it imports that package. */
+const MODULE = `import { command, defineMachine } from 'coppice/machine'
 import { z } from 'zod'
 const row = z.object({ id: z.number(), note: z.string() })
 export const rows = defineMachine({
@@ -30,7 +30,7 @@ export const rows = defineMachine({
     }),
   },
 })`
-const CLIENT = `import { connect } from '@coppice/vkv'
+const CLIENT = `import { connect } from 'coppice'
 import { rows } from './rows.mjs'
 export const open = (url) => connect(url, { timeout: '60s' }).then((db) => ({ db, calls: db.machine(rows) }))`
 
@@ -80,7 +80,9 @@ export async function buildTable(
 
 async function start(atEnd: AtEnd, root: string): Promise<Build> {
   const dir = tempDir(atEnd)
-  symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'))
+  mkdirSync(join(dir, 'node_modules'))
+  symlinkSync(root, join(dir, 'node_modules/coppice'))
+  symlinkSync(join(root, 'node_modules/zod'), join(dir, 'node_modules/zod'))
   writeFileSync(join(dir, 'rows.mjs'), MODULE)
   writeFileSync(join(dir, 'client.mjs'), CLIENT)
   const addresses = (await freePorts(4)).map((port) => `127.0.0.1:${port}`)
@@ -91,7 +93,7 @@ async function start(atEnd: AtEnd, root: string): Promise<Build> {
         ? ['configsvc', '--peers', `c1=${config}`]
         : ['replica', '--config', config, '--machine', join(dir, 'rows.mjs')]
     const args = ['server', ...role, '--id', id, '--listen', addresses[i]!, '--data', join(dir, id)]
-    return startServer(atEnd, process.execPath, [join(root, 'packages/cli/bin/coppice.js'), ...args], 'SIGKILL').pid
+    return startServer(atEnd, process.execPath, [commandOf(root), ...args], 'SIGKILL').pid
   })
   const { open } = (await import(pathToFileURL(join(dir, 'client.mjs')).href)) as {
     open(url: string): Promise<Pick<Build, 'calls'> & { db: { close(): Promise<void> } }>

@@ -1,11 +1,16 @@
 // The CPU time of typical commands on a large state, beside the same code on plain JavaScript data.
-import { command, defineMachine, query } from '@coppice/machine'
-import { Writer } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
+import type * as Machine from '@coppice/machine'
+import type * as Protocol from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
-import { nodeBytes } from '@coppice/runtime'
+import type * as Runtime from '@coppice/runtime'
 import { markdownTable, whole } from '../base/markdown.ts'
 import { median } from '../base/stats.ts'
+import { entryOf } from '../harness/builds.ts'
+
+const { command, defineMachine, query } = (await import(entryOf('machine'))) as typeof Machine
+const { Writer } = (await import(entryOf('protocol'))) as typeof Protocol
+const { nodeBytes } = (await import(entryOf('runtime'))) as typeof Runtime
 
 interface State {
   readonly map: Map<string, { n: number }>

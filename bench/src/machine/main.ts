@@ -4,7 +4,7 @@ import { execFile, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { connectAdmin } from '@coppice/clerk'
-import { ROOT } from '../base/coppice.ts'
+import { commandOf } from '../harness/builds.ts'
 import { markdownTable, short, whole } from '../base/markdown.ts'
 import { startScript, nextMessage } from '../base/script.ts'
 import { freePorts, untilReady } from '../base/server-process.ts'
@@ -71,14 +71,14 @@ await runTool(async (atEnd) => {
     return child
   }
   note('starting …')
-  const servers = await Promise.all(SERVERS.map((id) => started('server-process.js', id, join(dir, id), config)))
+  const servers = await Promise.all(SERVERS.map((id) => started('server-process.ts', id, join(dir, id), config)))
   // A replica is ready before the config service knows it, and a group can be created only on known servers.
   const admin = connectAdmin([config])
   const isFormed = async (): Promise<boolean> => (await admin.getConfig()).members.length === SERVERS.length - 1
   await untilReady('the first group', isFormed).finally(() => admin.close())
   const create = ['--config', config, 'group', 'create', GROUP, '--machine', GROUP]
-  await promisify(execFile)(process.execPath, [join(ROOT, 'packages/cli/bin/coppice.js'), ...create])
-  const cluster = { servers, client: await started('client-process.js', config) }
+  await promisify(execFile)(process.execPath, [commandOf(), ...create])
+  const cluster = { servers, client: await started('client-process.ts', config) }
 
   const rows = []
   for (const count of callers) rows.push(...(await compared(cluster, count, rounds, ms)))

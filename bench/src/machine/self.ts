@@ -16,11 +16,11 @@ export type MachinePart = Part | (typeof MACHINE_PARTS)[number]
 /** The first matching pattern applies. */
 const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
   [/\/node_modules\/zod\//, 'schemas'],
-  [/\/machine\/dist\/core\/(patch\/|outcomes)/, 'outcomes'],
-  [/\/machine\/dist\/core\/state\//, 'drafts of the state'],
-  [/\/machine\/dist\/core\/(data\/|wire)/, 'data as bytes'],
-  [/\/machine\/dist\/shell\/(guard|watchdog)/, 'guard'],
-  [/\/machine\/dist\//, 'commands'],
+  [/\/machine\/src\/core\/(patch\/|outcomes)/, 'outcomes'],
+  [/\/machine\/src\/core\/state\//, 'drafts of the state'],
+  [/\/machine\/src\/core\/(data\/|wire)/, 'data as bytes'],
+  [/\/machine\/src\/shell\/(guard|watchdog)/, 'guard'],
+  [/\/machine\/src\//, 'commands'],
   ...BY_PLACE,
 ]
 

@@ -16,7 +16,7 @@ process.once('disconnect', () => process.exit())
 if (id === 'c1') await startConfigServer({ id, dataDir, logger, listen: configServer, peers: configServers })
 else {
   const createGroup = async () => ({
-    machine: hostIsolated([fileURLToPath(new URL('shelf.js', import.meta.url))], false),
+    machine: hostIsolated([fileURLToPath(new URL('shelf.ts', import.meta.url))], false),
     logger,
   })
   const common = { id, dataDir, logger, configServers, group: 'main', listen: '127.0.0.1:0' }

@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util'
 import { Cluster } from '../../../test/kit/cluster.mjs'
 import { pause, until } from '../../../test/kit/index.mjs'
-import { median } from '../../dist/base/stats.js'
+import { median } from '../base/stats.ts'
 
 const CALLERS = 64
 /** The time of undisturbed load before and after each event, ms. */

@@ -40,7 +40,7 @@ export async function startSystems(
         await coppiceSide(atEnd, { dataDir: place(`coppice-${count}`), replicas: count, maxInFlight: CLERK_WINDOW }),
       )
   if (release !== '') {
-    const build = { name: 'release', root: resolve(release), sdkRoot: resolve(release) }
+    const build = { name: 'release', root: resolve(release) }
     sides.push(
       await coppiceSide(atEnd, { ...build, dataDir: place('release'), replicas: 3, maxInFlight: CLERK_WINDOW }),
     )

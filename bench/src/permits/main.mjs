@@ -4,7 +4,7 @@
 //
 //   npm run bench -- permits [--seconds 15] [--held 0]
 import { parseArgs } from 'node:util'
-import { connect } from '@coppice/vkv'
+import { connect } from '../harness/sdk.ts'
 import { Dev } from '../../../test/kit/dev.mjs'
 
 const options = { seconds: { type: 'string', default: '15' }, held: { type: 'string', default: '0' } }

@@ -3,12 +3,12 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import { join } from 'node:path'
-import type { BenchResult, MixName } from '@coppice/cli/bench'
-import { coppiceSide, type CoppiceSide } from '../base/coppice.ts'
+import { COPPICE_STORE, MIX_NAMES, type BenchResult, type MixName } from '@coppice/cli/bench'
+import { kit } from '../base/kit.ts'
 import { markdownTable, short, whole } from '../base/markdown.ts'
-import { fill, measure } from '../base/side.ts'
+import { fill, measure, type Side } from '../base/side.ts'
 import { namesOf, note, numberOf, optionsOf, runTool, tempDir } from '../base/tool.ts'
-import { MIX_NAMES } from '@coppice/cli/bench'
+import { ROOT, SOURCE_COMMAND } from '../harness/builds.ts'
 import { PARTS, sharesOf, type Shares } from './parts.ts'
 import { PROFILES } from './places.ts'
 import { relay } from './relay.ts'
@@ -61,10 +61,17 @@ await runTool(async (atEnd) => {
   const profiles = join(dir, 'profiles')
   mkdirSync(profiles)
   process.env[PROFILES] = profiles
-  process.env['BENCH_UNBUNDLED'] = '1'
-  process.env['NODE_OPTIONS'] = `--import=${new URL('profiled-process.js', import.meta.url).href}`
+  process.env['NODE_OPTIONS'] = `--import=${new URL('profiled-process.ts', import.meta.url).href}`
   note('starting …')
-  const side = await coppiceSide(atEnd, { dataDir: join(dir, 'data'), replicas })
+  // `coppice dev` would start its servers from the bundle, whose functions have no files. It gives them this setting.
+  process.env['GLIBC_TUNABLES'] ??= 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1'
+  const command = join(ROOT, SOURCE_COMMAND)
+  const cluster = await (
+    await kit()
+  ).Cluster.start({ parent: dir, detached: true, replicas, wanted: replicas, command })
+  atEnd(() => cluster.stop())
+  const store = { module: COPPICE_STORE, options: { addresses: cluster.addresses, connect: {} } }
+  const side = { name: 'Coppice', replicas, store, watched: cluster.replicas, stop: () => cluster.stop() }
   await fill(side, { keys, valueBytes })
   for (const mix of mixes) {
     note(`${mix}: profiling …`)
@@ -82,7 +89,7 @@ await runTool(async (atEnd) => {
 /** Profiles all processes in the middle of the measured window. */
 async function profiled(
   dir: string,
-  side: CoppiceSide,
+  side: Side,
   load: Parameters<typeof measure>[1],
   seconds: number,
 ): Promise<BenchResult> {
@@ -113,7 +120,7 @@ function reportProcess(pid: number): void {
 }
 
 /** The profiles of the client and of all replicas. */
-async function foundOf(dir: string, side: CoppiceSide, result: BenchResult): Promise<Found[]> {
+async function foundOf(dir: string, side: Side, result: BenchResult): Promise<Found[]> {
   const sharesIn = async (name: string | number): Promise<Shares> => {
     const file = join(dir, `${name}.json`)
     for (const until = performance.now() + WRITTEN_MS; !existsSync(file); await pause())

@@ -18,14 +18,14 @@ export type Part = (typeof PARTS)[number]
 
 /** The first matching pattern applies. */
 export const BY_PLACE: readonly (readonly [RegExp, Part])[] = [
-  [/\/vkv\/dist\/core\/table\//, 'tables'],
-  [/\/vkv\/dist\/core\/(store\/history|native\/past)\/|\/journal/, 'changes and history'],
-  [/\/vkv\/dist\/core\//, 'apply'],
-  [/\/vkv\/dist\/client\/|\/clerk\/dist\/|\/cli\/dist\/bench\//, 'calls'],
-  [/\/replica\/dist\/(core\/(log|disk)|shell\/store)\//, 'log and disk'],
-  [/\/replica\/dist\/core\/(state|reads)\//, 'answers'],
-  [/\/replica\/dist\/core\//, 'admit and replicate'],
-  [/\/runtime\/dist\/|\/protocol\/dist\/|\/node_modules\/ws\//, 'frames'],
+  [/\/vkv\/src\/core\/table\//, 'tables'],
+  [/\/vkv\/src\/core\/(store\/history|native\/past)\/|\/journal/, 'changes and history'],
+  [/\/vkv\/src\/core\//, 'apply'],
+  [/\/vkv\/src\/client\/|\/clerk\/src\/|\/cli\/src\/bench\//, 'calls'],
+  [/\/replica\/src\/(core\/storage|shell\/(log|store))\//, 'log and disk'],
+  [/\/replica\/src\/core\/(state|parts\/reads)\//, 'answers'],
+  [/\/replica\/src\/core\//, 'admit and replicate'],
+  [/\/runtime\/src\/|\/protocol\/src\/|\/node_modules\/ws\//, 'frames'],
   [/^node:/, 'Node and kernel'],
 ]
 

@@ -18,7 +18,7 @@ export interface Relayed {
 
 export async function relay(atEnd: AtEnd, dir: string, bytes: number, seconds: number): Promise<Relayed> {
   const start = async (name: string, ...ports: number[]): Promise<{ child: ChildProcess; port: number }> => {
-    const child = startScript(atEnd, new URL('relay-process.js', import.meta.url), join(dir, name), bytes, ...ports)
+    const child = startScript(atEnd, new URL('relay-process.ts', import.meta.url), join(dir, name), bytes, ...ports)
     return { child, port: await nextMessage<number>(child) }
   }
   const backups = await Promise.all(Array.from({ length: BACKUPS }, (_, i) => start(`relay-${i}`)))

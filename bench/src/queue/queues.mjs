@@ -1,6 +1,6 @@
 // The queues of Coppice and BullMQ behind one interface.
-import { connect } from '@coppice/vkv'
-import { requireClient } from '../../dist/peers/clients.js'
+import { connect } from '../harness/sdk.ts'
+import { requireClient } from '../peers/clients.ts'
 
 /** The time in ms, on a monotonic clock that all processes share. */
 export const now = () => Number(process.hrtime.bigint()) / 1e6

@@ -9,7 +9,7 @@
 //   -o json
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
-import { note, numberOf, optionsOf, runTool, UsageError } from '../../dist/base/tool.js'
+import { note, numberOf, optionsOf, runTool, UsageError } from '../base/tool.ts'
 import { millisOf } from '../base/calls.mjs'
 import { GrpcClient } from '../base/grpc.mjs'
 import { commandsOf, measureRow, printResults } from '../base/results.mjs'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { randomBytes, randomInt } from 'node:crypto'
 import { until } from '../../../test/kit/index.mjs'
 import { PATIENCE_MS } from '../../../test/kit/servers.mjs'
-import { whole } from '../../dist/base/markdown.js'
+import { whole } from '../base/markdown.ts'
 import { shared, together } from '../base/calls.mjs'
 import { decode, endOf } from '../fleet/grpc-client.mjs'
 

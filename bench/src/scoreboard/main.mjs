@@ -16,10 +16,10 @@ import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { isInstalled, stop } from '../../../test/kit/servers.mjs'
 import { COMMITS, RELEASES } from '../../../test/released/archive.mjs'
-import { ROOT } from '../../dist/base/coppice.js'
-import { machine } from '../../dist/base/machine.js'
-import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
-import { checkOut, commitOf } from '../../dist/compare/checkout.js'
+import { commandOf, ROOT } from '../harness/builds.ts'
+import { machine } from '../base/machine.ts'
+import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
+import { checkOut, commitOf } from '../compare/checkout.ts'
 import { tableOf } from '../base/results.mjs'
 import { withSummary, withTables } from './pages.mjs'
 import { PARTS, SIZES } from './parts.mjs'
@@ -36,7 +36,7 @@ await runTool(async (atEnd) => {
   const names = namesOf('parts', options.parts, NAMES)
   if (!isInstalled('etcd') || !isInstalled('etcdctl')) throw new UsageError('etcd and etcdctl must be on the PATH')
   const release = options.release === '' ? buildLastRelease(tempDir(atEnd)) : resolve(options.release)
-  if (!existsSync(join(release, 'packages/cli/dist'))) throw new UsageError(`--release: ${release} is no built clone`)
+  if (!existsSync(commandOf(release))) throw new UsageError(`--release: ${release} is no built clone`)
   const setting = describeSetting()
   mkdirSync(out, { recursive: true })
   const interrupted = new AbortController()
@@ -66,9 +66,7 @@ function withRuns(args, runs) {
 
 /** Resolves with the benchmark's JSON, which it also prints if only some of its runs have failed. */
 async function runPart(atEnd, interrupted, [name, ...args]) {
-  const script = [`src/${name}/main.mjs`, `dist/${name}/main.js`]
-    .map((path) => join(ROOT, 'bench', path))
-    .find(existsSync)
+  const script = ['main.mjs', 'main.ts'].map((file) => join(ROOT, 'bench/src', name, file)).find(existsSync)
   // In a session of its own, the benchmark gets Ctrl-C only once, and so has the time to stop its servers.
   const options = { stdio: ['ignore', 'pipe', 'inherit'], detached: true }
   const child = spawn(process.execPath, [script, ...args, '-o', 'json'], options)
@@ -96,8 +94,6 @@ function writePages(pages, out) {
 function buildLastRelease(parent) {
   const dir = join(parent, 'release')
   checkOut(commitOf(COMMITS[RELEASES.at(-1)]), dir)
-  // The setup bundles the command, as in this clone.
-  execFileSync(process.execPath, ['scripts/setup.mjs'], { cwd: dir })
   return dir
 }
 

@@ -1,6 +1,6 @@
 // The benchmarks of the scoreboard: their arguments for each size, and how their JSON becomes rows (base/results.mjs).
 // `summary` names the rows that the README shows, with their titles there.
-import { byCell } from '../../dist/base/rounds.js'
+import { byCell } from '../base/rounds.ts'
 import { addFigure } from '../base/results.mjs'
 
 export const SIZES = ['full', 'quick', 'tiny']

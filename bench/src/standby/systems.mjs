@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { COMMAND } from '../../../test/kit/command.mjs'
 import { until } from '../../../test/kit/index.mjs'
 import { PATIENCE_MS } from '../../../test/kit/servers.mjs'
-import { tempDir } from '../../dist/base/tool.js'
+import { tempDir } from '../base/tool.ts'
 import { startClient } from '../zones/client.mjs'
 import { etcd, HOSTS, siteOf } from '../zones/systems.mjs'
 

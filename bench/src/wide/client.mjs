@@ -1,6 +1,6 @@
 // The benchmark's handle on a client process (client-process.mjs).
 import { stop } from '../../../test/kit/servers.mjs'
-import { nextMessage, startScript } from '../../dist/base/script.js'
+import { nextMessage, startScript } from '../base/script.ts'
 
 export function startClient(atEnd, settings) {
   const child = startScript(atEnd, new URL('client-process.mjs', import.meta.url), JSON.stringify(settings))

@@ -11,8 +11,8 @@
 //   -o json
 import { resolve } from 'node:path'
 import { isInstalled } from '../../../test/kit/servers.mjs'
-import { ROOT } from '../../dist/base/coppice.js'
-import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
+import { ROOT } from '../harness/builds.ts'
+import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
 import { startClient } from './client.mjs'
 import { measureSides } from './measure.mjs'
 import { tableOf } from './report.mjs'

@@ -1,6 +1,6 @@
 // The table of the benchmark's results.
-import { markdownTable, short } from '../../dist/base/markdown.js'
-import { median } from '../../dist/base/stats.js'
+import { markdownTable, short } from '../base/markdown.ts'
+import { median } from '../base/stats.ts'
 
 export function tableOf(results) {
   const hasRelease = Object.values(results).some((sides) => 'release' in sides)

@@ -1,11 +1,11 @@
 // Starts the servers of each system, and installs each build of Coppice as an application would have it.
-import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Cluster } from '../../../test/kit/cluster.mjs'
 import { startEtcd } from '../../../test/kit/servers.mjs'
-import { ROOT } from '../../dist/base/coppice.js'
-import { installClients } from '../../dist/peers/clients.js'
-import { startDurableRedis } from '../../dist/peers/redis.js'
+import { ROOT } from '../harness/builds.ts'
+import { installClients } from '../peers/clients.ts'
+import { startDurableRedis } from '../peers/redis.ts'
 
 const LIBRARIES = join(ROOT, 'bench/libraries')
 
@@ -41,6 +41,8 @@ function install(app, root) {
   const home = join(app, 'node_modules/coppice')
   mkdirSync(home, { recursive: true })
   for (const part of ['bin', 'dist', 'package.json']) cpSync(join(root, part), join(home, part), { recursive: true })
+  // This file makes each import check that the clone's bundle is current, and is not packed.
+  rmSync(join(home, 'dist/entries/package.json'), { force: true })
   symlinkSync(join(root, 'node_modules'), join(home, 'node_modules'))
   symlinkSync(join(root, 'node_modules/zod'), join(app, 'node_modules/zod'))
   cpSync(new URL('shop.mjs', import.meta.url), join(app, 'machines/shop.mjs'))

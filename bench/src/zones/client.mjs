@@ -1,6 +1,6 @@
 // Starts the process that runs the loads.
 import { fork } from 'node:child_process'
-import { nextMessage } from '../../dist/base/script.js'
+import { nextMessage } from '../base/script.ts'
 import { CLIENT } from './systems.mjs'
 
 /** Returns a function that runs a load on the client's host, and resolves with its figure. */

@@ -2,7 +2,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { median } from '../../dist/base/stats.js'
+import { median } from '../base/stats.ts'
 import { millisOf, together } from '../base/calls.mjs'
 import { decode } from '../fleet/grpc-client.mjs'
 

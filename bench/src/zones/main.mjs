@@ -9,7 +9,7 @@
 //   -o json
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Network } from '../../../test/kit/network.mjs'
-import { note, numberOf, numbersOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
+import { note, numberOf, numbersOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
 import { commandsOf, measureRow, printResults } from '../base/results.mjs'
 import { startClient } from './client.mjs'
 import { LOADS, LONE_PUT } from './loads.mjs'
