@@ -1,8 +1,6 @@
-// How the tests of each folder run. test/runner/tiers.mjs says when they run.
+// How each kind of test file runs. test/runner/tiers.mjs says when they run.
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { WITHOUT_AWS } from './test/kit/without-aws.mjs'
-import { filesThatShareWorkers } from './test/runner/shared-workers.mjs'
-import { SIMULATED } from './test/runner/tiers.mjs'
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>
 
@@ -26,23 +24,13 @@ const withServers: Options = {
   setupFiles: ['test/runner/hooks/measure-file.ts', 'test/runner/hooks/stop-after-failure.ts'],
 }
 
-/** Vitest loads the sources of the packages, so that tests can import their internal files and mock them. */
-function onSources(name: string, folders: string, options: Options = {}): TestProjectInlineConfiguration {
-  return {
-    resolve: { conditions: ['coppice-source'] },
-    ssr: { resolve: { conditions: ['coppice-source', 'node', 'import', 'default'] } },
-    test: { ...common, name, include: [`test/${folders}/**/*.test.ts`], ...options },
-  }
+/** Vitest loads the packages, so that tests can mock their files. */
+function project(name: string, files: string, options: Options = {}): TestProjectInlineConfiguration {
+  return { test: { ...common, name, include: [`test/**/${files}.test.ts`], ...options } }
 }
 
-/** Node itself loads the built packages, once for each worker. The simulator is slower through vitest's module loader. */
-function onBuild(name: string, folders: string, options: Options): TestProjectInlineConfiguration {
-  const server = { deps: { external: [/\/packages\/[^/]+\/dist\//] } }
-  return { test: { ...common, name, include: [`test/${folders}/**/*.test.ts`], server, isolate: false, ...options } }
-}
-
-const sharing = filesThatShareWorkers()
-const simulatedShards = `nightly/{${SIMULATED.join()}}`
+/** Node itself loads the packages, once for each worker. The simulator is slower through vitest's module loader. */
+const loadedByNode: Options = { isolate: false, server: { deps: { external: [/\/packages\/[^/]+\/src\//] } } }
 
 export default defineConfig({
   test: {
@@ -51,20 +39,17 @@ export default defineConfig({
     maxWorkers: 2,
     projects: [
       // Most pure tests take less time than loading the sources does, so their files share a worker's modules.
-      onSources('unit', '{unit,slow-unit}', { isolate: false, restoreMocks: true }),
-      onBuild('smoke', 'smoke', withServers),
+      project('unit', '{+([^.]),*.slow}', { isolate: false, restoreMocks: true }),
+      project('smoke', '*.smoke', { ...loadedByNode, ...withServers }),
       // In the background, a test may get little CPU time for a long while.
-      onBuild('simulation', `{simulation,${simulatedShards}}`, timeouts(90)),
-      onSources('integration', '{integration,conformance}', { exclude: sharing }),
-      onSources('shared-integration', 'integration', {
-        include: sharing,
+      project('sim', '*.sim{,.nightly}', { ...loadedByNode, ...timeouts(90) }),
+      // A new process needs seconds to load the sources, which is longer than most of these files run.
+      project('integration', '*.integration', {
         isolate: false,
         setupFiles: ['test/runner/hooks/measure-file.ts', 'test/runner/hooks/reset-worker.ts'],
       }),
-      onSources('process', '{process,nightly}', {
-        ...withServers,
-        exclude: [`test/${simulatedShards}/**`],
-      }),
+      project('isolated', '*.isolated'),
+      project('process', '*.{process,serial}{,.nightly}', withServers),
     ],
   },
 })

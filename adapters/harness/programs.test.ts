@@ -8,8 +8,8 @@ import { promisify } from 'node:util'
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
-import { adapterPage, examplesOf, relocated, type Example } from '../../test/process/support/readme.ts'
-import { upgradedPrograms, usesAdapter } from '../../test/process/support/released-manual.ts'
+import { adapterPage, examplesOf, relocated, type Example } from '../../test/system/support/readme.ts'
+import { upgradedPrograms, usesAdapter } from '../../test/system/support/released-manual.ts'
 import { copyPackageInto } from './versions.ts'
 
 const adapters = join(import.meta.dirname, '..')

@@ -5,7 +5,7 @@ import { root } from '../../scripts/setup.mjs'
 import { endOf } from '../kit/command.mjs'
 import { cpuSeconds, recordedCpuTimes } from './cpu-time.mjs'
 import { runSuites } from './suites.mjs'
-import { isSerial, testFiles } from './tiers.mjs'
+import { isSerial } from './test-files.mjs'
 import { runVitest } from './vitest.mjs'
 
 const print = (line) => process.stdout.write(`${line}\n`)
@@ -47,7 +47,7 @@ export async function runStages({ stages, stopsAtFailure }, report, onEnd = () =
 
 async function runStage(stage, report) {
   if (stage.checks !== undefined) return runChecks(stage, report)
-  if (stage.folders !== undefined) return runFolders(stage, report)
+  if (stage.files !== undefined) return runFiles(stage, report)
   await setUpAdapters()
   const { files, failed } = await runSuites(stage.adapters)
   report.add(stage.name, { files, ok: failed === 0 })
@@ -62,9 +62,8 @@ async function runChecks({ checks }, report) {
   await Promise.all(Object.entries(checks).map(check))
 }
 
-async function runFolders({ name, folders, workers, background }, report) {
-  const all = testFiles(folders)
-  if (all.length === 0) throw new Error(`there is no test file in ${folders.join(', ')}`)
+async function runFiles({ name, files: all, workers, background }, report) {
+  if (all.length === 0) throw new Error('it has no test file')
   // The serial files come first, so that a background stage can use the core that they leave idle.
   for (const serial of [true, false]) {
     const files = all.filter((file) => isSerial(file) === serial)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
 import { describe, onTestFinished, test } from 'vitest'
 import { rounds } from '../../../test/kit/rounds.mjs'
-import { ORDER, takeSigterms } from '../../../test/process/support/sigterms.ts'
+import { ORDER, takeSigterms } from '../../../test/system/support/sigterms.ts'
 
 const [, SHUTDOWN] = /```text\n([^`]*)```/.exec(
   readFileSync(join(import.meta.dirname, '../../../docs/adapters/nestjs.md'), 'utf8'),

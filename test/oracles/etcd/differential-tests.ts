@@ -9,7 +9,7 @@ import { compareWithEtcd } from './differential.mjs'
 import { Cluster } from '../../kit/cluster.mjs'
 import { findEtcd35, NO_ETCD_35, startEtcd } from '../../kit/servers.mjs'
 import { RandomUsers } from './random-users.mjs'
-import { addRoot, startSecured } from '../../conformance/secured-kit.ts'
+import { addRoot, startSecured } from '../../system/support/secured-kit.ts'
 
 const program = findEtcd35()
 const firstSeed = Number(process.env['ETCD_SEED'] ?? 1)

@@ -12,8 +12,8 @@ import { expect } from 'vitest'
 import { z } from 'zod'
 import { decodeReply, encodeCall, encodeSetClock } from '../../../packages/machine/src/core/wire.ts'
 import { seeded } from '../../kit/random.mjs'
-import { packed } from '../../unit/replica-core/harness/clerk.ts'
-import { change, startCluster, type Setup } from '../../unit/replica-core/harness/setup.ts'
+import { packed } from '../../replica/support/clerk.ts'
+import { change, startCluster, type Setup } from '../../replica/support/setup.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 

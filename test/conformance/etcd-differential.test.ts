@@ -1,4 +1,0 @@
-// A short comparison with etcd. The nightly shard `store` has the long one.
-import { testAgainstEtcd } from '../oracles/etcd/differential-tests.ts'
-
-testAgainstEtcd(600)

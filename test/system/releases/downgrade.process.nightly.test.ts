@@ -1,0 +1,115 @@
+// The way back that docs/operating/upgrade.md describes, with the packages of the previous release. The tests run in
+// order, on the same data.
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { connect, type Db } from '@coppice/vkv'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { COMMAND, runCommand, runNode } from '../../kit/command.mjs'
+import { freeAddress, until } from '../../kit/index.mjs'
+import { ServerProcess } from '../../kit/server-process.mjs'
+import { install, PREVIOUS } from '../support/released-packages.ts'
+import { shop } from '../../released/0.3.0/shop-2.mjs'
+
+const dir = mkdtempSync(join(tmpdir(), 'coppice-downgrade-'))
+const RELEASED = fileURLToPath(new URL('../../released/0.3.0', import.meta.url))
+const HOLD = ['--hold-version', PREVIOUS]
+const commands: Record<string, string> = { current: COMMAND }
+let config: string
+let replica: string
+
+beforeAll(async () => {
+  commands[PREVIOUS] = (await install(join(dir, PREVIOUS), PREVIOUS)).command
+  cpSync(join(RELEASED, 'shop-2.mjs'), join(dir, PREVIOUS, 'shop-2.mjs'))
+  ;[config, replica] = [await freeAddress(), await freeAddress()]
+})
+afterAll(() => rmSync(dir, { recursive: true, force: true }))
+
+/** Runs a cluster of this release on the same data as before, while `work` lasts. */
+async function serving(release: string, flags: string[], work: (db: Db) => Promise<void>) {
+  const serverOf = (id: string, kind: 'config' | 'replica', address: string, args: string[]) => {
+    const dataDir = join(dir, id)
+    const common = ['--id', id, '--listen', address, '--data', dataDir]
+    return new ServerProcess({ id, kind, address, dataDir }, [commands[release]!, 'server', ...args, ...common])
+  }
+  const machines = release === 'current' ? RELEASED : join(dir, release)
+  const servers = [
+    serverOf('c1', 'config', config, ['configsvc', '--peers', `c1=${config}`, '--wanted', '1', ...flags]),
+    serverOf('r1', 'replica', replica, ['replica', '--config', `c1=${config}`, '--machines', machines, ...flags]),
+  ]
+  try {
+    await Promise.all(servers.map((server) => server.start()))
+    const db = await connect([config], { timeout: '60s' })
+    await db.kv.put('release', release)
+    await work(db).finally(() => db.close())
+  } finally {
+    await Promise.all(servers.map((server) => server.kill()))
+  }
+}
+
+const etcd = (path: string, body: object) =>
+  fetch(`http://${replica}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })
+const status = async () => (await runCommand(['status', '--config', config])).out
+
+type Calls = Record<'order' | 'sell', (...args: unknown[]) => Promise<unknown>>
+async function withShop(work: (calls: Calls) => Promise<void>): Promise<void> {
+  const db = await connect([config], { group: 'shop', timeout: '60s' })
+  await work(db.machine(shop) as unknown as Calls).finally(() => db.close())
+}
+
+const order = (calls: Calls) => calls.order({ item: 'rice' }, { idempotencyKey: 'first' })
+
+test('a hold admits what the previous release can do, and that release opens the result', async () => {
+  await serving(PREVIOUS, [], async (db) => {
+    await db.kv.put('first', 'before the upgrade')
+    const create = ['group', 'create', 'shop', '--machine', 'shop-2.mjs', '--members', '1', '--timeout', '60s']
+    expect(await runNode([commands[PREVIOUS]!, '--config', config, ...create])).toMatchObject({ code: 0 })
+    await withShop(async (calls) => expect(await calls.sell()).toBe(1))
+  })
+  let ordered: unknown
+  await serving('current', HOLD, async (db) => {
+    await db.kv.increment('visits')
+    await db.kv.merge([{ key: 'merged', type: 'counter', lca: { version: 0 }, incoming: { value: '5' } }])
+    await db.kv.json().put('json', { a: 1, b: 2 })
+    expect(await db.kv.json().condPut('json', { b: 2, a: 1 }, 'swapped')).toMatchObject({ ok: true })
+    await db.quotas.set('logs/', '1MiB')
+    await db.kv.put('logs/1', 'line', { ttl: '1h', idempotencyKey: 'line-1' })
+    await (await db.lock('held')).release()
+    await (await db.semaphore('exporters', { limit: 2 }).acquire()).release()
+    expect((await etcd('lease/grant', { ID: 7, TTL: 3_600 })).status).toBe(200)
+    expect((await etcd('kv/put', { key: btoa('etcd'), value: btoa('1'), lease: 7 })).status).toBe(200)
+    expect(await runCommand(['timeouts', '--max', '20s', '--config', config])).toMatchObject({ code: 0 })
+    await withShop(async (calls) => {
+      ordered = await order(calls)
+      expect(await calls.sell()).toBe(2)
+    })
+    expect(await status()).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS} by r1`)
+    expect(await runCommand(['backup', join(dir, 'held.backup'), '--config', config])).toMatchObject({ code: 0 })
+  })
+  await serving(PREVIOUS, [], async (db) => {
+    const keys = ['first', 'visits', 'merged', 'json', 'logs/1', 'etcd']
+    expect(await db.kv.getMany(keys)).toEqual(['before the upgrade', '1', '5', '"swapped"', 'line', '1'])
+    expect(await db.quotas.list()).toMatchObject([{ prefix: 'logs/', limit: 2 ** 20 }])
+    await withShop(async (calls) => expect([await order(calls), await calls.sell()]).toEqual([ordered, 3]))
+  })
+})
+
+test('without the hold, the group switches, and the previous release refuses its data and leaves it whole', async () => {
+  await serving('current', [], async (db) => {
+    await db.kv.put('late', 'after the switch')
+    await until('the switch', async () => (await status()).includes('downgrade: not possible'))
+  })
+  await expect(serving(PREVIOUS, [], async () => undefined)).rejects.toThrow(/vkv\/13/)
+  await serving('current', [], async (db) => expect(await db.kv.get('late')).toBe('after the switch'))
+})
+
+test('the previous release restores the backup of a held cluster', async () => {
+  for (const id of ['c1', 'r1']) rmSync(join(dir, id), { recursive: true })
+  await serving(PREVIOUS, [], async () => {
+    const coppice = (...args: string[]) => runNode([commands[PREVIOUS]!, ...args, '--config', config])
+    const from = ['--restore', join(dir, 'held.backup'), '--source', 'main']
+    expect(await coppice('group', 'create', 'copy', ...from, '--timeout', '60s')).toMatchObject({ code: 0 })
+    expect((await coppice('--group', 'copy', 'kv', 'get', 'json')).out).toContain('swapped')
+  })
+})
