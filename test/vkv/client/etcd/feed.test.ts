@@ -1,5 +1,5 @@
-// The events of etcd watchers that share feeds. They are compared with the events query, which test/vkv/core/store/history/key-history.slow.test.ts compares
-// with a model, and their encoding is compared with that of protobufjs.
+// The events of etcd watchers that share feeds. They are compared with the events query, which
+// key-history.slow.test.ts compares with a model, and their encoding is compared with that of protobufjs.
 import { Writer } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
