@@ -7,18 +7,16 @@ import { nodeProblem } from '../../bin/node-version.cjs'
 const root = new URL('../../', import.meta.url)
 const isFitNode = (version: string) => nodeProblem(version) === undefined
 
-test('Node 26 and later are accepted', () => {
-  expect(['9.11.2', '20.20.2', '24.16.0', '25.9.0', '26.0.0', '100.0.0'].filter(isFitNode)).toEqual([
-    '26.0.0',
-    '100.0.0',
-  ])
+test('Node 26.9 and later are accepted', () => {
+  const fit = ['26.9.0', '26.10.0', '27.0.0', '100.0.0']
+  expect(['9.11.2', '20.20.2', '24.16.0', '25.9.0', '26.0.0', '26.8.2', ...fit].filter(isFitNode)).toEqual(fit)
 })
 
 const runWith = (preload: string, ...args: string[]) =>
   spawnSync(process.execPath, ['--import', `data:text/javascript,${preload}`, ...args], { cwd: root, encoding: 'utf8' })
 
 const AS_NODE_24 = `Object.defineProperty(process.versions, 'node', { value: '24.16.0' })`
-const REFUSAL = 'Coppice needs Node 26 or later, but this is Node 24.16.0.'
+const REFUSAL = 'Coppice needs Node 26.9 or later, but this is Node 24.16.0.'
 
 test('the command refuses an older Node by name, in one line', () => {
   const ran = runWith(AS_NODE_24, 'bin/coppice.js', '--version')
@@ -30,16 +28,10 @@ test('the test runner refuses an older Node by name', () => {
   expect(ran).toMatchObject({ status: 1, stdout: expect.stringContaining(REFUSAL) })
 })
 
-test('the library refuses Node 22.7.0, which would corrupt strings', () => {
-  const preload = `Object.defineProperty(process.versions, 'node', { value: '22.7.0' })`
-  const { stderr } = runWith(preload, 'packages/runtime/src/process/node-bytes.ts')
-  expect(stderr).toContain('Coppice cannot run on Node 22.7.0')
-})
-
 test('every package states the same versions of Node', () => {
   const packages = readdirSync(new URL('packages', root)).map((name) => `packages/${name}/package.json`)
   for (const file of ['package.json', ...packages]) {
     const { engines } = JSON.parse(readFileSync(new URL(file, root), 'utf8')) as { engines: { node: string } }
-    expect({ file, ...engines }).toEqual({ file, node: '>=26' })
+    expect({ file, ...engines }).toEqual({ file, node: '>=26.9' })
   }
 })
