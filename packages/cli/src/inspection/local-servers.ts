@@ -87,7 +87,7 @@ async function serverIn(
   known: Pick<ServerHere, 'id' | 'pid' | 'isKept' | 'startWith'>,
 ): Promise<ServerHere> {
   const space = await statfs(dir).catch(() => undefined)
-  const freeBytes = space === undefined ? undefined : space.bavail * space.bsize
+  const freeBytes = space === undefined ? undefined : space.bavail * space.frsize
   return {
     ...known,
     dir,

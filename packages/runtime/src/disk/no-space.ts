@@ -75,8 +75,8 @@ export function explainNoSpace<E>(path: string, error: E): E | Error {
   const code = noSpaceCodeOf(error)
   if (code === undefined) return error
   try {
-    const { bavail, bsize } = statfsSync(dirname(path))
-    const freeMib = Math.floor((bavail * bsize) / 2 ** 20)
+    const { bavail, frsize } = statfsSync(dirname(path))
+    const freeMib = Math.floor((bavail * frsize) / 2 ** 20)
     return noSpaceError(code, `the disk has no space for ${path} (${code}, ${freeMib} MiB free)`)
   } catch {
     // The first error names the cause.

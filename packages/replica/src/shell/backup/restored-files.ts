@@ -121,7 +121,7 @@ export class RestoredFiles {
   }
 
   get #freeBytes(): number {
-    const { bavail, bsize } = statfsSync(this.#dir)
-    return bavail * bsize
+    const { bavail, frsize } = statfsSync(this.#dir)
+    return bavail * frsize
   }
 }

@@ -28,8 +28,8 @@ const NAME = /^(\d{8})\.log$/
 const IDLE = /\.idle$/
 
 async function hasSpace(dir: string, bytes: number): Promise<boolean> {
-  const { bavail, bfree, bsize } = await statfs(dir)
-  return (process.getuid?.() === 0 ? Math.max(bavail, bfree) : bavail) * bsize >= bytes
+  const { bavail, bfree, frsize } = await statfs(dir)
+  return (process.getuid?.() === 0 ? Math.max(bavail, bfree) : bavail) * frsize >= bytes
 }
 
 /** The minimum size of a segment's file. */
