@@ -31,7 +31,7 @@ test.skipIf(!canIsolate)('the S3 client repeats transient errors, renews credent
   onTestFinished(() => void child.kill('SIGKILL'))
   const { code, out, err } = await endOf(child)
   expect(code, out + err).toBe(0)
-  expect(out).toMatch(/^# pass 31$/m)
+  expect(out).toMatch(/^# pass 32$/m)
 })
 
 test("the bundled command lists a bucket with the package's own SDK, and prints no warning", async () => {

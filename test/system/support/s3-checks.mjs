@@ -101,21 +101,17 @@ const secure = await listen(createSecureServer({ key: readFileSync('key'), cert:
 /** Node does not trust the CA of this mock. */
 const pem = readFileSync('private.pem')
 const untrusted = await listen(createSecureServer({ key: pem, cert: pem }, handle))
-/** The proxy answers plain requests itself, and tunnels only to the secure mocks. */
-const proxy = await listen(
-  createServer(handle).on('connect', ({ url, headers }, socket) => {
-    requests.push({ operation: 'tunnel', url, headers })
-    const fault = faults.tunnel?.shift()
-    if (fault !== undefined) return fault(socket)
-    socket.write('HTTP/1.1 200 OK\r\n\r\n')
-    pipeline(
-      socket,
-      connect(Number((url === untrusted ? untrusted : secure).split(':')[1]), '127.0.0.1'),
-      socket,
-      () => undefined,
-    )
-  }),
-)
+function tunnel({ url, headers }, socket) {
+  requests.push({ operation: 'tunnel', url, headers })
+  const fault = faults.tunnel?.shift()
+  if (fault !== undefined) return fault(socket)
+  socket.write('HTTP/1.1 200 OK\r\n\r\n')
+  const port = Number((url === untrusted ? untrusted : secure).split(':')[1])
+  pipeline(socket, connect(port, '127.0.0.1'), socket, () => undefined)
+}
+/** The proxies answer plain requests themselves, and tunnel only to the secure mocks. */
+const proxy = await listen(createServer(handle).on('connect', tunnel))
+const untrustedProxy = await listen(createSecureServer({ key: pem, cert: pem }, handle).on('connect', tunnel))
 
 let regions = 0
 beforeEach(() => {
@@ -373,6 +369,14 @@ test('AWS_CA_BUNDLE applies to S3 and STS, also through a proxy', async () => {
   faults.list = [refuse(400, 'ExpiredToken')]
   await list()
   assert.equal(requests.map(({ operation }) => operation).join(), 'sts,list,tunnel,list,tunnel,sts,tunnel,list')
+})
+
+test("AWS_CA_BUNDLE applies to a proxy's own certificate", async () => {
+  setEnv({ AWS_ENDPOINT_URL_S3: `https://${untrusted}`, HTTPS_PROXY: `https://${untrustedProxy}` })
+  await assert.rejects(list(), /through the proxy failed.*set AWS_CA_BUNDLE/)
+  setEnv({ AWS_CA_BUNDLE: 'private-ca' })
+  await list()
+  assert.equal(requests.map(({ operation }) => operation).join(), 'tunnel,list')
 })
 
 test('AWS_CA_BUNDLE replaces the other CAs, and must hold a certificate', async () => {
