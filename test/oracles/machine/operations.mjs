@@ -8,9 +8,6 @@ const byRank = (a, b) => (rank(a) < rank(b) ? -1 : rank(a) > rank(b) ? 1 : 0)
 const isOpen = (t) => ['object', 'primitive'].includes(kindOf(t.id))
 const copies = (t) => new t.constructor(t)
 
-/** Calls a method that only newer versions of Node.js have. */
-const ifPresent = (target, name, ...args) => (name in target ? target[name](...args) : 'absent')
-
 /** Iterates while changing the collection. The limit ends loops that would add entries forever. */
 function whileIterating(iterator, p, change) {
   const seen = []
@@ -73,13 +70,13 @@ export const READS = {
     ([first, , third, ...rest]) => [first, third, rest],
     (t) => t.filter((each) => kindOf(each) === 'primitive').join('-'),
     (t, p) => [lodash.sortBy(t, rank), lodash.uniq(t), lodash.groupBy(t, kindOf), lodash.without(t, p.held())],
-    (t) => [ifPresent(Map, 'groupBy', t, kindOf), ifPresent(t.values(), 'toArray')],
+    (t) => [Map.groupBy(t, kindOf), t.values().toArray()],
   ],
   map: [
     ...ANY_READS,
     (t, p) => t.get(p.key(t)),
     (t, p) => [t.has(p.key(t)), t.size, copies(t), new Map(t)],
-    (t) => [[...t], [...t.keys()], [...t.values()], t.entries().next(), ifPresent(t.values(), 'toArray')],
+    (t) => [[...t], [...t.keys()], [...t.values()], t.entries().next(), t.values().toArray()],
     (t) => {
       const seen = []
       t.forEach((value, key, map) => seen.push(value, key, map === t))
@@ -93,7 +90,7 @@ export const READS = {
       const methods = ['union', 'intersection', 'difference', 'symmetricDifference']
       const name = p.r.pick([...methods, 'isSubsetOf', 'isSupersetOf', 'isDisjointFrom'])
       const other = p.target('set') ?? new Set([1, 2])
-      return [ifPresent(t, name, other), ifPresent(new Set([1, 'a', 9]), name, t)]
+      return [t[name](other), new Set([1, 'a', 9])[name](t)]
     },
     (t) => {
       const seen = []
@@ -160,7 +157,7 @@ export const WRITES = {
       return t.set(key, value)
     },
     (t) => t.delete(t.keys().next().value),
-    (t, p) => ifPresent(t, 'getOrInsert', p.key(t), p.value()),
+    (t, p) => t.getOrInsert(p.key(t), p.value()),
     (t, p) => whileIterating(t.entries(), p, () => p.r.pick(WRITES.map.slice(0, 6))(t, p)),
   ],
   set: [

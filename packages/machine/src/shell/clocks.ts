@@ -7,7 +7,7 @@ import { forbidden, running, sourced, TIME } from './forbidden.ts'
 
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
-/** The part of the Temporal API that is needed here. Node has it from version 26 on. */
+/** The part of the Temporal API that is needed here. Node can be built without it. */
 interface TemporalApi {
   readonly Now: object
   readonly Instant: { fromEpochMilliseconds(ms: number): { toZonedDateTimeISO(zone: unknown): Zoned } }

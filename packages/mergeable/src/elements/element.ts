@@ -20,7 +20,7 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 export function elementOf(value: unknown): Element {
   switch (typeof value) {
     case 'string':
-      if (!isWellFormed(value)) throw invalid(MESSAGES.loneSurrogate())
+      if (!value.isWellFormed()) throw invalid(MESSAGES.loneSurrogate())
       return value
     case 'boolean':
       return value
@@ -47,17 +47,6 @@ function compoundOf(value: object): Element {
     entries.map(([key, each]) => [elementOf(key) as string, within(key, () => elementOf(each))]),
   )
 }
-
-/**
- * Whether a string has no lone surrogate. UTF-8 cannot encode one, so two different strings would be
- * stored as the same bytes.
- */
-export function isWellFormed(text: string): boolean {
-  return !LONE_SURROGATE.test(text)
-}
-
-// With the `u` flag a complete pair is one code point, which is outside this range.
-const LONE_SURROGATE = /[\ud800-\udfff]/u
 
 export function jsonOf(element: Element): Json {
   if (typeof element === 'bigint') return { $bigint: String(element) }

@@ -1,7 +1,7 @@
 // Parses JSON with the same result on every JavaScript engine, so that replicas and working copies agree.
 //
-// `JSON.parse` cannot promise that: in Node 24, it reads the field name "\n" as "\\" if an earlier text had that name in
-// the same place. A text with an escape sequence in a field name therefore goes to a parser without such state.
+// `JSON.parse` cannot promise that: in Node 26.9, it reads the field name "\n" as "\\" if an earlier text had that name
+// in the same place. A text with an escape sequence in a field name therefore goes to a parser without such state.
 import type { Json } from '../elements/element.ts'
 
 type Container = Parsed[] | { [name: string]: Parsed }

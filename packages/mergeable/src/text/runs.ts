@@ -2,7 +2,6 @@
 // that one side has inserted at one position stays together, so concurrent insertions never interleave.
 import { firstAbove } from '../delta.ts'
 import { spend } from '../effort.ts'
-import { isWellFormed } from '../elements/element.ts'
 import { longestIncreasing } from '../elements/increasing.ts'
 import { compareTexts } from '../elements/order.ts'
 import { invalid } from '../errors.ts'
@@ -37,7 +36,7 @@ export function mergeRuns(lca: Runs, current: Runs, incoming: Runs): Runs {
 }
 
 function isWellFormedText(runs: Runs): boolean {
-  return runs.every((run) => isWellFormed(run[2]))
+  return runs.every((run) => run[2].isWellFormed())
 }
 
 /** The result of a merge that has not been validated. */

@@ -2,7 +2,6 @@
 // an edit is made, never in a merge, so it can use the platform's Unicode tables.
 import { diffIndices } from 'node-diff3'
 import { matchLength } from '../delta.ts'
-import { isWellFormed } from '../elements/element.ts'
 import type { Chars } from '../structure/chars.ts'
 import { FEW_STEPS, MAX_CUT_DEPTH, partition, stepsOf, type Three, tokenCodes } from './partition.ts'
 import { words } from './tokens.ts'
@@ -111,7 +110,7 @@ export function insertionsBetween(before: string, after: string): readonly Splic
       at += kept.length
       rest = rest.slice(found + kept.length)
     }
-    return [...insertions, { from: to, to, text: rest }].filter((each) => each.text !== '' && isWellFormed(each.text))
+    return [...insertions, { from: to, to, text: rest }].filter((each) => each.text !== '' && each.text.isWellFormed())
   })
 }
 

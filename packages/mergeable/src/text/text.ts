@@ -2,7 +2,6 @@
 // lines. Different changes to the same words are a conflict, and no conflict markers are ever written.
 import { diff3Merge } from 'node-diff3'
 import { spend } from '../effort.ts'
-import { isWellFormed } from '../elements/element.ts'
 import { type Conflict, invalid, MergeError } from '../errors.ts'
 import { mergeType, type MergeType } from '../merge-type.ts'
 import { MESSAGES } from '../messages.ts'
@@ -68,7 +67,7 @@ export function text(): MergeType<string, string, TextDraft> {
 /** Throws for anything but a string that has a UTF-8 encoding. */
 export function checkedText(value: unknown): string {
   if (typeof value !== 'string') throw invalid('a text must be a string')
-  if (!isWellFormed(value)) throw invalid(MESSAGES.loneSurrogate())
+  if (!value.isWellFormed()) throw invalid(MESSAGES.loneSurrogate())
   return value
 }
 

@@ -1,6 +1,5 @@
 // Maps and options. The set of keys merges as a set, so a deletion wins over a concurrent change, and
 // the values under one key merge by their type.
-import { isWellFormed } from '../elements/element.ts'
 import { SortedMap } from '../elements/sorted-map.ts'
 import { invalid, within } from '../errors.ts'
 import { isLegacy } from '../replay/legacy-rules.ts'
@@ -184,7 +183,7 @@ function mapToObject<V, T>(entries: Entries<V>, convert: (value: V) => T): { rea
 
 /** Throws for a key that has no UTF-8 encoding. */
 export function checkedKey(key: string): string {
-  if (!isWellFormed(key)) throw invalid(MESSAGES.loneSurrogateInKey())
+  if (!key.isWellFormed()) throw invalid(MESSAGES.loneSurrogateInKey())
   return key
 }
 

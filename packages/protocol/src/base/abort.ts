@@ -1,6 +1,6 @@
 // Shared listeners for AbortSignals. A service often passes one shutdown signal to everything that it starts, and Node
-// warns of a leak at the eleventh listener. This module therefore adds only one listener to each signal, however many
-// calls share the signal, and removes the listener when the last of those calls ends.
+// searches all listeners of a signal whenever one is added. This module therefore adds only one listener to each signal,
+// however many calls share the signal, and removes the listener when the last of those calls ends.
 import type { AbortSignalLike } from '../contracts/ports.ts'
 
 interface Shared {

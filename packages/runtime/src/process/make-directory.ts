@@ -1,5 +1,5 @@
-// Creates a directory and its parents. Node's `recursive` option is not used, because it loops forever in places such
-// as /proc, where the system reports a missing parent for every attempt to create a directory.
+// Creates a directory and its parents. Node's `recursive` option would give the parents the same mode, and in Node 26.9
+// it loops forever in places such as /proc, where the system reports a missing parent for every attempt.
 import { mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 
@@ -23,7 +23,7 @@ function isDirectory(path: string): boolean {
   try {
     return statSync(path).isDirectory()
   } catch (error) {
-    // With `throwIfNoEntry`, Node 24 also hides that a parent is a file.
+    // With `throwIfNoEntry`, Node also hides that a parent is a file.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false
     throw error
   }

@@ -3,12 +3,6 @@ import { TextDecoder, TextEncoder } from 'node:util'
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import type { BytesPort, TextPort } from '@coppice/protocol'
 
-// npm only warns of an unsupported Node, and this one silently writes other bytes than UTF-8 in optimized code.
-if (process.versions.node.startsWith('22.7.'))
-  throw new Error(
-    `Coppice cannot run on Node ${process.versions.node}, whose Buffer methods fail. Use Node 26 or later.`,
-  )
-
 const encoder = new TextEncoder()
 // A leading byte order mark stays part of the string.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
@@ -20,21 +14,13 @@ function checkRange(bytes: Uint8Array, start: number, end: number): void {
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
-/** For strings up to this length, a JavaScript loop is several times faster than a call into native code. */
-const SHORT = 32
-
 /** The BytesPort of Node. */
 export const nodeBytes: BytesPort = {
   latin1(bytes, start, end) {
     checkRange(bytes, start, end)
     return bufferOf(bytes).toString('latin1', start, end)
   },
-  writeLatin1(target, text, offset) {
-    if (text.length > SHORT || offset + text.length > target.length)
-      return bufferOf(target).write(text, offset, 'latin1')
-    for (let i = 0; i < text.length; i++) target[offset + i] = text.charCodeAt(i)
-    return text.length
-  },
+  writeLatin1: (target, text, offset) => bufferOf(target).write(text, offset, 'latin1'),
   utf8(bytes, start, end) {
     checkRange(bytes, start, end)
     return decoder.decode(bytes.subarray(start, end))

@@ -175,8 +175,8 @@ function define({ prototype }: { prototype: object }, name: string, value: unkno
 }
 
 /**
- * Makes every method that a view does not override run on an ordinary copy of the collection. Newer versions of Node.js
- * add methods, such as `Set.prototype.union`, that would otherwise bypass the view's overrides and miss its entries.
+ * Makes every method that a view does not override run on an ordinary copy of the collection. Such methods, for example
+ * `Set.prototype.union`, would otherwise bypass the view's overrides and miss its entries.
  */
 function adaptOtherMethods(view: { prototype: object }, native: new (entries: never) => Collection): void {
   define(view, 'constructor', native)

@@ -2,7 +2,7 @@
 
 const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
 
-/** An iterator that inherits the built-in helpers, such as `toArray`, on versions of Node.js that have them. */
+/** An iterator that inherits the built-in helpers, such as `toArray`. */
 class StateIterator {
   readonly #next: () => IteratorResult<unknown, undefined>
 

@@ -47,9 +47,8 @@ function unionOf(permissions: Permission[]): KeyInterval[] {
     if (last === undefined || permission.key > last.end) merged.push({ start: permission.key, end })
     else if (end > last.end) last.end = end
   }
-  return merged.map(({ start, end }) => ({ start: fromHex(start), end: fromHex(end === UNBOUNDED ? '' : end) }))
-}
-
-function fromHex(hex: string): Uint8Array {
-  return Uint8Array.from({ length: hex.length / 2 }, (_, i) => Number.parseInt(hex.slice(2 * i, 2 * i + 2), 16))
+  return merged.map(({ start, end }) => ({
+    start: Uint8Array.fromHex(start),
+    end: Uint8Array.fromHex(end === UNBOUNDED ? '' : end),
+  }))
 }
