@@ -12,8 +12,10 @@ test('Node 26.9 and later are accepted', () => {
   expect(['9.11.2', '20.20.2', '24.16.0', '25.9.0', '26.0.0', '26.8.2', ...fit].filter(isFitNode)).toEqual(fit)
 })
 
+// With VITEST set, the runner's imports would build the bundle as those of a test file do.
+const options = { cwd: root, encoding: 'utf8', env: { ...process.env, VITEST: undefined } } as const
 const runWith = (preload: string, ...args: string[]) =>
-  spawnSync(process.execPath, ['--import', `data:text/javascript,${preload}`, ...args], { cwd: root, encoding: 'utf8' })
+  spawnSync(process.execPath, ['--import', `data:text/javascript,${preload}`, ...args], options)
 
 const AS_NODE_24 = `Object.defineProperty(process.versions, 'node', { value: '24.16.0' })`
 const REFUSAL = 'Coppice needs Node 26.9 or later, but this is Node 24.16.0.'
