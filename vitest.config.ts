@@ -15,7 +15,7 @@ const common: Options = {
   env: WITHOUT_AWS,
   // A busy host can delay anything that a test waits for.
   expect: { poll: { timeout: 30_000 } },
-  globalSetup: ['test/runner/hooks/build.ts'],
+  globalSetup: ['test/runner/hooks/prepare.ts'],
   setupFiles: ['test/runner/hooks/measure-file.ts'],
 }
 

@@ -7,13 +7,15 @@ import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { nodeProblem } from '../bin/node-version.cjs'
 import { withBuildLock } from './package/build-lock.mjs'
-import { root, runIfMain } from './package/files.mjs'
+import { root, runIfMain, SOURCE_COMMAND } from './package/files.mjs'
 import { isImportable, linkSources } from './package/source-links.mjs'
 
 export { root }
 
 /** Makes npm leave out the dependencies of the root package. */
 const ONLY_WORKSPACES = '--workspaces'
+/** The compile cache of packages/cli/bin/coppice.js. */
+const COMPILE_CACHE = 'node_modules/.cache/node'
 /** Files of an npm project. */
 const filesOf = (dir) => ({
   lock: join(dir, 'package-lock.json'),
@@ -30,6 +32,17 @@ export async function setup() {
     await installTools()
     linkSources()
   })
+}
+
+/**
+ * Returns the path of the command that runs the sources. The first call in a clone fills Node's compile cache, because
+ * each server of a cluster would otherwise strip the types from the same files.
+ */
+export async function sourceCommand() {
+  await setup()
+  const load = `module.enableCompileCache('${COMPILE_CACHE}'); import('@coppice/cli'); import('@coppice/embedded')`
+  if (!existsSync(join(root, COMPILE_CACHE))) await step('compiling', 'node', ['-e', load], root)
+  return SOURCE_COMMAND
 }
 
 /** Whether this Node can run the clone with the packages that are installed. */

@@ -1,12 +1,10 @@
 // `npm run demo:bank` and `npm run demo:lock` run the setup, and then the named demo on a temporary cluster.
-import { SOURCE_COMMAND } from '../package/files.mjs'
-import { setup } from '../setup.mjs'
+import { sourceCommand } from '../setup.mjs'
 import { Stage } from './stage.mjs'
 
 let stage
 try {
-  await setup()
-  stage = new Stage(SOURCE_COMMAND)
+  stage = new Stage(await sourceCommand())
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stage.close().then(() => process.exit(130)))
   const { play } = await import(`./${process.argv[2]}.mjs`)
   await stage.start()

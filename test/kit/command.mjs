@@ -16,8 +16,11 @@ import { WITHOUT_AWS } from './without-aws.mjs'
  * @property {(child: import('node:child_process').ChildProcess) => void} [onStarted]
  */
 
-/** The bundled command, as users have it. A program that is not a test file calls `build` before it starts this. */
-export const COMMAND = process.env.VITEST === undefined ? BUNDLED_COMMAND : await build()
+/**
+ * The bundled command, as users have it. It is built when a test file imports this module; only vitest defines
+ * `import.meta.env`. Any other program calls `build` itself.
+ */
+export const COMMAND = import.meta.env === undefined ? BUNDLED_COMMAND : await build()
 
 const running = new Set()
 process.once('exit', () => {

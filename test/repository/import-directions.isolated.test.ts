@@ -166,7 +166,8 @@ test('the scripts that install load no package beforehand', () => {
     .flatMap((dir) => readdirSync(join(root, dir)).map((name) => `${dir}/${name}`))
     .filter(
       (name) =>
-        name.endsWith('.mjs') && /await (setup|build|prepareRun)\(\)/.test(readFileSync(join(root, name), 'utf8')),
+        name.endsWith('.mjs') &&
+        /await (setup|build|sourceCommand|prepareRun)\(\)/.test(readFileSync(join(root, name), 'utf8')),
     )
   expect(installing).toContain('test/runner/main.mjs')
   const early = installing.flatMap((name) => [...loadedBy(join(root, name)).packages].map((it) => `${name}: ${it}`))

@@ -14,5 +14,5 @@ export async function readScript(name: string): Promise<Uint8Array> {
   if (IS_BUILT) return bytes
   const { transform } = await import('esbuild')
   const { code } = await transform(bytes, { loader: 'ts', target: 'es2025' })
-  return Buffer.from(code.replace(/( from "\.[^"]+)\.ts"/g, '$1.js"'))
+  return Buffer.from(code.replace(/( from "\.[^"]+)\.ts"/g, '$1.js"') || 'export {}\n')
 }
