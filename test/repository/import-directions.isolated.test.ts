@@ -109,6 +109,19 @@ test('allowed imports pass', () => {
   expect(ALLOWED.filter((_, i) => refused[i])).toEqual([])
 })
 
+test('a package depends only on those before it in ARCHITECTURE.md', () => {
+  const [, sentence] = /in this order: (`protocol`[^.]*)\./.exec(readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8'))!
+  const order = sentence!.match(/[a-z-]+/g)!
+  expect(order.toSorted()).toEqual(readdirSync(join(root, 'packages')))
+  for (const [i, name] of order.entries()) {
+    const { dependencies } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
+    expect(
+      order.slice(i).filter((later) => `@coppice/${later}` in dependencies),
+      name,
+    ).toEqual([])
+  }
+})
+
 test('impure names are refused in cores', () => {
   const refused = refusals(BANNED_IN_CORES.map((source) => ({ dir: 'replica/src/core', source })))
   expect(BANNED_IN_CORES.filter((_, i) => !refused[i])).toEqual([])

@@ -20,6 +20,8 @@ const QUICK = [
   {
     name: 'checks',
     checks: {
+      types: [TSC],
+      'types of the dashboard': [TSC, '-p', 'packages/dashboard/src/browser'],
       'types of pure code': [TSC, '-p', 'tsconfig.pure.json'],
       lint: ['node_modules/oxlint/bin/oxlint', '--deny-warnings'],
     },
