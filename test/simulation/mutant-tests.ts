@@ -1,15 +1,9 @@
 // Defines the tests of mutants. A mutant is a patch of the sources that disables one rule of the protocol.
 import { beforeAll, describe, expect, test } from 'vitest'
 import { runCleanScenario } from './clean-run.ts'
-import { runMutants } from './mutants.mjs'
+import { runMutants, type Result } from './mutants.mjs'
 import { MUTANTS } from './mutants/index.ts'
 import { MUTANT_SCENARIOS } from './scenarios/index.ts'
-
-interface Result {
-  readonly name: string
-  readonly ok: boolean
-  readonly by: string
-}
 
 /** The mutants of the rules on which safety rests most directly. */
 export const CENTRAL_MUTANTS = [

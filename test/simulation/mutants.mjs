@@ -18,10 +18,14 @@ const WORKERS = 2
  */
 const FALLBACK_SEEDS = 300
 
+/** @typedef {{ name: string, rule: string, ok: boolean, by: string, message: string }} Result */
+
 /**
  * Runs all mutants, or the named ones, two at a time. Calls `report` with each result and returns all results. The
  * first is that of the real code, unless `real` is false. `fallback` is the number of random seeds for a mutant that
  * its scenario misses; a seed that finds it counts as a catch.
+ * @param {{ only?: string[], report?: (result: Result) => void, fallback?: number, real?: boolean }} [options]
+ * @returns {Promise<Result[]>}
  */
 export async function runMutants({ only = [], report = () => undefined, fallback = FALLBACK_SEEDS, real = true } = {}) {
   const unknown = only.filter((name) => !MUTANTS.some((m) => m.name === name))

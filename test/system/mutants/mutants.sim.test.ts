@@ -30,8 +30,8 @@ test('every scenario for mutants is used by one', () => {
 
 test('the real code passes after a mutant has used the same compile cache', async () => {
   const only = ['no lease check']
-  const [mutant] = await runMutants({ only, fallback: 0, real: false })
-  expect([mutant, ...(await runMutants({ only, fallback: 0 }))].map(({ ok }) => ok)).toEqual([true, true, true])
+  const before = await runMutants({ only, fallback: 0, real: false })
+  expect([...before, ...(await runMutants({ only, fallback: 0 }))].map(({ ok }) => ok)).toEqual([true, true, true])
 })
 
 testScenariosOf(CENTRAL_MUTANTS, [1, 2])
