@@ -41,9 +41,5 @@ test('a listener that an earlier one removes is not called', () => {
 })
 
 test('all packages listen to abort signals through this module', () => {
-  // mergeable imports no other package in a browser, and shares listeners itself.
-  expect(sourcesWith(/\.addEventListener\(\s*'abort'/)).toEqual([
-    'mergeable/src/client/store/deadline.ts',
-    'protocol/src/base/abort.ts',
-  ])
+  expect(sourcesWith(/\.addEventListener\(\s*'abort'/)).toEqual(['protocol/src/base/abort.ts'])
 })

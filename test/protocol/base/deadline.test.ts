@@ -66,9 +66,5 @@ test('no package races a promise against a timer of its own, or has its own limi
   expect(
     sourcesWith(/Promise\.race\(.*(setTimeout|sleep|\.after)\(|(setTimeout|\.after)\(.*resolve.*\n.*Promise\.race\(/),
   ).toEqual([])
-  // mergeable imports no other package in a browser.
-  expect(sourcesWith(/const MAX_TIMER_MS/)).toEqual([
-    'mergeable/src/client/store/deadline.ts',
-    'protocol/src/base/deadline.ts',
-  ])
+  expect(sourcesWith(/const MAX_TIMER_MS/)).toEqual(['protocol/src/base/deadline.ts'])
 })

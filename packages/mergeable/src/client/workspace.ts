@@ -8,7 +8,7 @@ import { Connection, type StoreSource } from './store/connection.ts'
 import { closed, codeOf, CopiesError, refuseOptions } from './copies-error.ts'
 import type { CopyEntry } from './copy/copy-entry.ts'
 import { Copy, type CopyHost, entryOf } from './copy/copy.ts'
-import { Deadline } from './store/deadline.ts'
+import { Call } from './store/call.ts'
 import { guardedMigrate } from './copy/guarded-edit.ts'
 import { MAX_EDITS_PER_REQUEST, MAX_VALUE_CHARS } from './limits.ts'
 import { follow, StopSignal } from './copy/live.ts'
@@ -228,9 +228,9 @@ export class Workspace {
   }
 
   /** Queues an operation. If the cluster was restored under a new id, the operation is repeated on a new connection. */
-  async #enqueue<T>(options: CallOptions, work: (call: Deadline) => Promise<T>): Promise<T> {
+  async #enqueue<T>(options: CallOptions, work: (call: Call) => Promise<T>): Promise<T> {
     this.#checkOpen()
-    const call = new Deadline(this.#ports, options)
+    const call = new Call(this.#ports, options)
     const earlier = this.#queue
     const done = call.within('waiting for earlier calls of the workspace', earlier).then(async () => {
       const { generation } = this.#connection

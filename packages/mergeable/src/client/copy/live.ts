@@ -1,9 +1,10 @@
 // Reports the views of a copy, and keeps the copy up to date with the store through network failures and restores.
+import { whenAborted } from '@coppice/protocol/internal/calls'
 import type { Connection } from '../store/connection.ts'
 import { codeOf } from '../copies-error.ts'
 import type { CopyEntry } from './copy-entry.ts'
 import { latestOf } from './copy-state.ts'
-import { checkedSignal, Deadline, onAbort } from '../store/deadline.ts'
+import { Call, checkedSignal } from '../store/call.ts'
 import type { CallOptions, CallSignal } from '../store/merge-store.ts'
 import type { SyncOutcome } from '../sync/outcomes.ts'
 import type { CopyPorts } from '../ports.ts'
@@ -63,7 +64,7 @@ async function* viewsOf(
   const pulls = pullOnChange(following, entry, stop)
   const draining = new StopSignal()
   const ends = [checkedSignal(signal), following.closing, draining]
-  const subscriptions = ends.map((end) => onAbort(end, () => (stop.abort(), wake())))
+  const subscriptions = ends.map((end) => whenAborted(end, () => (stop.abort(), wake())))
   subscriptions.push(following.connection.onDrain(() => draining.abort()))
   let leaveBody: (() => void) | undefined
   const stopObserving = following.state.observe(entry, () => wake())
@@ -112,7 +113,7 @@ async function* pullOnChange(
   while (!isAborted()) {
     const { generation } = connection
     try {
-      for await (const { version } of await connection.watch(entry.kind.key, new Deadline(ports, { signal }))) {
+      for await (const { version } of await connection.watch(entry.kind.key, new Call(ports, { signal }))) {
         // Versions are compared only for equality, because they can decrease after a restore.
         if (version !== undefined && version === entry.state.base.version) continue
         await pull(entry, { signal })
@@ -132,7 +133,7 @@ function pause(ports: CopyPorts, signal: CallSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => (cancelTimer(), stopListening(), resolve())
     const cancelTimer = ports.after(RETRY_MS, end)
-    const stopListening = onAbort(signal, end)
+    const stopListening = whenAborted(signal, end)
   })
 }
 

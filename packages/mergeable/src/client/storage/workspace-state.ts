@@ -9,7 +9,7 @@ import { closed, codeOf, CopiesError } from '../copies-error.ts'
 import { type CopyEntry, type CopyKind, schemaOf, storedTypeOf } from '../copy/copy-entry.ts'
 import { COPY_PREFIX, CopyFile, type CopyRecord } from './copy-record.ts'
 import { type CopyState, missing } from '../copy/copy-state.ts'
-import type { Deadline } from '../store/deadline.ts'
+import type { Call } from '../store/call.ts'
 import type { CopyPorts, CopyStorage } from '../ports.ts'
 import { carriedState } from '../copy/retype.ts'
 import { Saver } from './saver.ts'
@@ -156,7 +156,7 @@ export class WorkspaceState {
   }
 
   /** Returns a stored copy whether or not it is open, or undefined if there is none. */
-  async find(key: string, call: Deadline): Promise<CopyEntry | undefined> {
+  async find(key: string, call: Call): Promise<CopyEntry | undefined> {
     const entry = await call.within('loading a copy', this.#load(key, undefined))
     if (entry === undefined) this.#markUnsent(key, false)
     return entry
@@ -166,7 +166,7 @@ export class WorkspaceState {
    * Returns the copies of `keys` that are part of the transaction `txn` or, without `txn`, part of the request in
    * flight. A corrupt copy that the user has removed is left out.
    */
-  async partsOf(keys: readonly string[], call: Deadline, txn?: string): Promise<readonly CopyEntry[]> {
+  async partsOf(keys: readonly string[], call: Call, txn?: string): Promise<readonly CopyEntry[]> {
     const found = await Promise.all(keys.map((key) => this.find(key, call)))
     const isPart = ({ state: { sent, links } }: CopyEntry): boolean =>
       txn === undefined ? sent !== undefined : links.some((link) => link.txn === txn)

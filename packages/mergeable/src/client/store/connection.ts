@@ -2,7 +2,7 @@
 // offline. It is replaced if the cluster at the same address has been restored from a backup and has a new id.
 import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions } from '../../operation.ts'
 import { closed, codeOf } from '../copies-error.ts'
-import type { Deadline } from './deadline.ts'
+import type { Call } from './call.ts'
 import type { ClosableStore, MergeStore, StoreEvent } from './merge-store.ts'
 
 /** A connected store, or a function that connects to one. */
@@ -30,17 +30,17 @@ export class Connection {
     this.#connect = typeof source === 'function' ? source : source.reconnect?.bind(source)
   }
 
-  async merge(edits: readonly MergeEdit[], idempotencyKey: string, call: Deadline): Promise<readonly MergeAnswer[]> {
+  async merge(edits: readonly MergeEdit[], idempotencyKey: string, call: Call): Promise<readonly MergeAnswer[]> {
     const { kv } = this.#given ?? (await call.within('connecting', this.#open()))
     return kv.merge(edits, { ...call.remaining('preparing a merge'), idempotencyKey, ordered: false })
   }
 
-  async getMergeable(key: string, since: SinceOptions, call: Deadline): Promise<ChangesSince> {
+  async getMergeable(key: string, since: SinceOptions, call: Call): Promise<ChangesSince> {
     const { kv } = this.#given ?? (await call.within('connecting', this.#open()))
     return kv.getMergeable(key, { ...call.remaining('preparing a read'), ...since })
   }
 
-  async watch(key: string, call: Deadline): Promise<AsyncIterable<StoreEvent>> {
+  async watch(key: string, call: Call): Promise<AsyncIterable<StoreEvent>> {
     const { kv } = this.#given ?? (await call.within('connecting', this.#open()))
     return kv.bytes.watch(key, { exact: true, withoutValues: true, signal: call.signal })
   }

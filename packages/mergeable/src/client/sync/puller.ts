@@ -4,7 +4,7 @@ import { MergeError } from '../../errors.ts'
 import type { MergeAnswer } from '../../operation.ts'
 import { type CopyEntry, type Remote, schemaOf } from '../copy/copy-entry.ts'
 import { type Base, detached, missing } from '../copy/copy-state.ts'
-import type { Deadline } from '../store/deadline.ts'
+import type { Call } from '../store/call.ts'
 import { HELD, MERGED, ORDINARY, type SyncOutcome } from './outcomes.ts'
 import type { Reader } from './reader.ts'
 import { rebased } from './rebase.ts'
@@ -22,7 +22,7 @@ export class Puller {
   }
 
   /** Fetches the store's value and reapplies the copy's edits on top of it. The copy must have no request in flight. */
-  async pull(entry: CopyEntry, call: Deadline): Promise<SyncOutcome> {
+  async pull(entry: CopyEntry, call: Call): Promise<SyncOutcome> {
     const found = await this.#reader.read(entry, call)
     if (typeof found === 'string') return { typeMismatch: found }
     const restored = this.checkRestored(entry, found)
@@ -64,7 +64,7 @@ export class Puller {
   }
 
   /** Returns the outcome for an answer of the store that is not `ok`. */
-  async explain(entry: CopyEntry, answer: MergeAnswer, call: Deadline): Promise<SyncOutcome> {
+  async explain(entry: CopyEntry, answer: MergeAnswer, call: Call): Promise<SyncOutcome> {
     if ('refused' in answer) return { refused: answer.refused }
     if ('tooLarge' in answer) return { tooLarge: true }
     if ('changed' in answer || 'needLca' in answer) return { changed: true }

@@ -11,7 +11,7 @@ import { codeOf } from '../copies-error.ts'
 import { type CopyEntry, type Remote, schemaOf, storedTypeOf } from '../copy/copy-entry.ts'
 import { type Base, derived, missing, type Origin, sharing, sized } from '../copy/copy-state.ts'
 import { MAX_STAMPS } from '../limits.ts'
-import type { Deadline } from '../store/deadline.ts'
+import type { Call } from '../store/call.ts'
 import { ORDINARY } from './outcomes.ts'
 import { migratedBase } from '../copy/retype.ts'
 import type { WorkspaceState } from '../storage/workspace-state.ts'
@@ -29,7 +29,7 @@ export class Reader {
     this.#state = state
   }
 
-  async read(entry: CopyEntry, call: Deadline): Promise<Found> {
+  async read(entry: CopyEntry, call: Call): Promise<Found> {
     for (let needsWhole = false; ;) {
       const { base } = entry.state
       const whole = needsWhole || base.version === undefined || base.isUnverified === true
@@ -45,12 +45,12 @@ export class Reader {
   }
 
   /** Whether the store's history of the key still includes a revision. */
-  async includes(entry: CopyEntry, revision: Revision, call: Deadline): Promise<boolean> {
+  async includes(entry: CopyEntry, revision: Revision, call: Call): Promise<boolean> {
     const answer = await this.#fetch(entry, revision, false, call)
     return typeof answer === 'object' && !('restored' in answer) && answer.version >= revision.version
   }
 
-  #fetch(entry: CopyEntry, since: Revision, whole: boolean, call: Deadline): Promise<ChangesSince | typeof ORDINARY> {
+  #fetch(entry: CopyEntry, since: Revision, whole: boolean, call: Call): Promise<ChangesSince | typeof ORDINARY> {
     return this.#store.getMergeable(entry.kind.key, { since, whole }, call).catch((error: unknown) => {
       if (codeOf(error) !== 'CONFLICT') throw error
       return ORDINARY

@@ -9,7 +9,7 @@ import { codeOf } from '../copies-error.ts'
 import { type CopyEntry, type Remote, schemaOf } from '../copy/copy-entry.ts'
 import { combined, derived, detached, missing, sharing } from '../copy/copy-state.ts'
 import { RETRY_WINDOW_MS } from '../limits.ts'
-import type { Deadline } from '../store/deadline.ts'
+import type { Call } from '../store/call.ts'
 import type { CopyPorts } from '../ports.ts'
 import { originOf, type Reader } from './reader.ts'
 import { hasUnstable, settled, supersededInStore } from './rebase.ts'
@@ -56,7 +56,7 @@ export class Sender {
    * Sends the oldest unmerged edit of each copy in one atomic request. If all answers are `ok`, the copies adopt the
    * merged values, and the transaction `txn`, if any, is complete. Otherwise nothing changes.
    */
-  async send(outgoing: readonly Outgoing[], txn: string | undefined, call: Deadline): Promise<Answers> {
+  async send(outgoing: readonly Outgoing[], txn: string | undefined, call: Call): Promise<Answers> {
     const id = this.#ports.randomId()
     const edits = outgoing.map(editOf)
     const request: Request = { id, sentAtMs: this.#ports.wallMs(), edits, txn }
@@ -75,7 +75,7 @@ export class Sender {
   }
 
   /** Repeats the request that was in flight when the process or the network failed. */
-  async finish(call: Deadline): Promise<void> {
+  async finish(call: Call): Promise<void> {
     const { request } = this.#state
     if (request === undefined) return
     const keys = request.edits.map(({ key }) => key)
@@ -84,7 +84,7 @@ export class Sender {
   }
 
   /** Continues as if the store had merged the edit that each copy has sent. */
-  async assumeMerged(all: readonly CopyEntry[], txn: string | undefined, call: Deadline): Promise<void> {
+  async assumeMerged(all: readonly CopyEntry[], txn: string | undefined, call: Call): Promise<void> {
     const settlements = all.map(async (entry): Promise<Settlement> => {
       const found = await this.#reader.read(entry, call)
       if (typeof found !== 'string' && !found.isRestored) return { remote: found }
@@ -102,7 +102,7 @@ export class Sender {
     this.#state.change({ request: undefined })
   }
 
-  async #submit(request: Request, all: readonly CopyEntry[], isFirst: boolean, call: Deadline): Promise<Answers> {
+  async #submit(request: Request, all: readonly CopyEntry[], isFirst: boolean, call: Call): Promise<Answers> {
     if (!this.#canRepeat(request)) return this.#investigate(all, call)
     const entries = new Map(all.map((entry) => [entry.kind.key, entry]))
     let answers: readonly MergeAnswer[]
@@ -128,7 +128,7 @@ export class Sender {
     return answers
   }
 
-  async #settlementOf(entry: CopyEntry, edit: MergeEdit, answer: MergedAnswer, call: Deadline): Promise<Settlement> {
+  async #settlementOf(entry: CopyEntry, edit: MergeEdit, answer: MergedAnswer, call: Call): Promise<Settlement> {
     const { type, state } = entry
     const sent = state.links[0]!
     const isReadable = hasTypeOf(edit, entry)
@@ -170,7 +170,7 @@ export class Sender {
    * Handles a request for which the store can no longer report the outcome. Treats the request as not merged if the
    * versions of its keys prove that, and otherwise marks its outcome as unknown.
    */
-  async #investigate(all: readonly CopyEntry[], call: Deadline): Promise<'unknown'> {
+  async #investigate(all: readonly CopyEntry[], call: Call): Promise<'unknown'> {
     if (await this.#isSurelyLost(all, call)) this.assumeLost(all)
     else {
       for (const entry of all)
@@ -194,7 +194,7 @@ export class Sender {
    * Whether the request was certainly not merged. A request is atomic, so one edited key that still has its old version
    * proves that none of the edits was merged.
    */
-  async #isSurelyLost(all: readonly CopyEntry[], call: Deadline): Promise<boolean> {
+  async #isSurelyLost(all: readonly CopyEntry[], call: Call): Promise<boolean> {
     for (const entry of all) {
       const { base, links } = entry.state
       if (!base.version || entry.type.equals(base.value, links[0]!.value)) continue

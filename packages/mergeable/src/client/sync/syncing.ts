@@ -6,7 +6,7 @@ import { CopiesError } from '../copies-error.ts'
 import type { CopyEntry } from '../copy/copy-entry.ts'
 import { joinedHead, plainHead, unreported } from '../copy/copy-state.ts'
 import { MAX_ATTEMPTS, MAX_EDITS_PER_REQUEST } from '../limits.ts'
-import type { Deadline } from '../store/deadline.ts'
+import type { Call } from '../store/call.ts'
 import { HELD, MERGED, type SyncOutcome } from './outcomes.ts'
 import type { Puller } from './puller.ts'
 import { hasUnstable, rebased } from './rebase.ts'
@@ -23,7 +23,7 @@ export type RollBack = (
   txn: PendingTxn,
   all: readonly CopyEntry[],
   why: Outcomes,
-  call: Deadline,
+  call: Call,
 ) => Promise<Outcomes | undefined>
 
 /**
@@ -54,14 +54,14 @@ export class Syncing {
    * Sends the pending transactions and edits of these copies. The edits that follow the last transaction are merged
    * atomically across all the copies.
    */
-  async sync(given: readonly CopyEntry[], call: Deadline): Promise<Outcomes> {
+  async sync(given: readonly CopyEntry[], call: Call): Promise<Outcomes> {
     await this.#sender.finish(call)
     const all = [...new Set(given)]
     const outcomes = (await this.#sendTxns(all, call)) ?? (await this.#sendEdits(all, call, true))
     return new Map(all.map((entry) => [entry, outcomes.get(entry) ?? HELD]))
   }
 
-  async pull(entry: CopyEntry, call: Deadline): Promise<SyncOutcome> {
+  async pull(entry: CopyEntry, call: Call): Promise<SyncOutcome> {
     await this.#sender.finish(call)
     if (entry.state.sent !== undefined) return { unknown: true }
     return completed(entry, await this.#puller.pull(entry, call))
@@ -87,7 +87,7 @@ export class Syncing {
   /**
    * Continues after the outcome `unknown`. `belief` is the application's decision on whether the request was merged.
    */
-  async settle({ kind, state: { sent } }: CopyEntry, belief: 'merged' | 'lost', call: Deadline): Promise<void> {
+  async settle({ kind, state: { sent } }: CopyEntry, belief: 'merged' | 'lost', call: Call): Promise<void> {
     // A copy can be marked as sent although no request is stored. That happens if the workspace's own record, which
     // holds the request, was removed.
     const isInFlight = this.#state.request?.edits.some(({ key }) => key === kind.key) === true
@@ -102,7 +102,7 @@ export class Syncing {
    * Sends the pending transactions in order, up to the last one that involves these copies. Returns undefined on
    * success, and otherwise the outcomes that stopped the sending.
    */
-  async #sendTxns(all: readonly CopyEntry[], call: Deadline): Promise<Outcomes | undefined> {
+  async #sendTxns(all: readonly CopyEntry[], call: Call): Promise<Outcomes | undefined> {
     const wanted = new Set(all.map(({ kind }) => kind.key))
     // Check the list again on each iteration, because a failed transaction can append a compensating one.
     while (this.#state.txns.some(({ keys }) => keys.some((key) => wanted.has(key)))) {
@@ -130,7 +130,7 @@ export class Syncing {
    * Sends, in one atomic request, the edits that each copy has before its next transaction. If `withPulls` is true,
    * copies without edits are pulled instead.
    */
-  async #sendEdits(all: readonly CopyEntry[], call: Deadline, withPulls: boolean): Promise<Outcomes> {
+  async #sendEdits(all: readonly CopyEntry[], call: Call, withPulls: boolean): Promise<Outcomes> {
     if (all.some(({ state }) => state.sent !== undefined)) return unknownOf(all)
     const pulled = new Map<CopyEntry, SyncOutcome>()
     // Repeat until no copy needs a pull, because while one copy is pulled, the application can edit the others or undo
@@ -161,7 +161,7 @@ export class Syncing {
    * Sends one step of each copy in one atomic request: the copy's part of the transaction `txn` or, without `txn`, the
    * edits before its next transaction.
    */
-  async #deliver(all: readonly CopyEntry[], txn: string | undefined, call: Deadline): Promise<Outcomes> {
+  async #deliver(all: readonly CopyEntry[], txn: string | undefined, call: Call): Promise<Outcomes> {
     const failing = (failed: Iterable<readonly [CopyEntry, SyncOutcome]>): Outcomes =>
       new Map([...all.map((entry) => [entry, HELD] as const), ...failed])
     const byValue = new Set<CopyEntry>()
@@ -197,7 +197,7 @@ export class Syncing {
   async #refresh(
     all: readonly CopyEntry[],
     byValue: Set<CopyEntry>,
-    call: Deadline,
+    call: Call,
   ): Promise<readonly (readonly [CopyEntry, SyncOutcome])[]> {
     const blocked: [CopyEntry, SyncOutcome][] = []
     for (const entry of all) {

@@ -9,7 +9,7 @@ import { appended, type CopyState, derived, latestOf, missing } from '../copy/co
 import { type Copy, entryOf } from '../copy/copy.ts'
 import { guardedEdit } from '../copy/guarded-edit.ts'
 import { MAX_PENDING_TXNS, MAX_TXN_RUNS } from '../limits.ts'
-import type { Deadline } from '../store/deadline.ts'
+import type { Call } from '../store/call.ts'
 import { HELD, type SyncOutcome } from './outcomes.ts'
 import type { CopyPorts } from '../ports.ts'
 import type { Puller } from './puller.ts'
@@ -110,7 +110,7 @@ export class Transactions {
     txn: PendingTxn,
     all: readonly CopyEntry[],
     why: Outcomes,
-    call: Deadline,
+    call: Call,
   ): Promise<Outcomes | undefined> {
     const found = await Promise.all(all.map((entry) => this.#reader.read(entry, call)))
     const remotes = new Map<CopyEntry, Remote>()
