@@ -7,6 +7,10 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { findConfigServers } from '../../../packages/server/src/start/find-config-servers.ts'
 import { Placement } from '../../../packages/server/src/start/placement.ts'
 
+vi.mock('@coppice/runtime', async (original) => ({
+  ...(await original<object>()),
+  monotonicMs: () => performance.now(),
+}))
 /** Each question takes ten seconds, and the config servers answer from the third one on. */
 vi.mock('@coppice/clerk', () => ({
   connectAdmin: () => ({

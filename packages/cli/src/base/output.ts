@@ -11,6 +11,8 @@ import {
   showProgress,
   paint,
   table,
+  deadlineIn,
+  poll,
 } from '@coppice/server/internal/base'
 
 export type OutputFormat = 'table' | 'json'
@@ -63,16 +65,9 @@ export function onLostReader(): void {
 const FLUSH_MS = 500
 
 /** Resolves when all output has been flushed, or after FLUSH_MS. */
-export function flushed(): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, FLUSH_MS)
-    const look = (): void => {
-      if (process.stdout.writableLength + process.stderr.writableLength > 0) return void setTimeout(look, 10)
-      clearTimeout(timer)
-      resolve()
-    }
-    look()
-  })
+export async function flushed(): Promise<void> {
+  const isFlushed = (): boolean => process.stdout.writableLength + process.stderr.writableLength === 0
+  await poll(isFlushed, { until: Boolean, everyMs: 10, deadline: deadlineIn(FLUSH_MS) })
 }
 
 /** A progress line on stderr that is redrawn in place. Nothing is printed when stderr is not a terminal. */

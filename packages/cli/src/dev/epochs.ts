@@ -1,9 +1,9 @@
 // Follows the epochs of a dev cluster. A new epoch is a write to the config servers' directories, so an idle cluster is
 // polled only rarely.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { GroupView } from '@coppice/clerk'
 import { whenAborted, type EpochSummary } from '@coppice/protocol'
 import { FileChanges } from '@coppice/runtime/server'
+import { poll } from '@coppice/server/internal/base'
 import { note, paint } from '../base/output.ts'
 
 const FORM_TIMEOUT_MS = 60_000
@@ -29,7 +29,7 @@ export async function watchEpochs(
   let waited = false
   const begun = performance.now()
   /** Resolves to true if the group must be polled again even without a write. */
-  const poll = async (): Promise<boolean> => {
+  const report = async (): Promise<boolean> => {
     const view = await admin.getGroup().catch(() => undefined)
     const { state } = view ?? {}
     if (state !== undefined && state.epoch > epoch && state.members.length > 0) {
@@ -48,9 +48,9 @@ export async function watchEpochs(
     }
     return epoch < 0 || state?.epoch !== epoch
   }
-  while (!signal.aborted && (await poll())) await sleep(POLL_MS)
+  await poll(() => !signal.aborted && report(), { until: (again) => !again, everyMs: POLL_MS })
   if (signal.aborted) return
-  const changes = new FileChanges(registers, poll)
+  const changes = new FileChanges(registers, report)
   whenAborted(signal, () => changes.close())
 }
 

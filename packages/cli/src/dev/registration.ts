@@ -1,6 +1,6 @@
 // Waits until the config servers of a dev cluster know a replica.
-import { setTimeout as sleep } from 'node:timers/promises'
 import { CoppiceError } from '@coppice/protocol'
+import { deadlineIn, poll } from '@coppice/server/internal/base'
 import type { ClusterFile } from '@coppice/server/internal/host'
 
 const REGISTER_TIMEOUT_MS = 60_000
@@ -11,7 +11,7 @@ export async function untilRegistered(layout: ClusterFile, id: string, isStoppin
   const { connectAdmin } = await import('@coppice/clerk')
   const addresses = layout.configServers.map(({ address }) => address)
   const admin = connectAdmin(addresses, { group: layout.group, timeout: 2_000 })
-  const deadline = performance.now() + REGISTER_TIMEOUT_MS
+  const deadline = deadlineIn(REGISTER_TIMEOUT_MS)
   const isRegistered = (): Promise<boolean> =>
     admin.getGroup().then(
       ({ state }) => state.servers.some((server) => server.id === id),
@@ -19,11 +19,8 @@ export async function untilRegistered(layout: ClusterFile, id: string, isStoppin
       (error: unknown) => error instanceof CoppiceError && error.code === 'UNAUTHORIZED',
     )
   try {
-    while (!isStopping() && !(await isRegistered())) {
-      if (performance.now() > deadline)
-        throw new Error(`${id} has not registered with the config servers after ${REGISTER_TIMEOUT_MS / 1_000} s`)
-      await sleep(POLL_MS)
-    }
+    if (await poll(() => isStopping() || isRegistered(), { until: Boolean, everyMs: POLL_MS, deadline })) return
+    throw new Error(`${id} has not registered with the config servers after ${REGISTER_TIMEOUT_MS / 1_000} s`)
   } finally {
     admin.close()
   }

@@ -1,10 +1,17 @@
 // Removes lost hosts from a cluster: their config servers lose their votes, and their replicas leave every group.
 import { randomBytes } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_GROUP, historyHolders, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
 import { registeredReplicas, sharesHost } from '@coppice/protocol/internal/helpers'
-import { askNamedServer, ExitError, EXIT, askServers, type Server } from '@coppice/server/internal/base'
+import {
+  askNamedServer,
+  ExitError,
+  EXIT,
+  askServers,
+  deadlineIn,
+  poll,
+  type Server,
+} from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.ts'
 import { httpWayTo } from '../base/http-way.ts'
 import { note } from '../base/output.ts'
@@ -135,20 +142,18 @@ function shareHost(configServer: Role, replica: Role): boolean {
  */
 async function livenessOf(settings: Settings, { configServers }: ConfigState): Promise<Liveness> {
   const way = { ...(await httpWayTo(settings)), group: DEFAULT_GROUP }
-  for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
-    const { answers } = await askServers(configServers, '/liveness', way)
-    const liveness = answers[0]?.value
+  const liveness = await poll(async () => (await askServers(configServers, '/liveness', way)).answers[0]?.value, {
     // Wait until the leader has classified every config server as up or down, which takes a moment after an election.
-    const isSettled =
-      liveness !== undefined &&
-      liveness.configServers.up.length + liveness.configServers.down.length >= configServers.length
-    if (liveness !== undefined && (isSettled || performance.now() > deadline)) return liveness
-    if (performance.now() > deadline)
-      throw new ExitError(
-        EXIT.noQuorum,
-        'the config service has no quorum, so no host can be removed; "coppice doctor" says how to recover',
-      )
-  }
+    until: (each) =>
+      each !== undefined && each.configServers.up.length + each.configServers.down.length >= configServers.length,
+    everyMs: RETRY_MS,
+    deadline: deadlineIn(SETTLE_MS),
+  })
+  if (liveness !== undefined) return liveness
+  throw new ExitError(
+    EXIT.noQuorum,
+    'the config service has no quorum, so no host can be removed; "coppice doctor" says how to recover',
+  )
 }
 
 /**
@@ -156,11 +161,13 @@ async function livenessOf(settings: Settings, { configServers }: ConfigState): P
  * second unregisters it.
  */
 async function unregister(admin: AdminClient, replicas: readonly string[]): Promise<void> {
-  for (const deadline = performance.now() + SETTLE_MS; ; await sleep(RETRY_MS)) {
+  const deadline = deadlineIn(SETTLE_MS)
+  const areGone = async (): Promise<boolean> => {
     const { ok, message } = await admin.unregister(replicas, requestName()).catch(REPEAT)
-    if (!ok && performance.now() > deadline) throw new ExitError(EXIT.conditionNotMet, message)
-    if (ok && (await admin.getGroup()).state.servers.every(({ id }) => !replicas.includes(id))) return
+    if (!ok && deadline.hasPassed) throw new ExitError(EXIT.conditionNotMet, message)
+    return ok && (await admin.getGroup()).state.servers.every(({ id }) => !replicas.includes(id))
   }
+  await poll(areGone, { until: Boolean, everyMs: RETRY_MS })
 }
 
 function requestName(): string {

@@ -4,12 +4,12 @@ import dns from 'node:dns'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:https'
 import type { Duplex } from 'node:stream'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { DialOutcome } from '@coppice/protocol/internal/routes'
 import type { JoinLine } from '@coppice/server/authority'
 import { parseHostPort } from '@coppice/protocol'
 import { hostOfAddress, isLoopback } from '@coppice/protocol/internal/helpers'
 import { randomId, type Credentials } from '@coppice/runtime'
+import { poll } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.ts'
 import type { Place } from './place.ts'
 
@@ -94,27 +94,32 @@ export class AddressProof {
   }
 
   async #prove(peer: string, proof: string): Promise<void> {
-    for (; ; await sleep(PAUSE_MS)) {
-      const askedAt = performance.now()
-      const outcomes = await this.#ask(peer, proof)
-      if (outcomes.length === 0) return
-      const outcome = outcomes.find((each) => each !== 'reached')
-      if (outcome === undefined) break
-      const failed = this.#addresses.filter((_, i) => outcomes[i] === outcome)
-      const isChecked = outcome !== 'unresolved' && failed.some((address) => this.#contacted.has(address))
-      if (isChecked && this.#credentials.length === 0) {
-        this.#isPostponed = true
-        this.problem = undefined
-        return
-      }
-      this.#begunAt ??= askedAt
-      const retryMs = Math.max(RETRY_MS[isChecked ? 'stranger' : outcome], this.#timeoutMs)
-      if (performance.now() - this.#begunAt < retryMs) continue
-      this.problem ??= `the config server at ${peer} cannot reach ${failed.join(' and ')}: ${await this.#explain(outcome, peer)}`
-      return
+    await poll(() => this.#tryToProve(peer, proof), { until: Boolean, everyMs: PAUSE_MS })
+  }
+
+  /** Resolves to false if another attempt may still succeed. */
+  async #tryToProve(peer: string, proof: string): Promise<boolean> {
+    const askedAt = performance.now()
+    const outcomes = await this.#ask(peer, proof)
+    if (outcomes.length === 0) return true
+    const outcome = outcomes.find((each) => each !== 'reached')
+    if (outcome === undefined) {
+      this.#isProved = true
+      this.problem = undefined
+      return true
     }
-    this.#isProved = true
-    this.problem = undefined
+    const failed = this.#addresses.filter((_, i) => outcomes[i] === outcome)
+    const isChecked = outcome !== 'unresolved' && failed.some((address) => this.#contacted.has(address))
+    if (isChecked && this.#credentials.length === 0) {
+      this.#isPostponed = true
+      this.problem = undefined
+      return true
+    }
+    this.#begunAt ??= askedAt
+    const retryMs = Math.max(RETRY_MS[isChecked ? 'stranger' : outcome], this.#timeoutMs)
+    if (performance.now() - this.#begunAt < retryMs) return false
+    this.problem ??= `the config server at ${peer} cannot reach ${failed.join(' and ')}: ${await this.#explain(outcome, peer)}`
+    return true
   }
 
   /** Returns no outcomes if the server refuses the join line. */

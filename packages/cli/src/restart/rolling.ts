@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
-import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, messageOf, deadlineIn, poll } from '@coppice/server/internal/base'
 import { kindOf, successorOf, targetsOf } from './order.ts'
 import type { Part, Target } from './order.ts'
 import type { Health } from './readiness.ts'
@@ -152,34 +152,34 @@ async function untilHealthy(
   withinMs: number,
   problem: (health: Health) => string | undefined,
 ): Promise<Health> {
-  let deadline = performance.now() + withinMs
+  let deadline = deadlineIn(withinMs)
   let missingBefore = 0
   let lastReported = ''
-  let reportAt = performance.now() + SILENT_MS
-  for (;;) {
+  let quiet = deadlineIn(SILENT_MS)
+  const check = async (): Promise<Health | undefined> => {
     const health = await asked.checkHealth().catch((error: unknown) => {
       // An election is in progress, or the quorum is lost. This counts as a failure only after the deadline.
-      if (performance.now() >= deadline) throw error
+      if (deadline.hasPassed) throw error
       return undefined
     })
-    if (health !== undefined) {
-      const own = problem(health)
-      const { missingHistory } = health
-      if (own === undefined && missingHistory !== undefined) {
-        if (missingHistory < missingBefore) deadline = Math.max(deadline, performance.now() + SETTLE_MS)
-        missingBefore = missingHistory
-      }
-      const problems = [...(own === undefined ? [] : [own]), ...health.problems]
-      if (problems.length === 0 || performance.now() >= deadline) return { ...health, problems }
-      const message = describe(problems)
-      if (performance.now() > reportAt && message !== lastReported) {
-        reportAt = performance.now() + SILENT_MS
-        lastReported = message
-        asked.onProgress?.(`waits: ${message}`)
-      }
+    if (health === undefined) return undefined
+    const own = problem(health)
+    const { missingHistory } = health
+    if (own === undefined && missingHistory !== undefined) {
+      if (missingHistory < missingBefore && deadline.leftMs < SETTLE_MS) deadline = deadlineIn(SETTLE_MS)
+      missingBefore = missingHistory
     }
-    await pause(POLL_MS)
+    const problems = [...(own === undefined ? [] : [own]), ...health.problems]
+    if (problems.length === 0 || deadline.hasPassed) return { ...health, problems }
+    const message = describe(problems)
+    if (quiet.hasPassed && message !== lastReported) {
+      quiet = deadlineIn(SILENT_MS)
+      lastReported = message
+      asked.onProgress?.(`waits: ${message}`)
+    }
+    return undefined
   }
+  return (await poll(check, { until: Boolean, everyMs: POLL_MS }))!
 }
 
 /** Joins problems, some of which are whole sentences, for use inside a message. */

@@ -1,9 +1,9 @@
 // Finds the ids of config servers that are given only by address. Each config server that responds reports its own id
 // and the other config servers. Some of the given addresses may belong to config servers that have since been replaced.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { secureDial, type Credentials } from '@coppice/runtime'
 import { hasStore } from '@coppice/runtime/server'
+import { deadlineIn, poll } from '../base/poll.ts'
 import { serverNote } from '../base/server-note.ts'
 
 /** The address of a config server, with its id if that is known. */
@@ -50,26 +50,27 @@ export async function findConfigServers(
   const dial = credentials === undefined ? undefined : secureDial({ credentials })
   const admin = connectAdmin(addresses, { group, timeout: ASK_MS }, dial)
   const isUsed = !isNewList && (hasStore(dataDir, 'replica') || hasStore(dataDir, 'config'))
-  const deadline = performance.now() + (isUsed ? FIND_WITH_STORE_MS : FIND_TIMEOUT_MS)
-  let reportAt = performance.now() + QUIET_MS
-  try {
-    for (;;) {
-      const answers = await Promise.allSettled(addresses.map((address) => idOf(admin, address)))
-      const found = answers.flatMap((a) => (a.status === 'fulfilled' ? [a.value] : []))
-      if (found.length === addresses.length) return found
-      const chosen = found.length === 0 ? [] : await chosenServers(admin)
-      if (chosen.length > 0) return chosen
-      if (performance.now() > deadline) {
-        if (isUsed) return found
-        throw (answers.find((a) => a.status === 'rejected') as PromiseRejectedResult).reason
-      }
-      if (performance.now() > reportAt) {
-        reportAt = Infinity
-        const silent = addresses.filter((_, i) => answers[i]!.status === 'rejected')
-        serverNote(`no config server answers at ${silent.join(', ')}; waiting for up to ${FIND_TIMEOUT_MS / 1_000} s`)
-      }
-      await sleep(PAUSE_MS)
+  const deadline = deadlineIn(isUsed ? FIND_WITH_STORE_MS : FIND_TIMEOUT_MS)
+  let quiet = deadlineIn(QUIET_MS)
+  const find = async (): Promise<readonly NamedServer[] | undefined> => {
+    const answers = await Promise.allSettled(addresses.map((address) => idOf(admin, address)))
+    const found = answers.flatMap((a) => (a.status === 'fulfilled' ? [a.value] : []))
+    if (found.length === addresses.length) return found
+    const chosen = found.length === 0 ? [] : await chosenServers(admin)
+    if (chosen.length > 0) return chosen
+    if (deadline.hasPassed) {
+      if (isUsed) return found
+      throw (answers.find((a) => a.status === 'rejected') as PromiseRejectedResult).reason
     }
+    if (quiet.hasPassed) {
+      quiet = deadlineIn(Infinity)
+      const silent = addresses.filter((_, i) => answers[i]!.status === 'rejected')
+      serverNote(`no config server answers at ${silent.join(', ')}; waiting for up to ${FIND_TIMEOUT_MS / 1_000} s`)
+    }
+    return undefined
+  }
+  try {
+    return (await poll(find, { until: Boolean, everyMs: PAUSE_MS }))!
   } finally {
     admin.close()
   }

@@ -1,12 +1,11 @@
 // coppice dev: runs a whole cluster on this host as separate processes, in the foreground until Ctrl-C.
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { EpochSummary } from '@coppice/protocol'
 import type { GroupView } from '@coppice/clerk'
 import { registerDir } from '@coppice/configsvc/server'
 import { queueStandardStreams } from '@coppice/runtime/server'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT, deadlineIn, poll } from '@coppice/server/internal/base'
 import { lockHostDirectory, CLUSTER_FILE, readClusterFile, type ClusterFile } from '@coppice/server/internal/host'
 import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
@@ -155,9 +154,11 @@ async function layoutFor(dataDir: string, flags: DevFlags, group: string): Promi
       `the options conflict with the existing cluster in ${dataDir}: ${conflict}; choose another directory with --data`,
     )
   // The children of a killed `coppice dev` exit automatically. Wait for that, so that their ports are free.
-  const deadline = performance.now() + LEFTOVER_WAIT_MS
-  while ([...existing.configServers, ...existing.replicas].some(isRunning) && performance.now() < deadline)
-    await sleep(100)
+  await poll(() => [...existing.configServers, ...existing.replicas].some(isRunning), {
+    until: (runs) => !runs,
+    everyMs: 100,
+    deadline: deadlineIn(LEFTOVER_WAIT_MS),
+  })
   return existing
 }
 

@@ -2,8 +2,8 @@
 // then reads all bytes of its store, and repairs what it can. The group keeps serving.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
-import { configurationOf, type ConfigState, type ScrubReport } from '@coppice/protocol'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { configurationOf, type ConfigState, type ScrubReport, type Deadline } from '@coppice/protocol'
+import { ExitError, EXIT, deadlineIn, poll } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.ts'
 import { note, print, printJson, table } from '../../base/output.ts'
@@ -121,20 +121,24 @@ export async function scrubStore(admin: AdminClient, id: string, address: string
 }
 
 export async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise<Member[]> {
-  const until = performance.now() + timeoutMs
-  const retryUntil = performance.now() + Math.min(timeoutMs, RETRY_MS)
+  const deadline = deadlineIn(timeoutMs)
+  const retries = deadlineIn(Math.min(timeoutMs, RETRY_MS))
   let tries = 0
-  for (; tries < TRIES || performance.now() < retryUntil; tries++) {
+  const compare = async (): Promise<Member[] | undefined> => {
+    tries++
     const { state } = await admin.getGroup()
     const primary = state.members[0]
     if (primary === undefined) throw new ExitError(EXIT.error, `group ${state.group} has no members yet`)
     const { index, state: begun } = await admin
       .hash(addressOf(state, primary), 0)
       .catch(naming(primary, 'could not be checked'))
-    const members = begun === 'notPrimary' ? undefined : await hashesAt(admin, state, index, until)
-    if (members !== undefined) return members
-    await sleep(PAUSE_MS)
+    return begun === 'notPrimary' ? undefined : hashesAt(admin, state, index, deadline)
   }
+  const members = await poll(compare, {
+    until: (found) => found !== undefined || (tries >= TRIES && retries.hasPassed),
+    everyMs: PAUSE_MS,
+  })
+  if (members !== undefined) return members
   throw new ExitError(
     EXIT.error,
     `could not compare the members at the same index in ${tries} attempts, because they are changing or restarting; see "coppice status"`,
@@ -146,21 +150,19 @@ async function hashesAt(
   admin: AdminClient,
   state: ConfigState,
   index: number,
-  until: number,
+  deadline: Deadline,
 ): Promise<Member[] | undefined> {
   const members: Member[] = []
   for (const id of state.members) {
-    for (;;) {
-      const answer = await admin.hash(addressOf(state, id), index).catch(naming(id, 'could not be checked'))
-      if (answer.state === 'done') {
-        members.push({ id, index, hash: answer.hash })
-        break
-      }
-      if (answer.state !== 'running') return undefined
-      if (performance.now() > until)
-        throw new ExitError(EXIT.error, `${id} is still computing its hash: raise --timeout`)
-      await sleep(PAUSE_MS)
-    }
+    const answer = await poll(() => admin.hash(addressOf(state, id), index).catch(naming(id, 'could not be checked')), {
+      until: (each) => each.state !== 'running',
+      everyMs: PAUSE_MS,
+      deadline,
+    })
+    if (answer.state === 'running')
+      throw new ExitError(EXIT.error, `${id} is still computing its hash: raise --timeout`)
+    if (answer.state !== 'done') return undefined
+    members.push({ id, index, hash: answer.hash })
   }
   return members
 }

@@ -1,8 +1,7 @@
 // coppice kv purge-history: drops the overwritten and deleted values before a point, on all members.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { CompactedError, type Index, type ProcessStatus } from '@coppice/protocol'
-import { ExitError, EXIT, confirm } from '@coppice/server/internal/base'
+import { ExitError, EXIT, confirm, deadlineIn, poll } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin, withDb } from '../../base/context.ts'
 import { print, printJson } from '../../base/output.ts'
@@ -71,16 +70,17 @@ function endOfMixedBlock(members: readonly ProcessStatus[], oldest: Index): Inde
 }
 
 /** Waits until the members have removed the entries up to `oldest` from their logs. `late` are those that have not in time. */
-async function awaitLogCuts(
+function awaitLogCuts(
   admin: AdminClient,
   oldest: Index,
   timeoutMs: number,
 ): Promise<{ late: string[]; members: ProcessStatus[] }> {
-  for (const until = performance.now() + timeoutMs; ; await sleep(POLL_MS)) {
+  const ask = async () => {
     const { state } = await admin.getGroup()
     const answers = [...(await askReplicas(admin, state, state.members))]
     const late = answers.flatMap(([id, answer]) => ('silence' in answer || answer.base <= oldest ? id : []))
     const members = answers.flatMap(([, answer]) => ('silence' in answer ? [] : answer))
-    if (late.length === 0 || performance.now() > until) return { late, members }
+    return { late, members }
   }
+  return poll(ask, { until: ({ late }) => late.length === 0, everyMs: POLL_MS, deadline: deadlineIn(timeoutMs) })
 }

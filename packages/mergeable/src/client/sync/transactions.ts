@@ -106,12 +106,7 @@ export class Transactions {
    * Rolls a transaction back and runs `onConflict`, saving both in one atomic write. If a restore has removed data of
    * one of the copies from the store, nothing is rolled back, and the outcome `restored` is returned for that copy.
    */
-  async rollBack(
-    txn: PendingTxn,
-    all: readonly CopyEntry[],
-    why: Outcomes,
-    call: Call,
-  ): Promise<Outcomes | undefined> {
+  async rollBack(txn: PendingTxn, all: readonly CopyEntry[], why: Outcomes, call: Call): Promise<Outcomes | undefined> {
     const found = await Promise.all(all.map((entry) => this.#reader.read(entry, call)))
     const remotes = new Map<CopyEntry, Remote>()
     for (const [i, entry] of all.entries()) {

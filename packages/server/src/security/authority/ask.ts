@@ -1,8 +1,9 @@
 // Sends a request to a server over HTTPS. Nothing is sent unless the server has a trusted certificate.
 import { TLSSocket } from 'node:tls'
 import { ROUTES, type JsonPath, type ReplyOf } from '@coppice/protocol/internal/routes'
-import { certificateFrom, monotonicMs, nameIn, secureConnect, sleep, ReplyError, type Trust } from '@coppice/runtime'
+import { certificateFrom, nameIn, secureConnect, ReplyError, type Trust } from '@coppice/runtime'
 import { askRoute } from '@coppice/runtime/internal/routes'
+import { deadlineIn, poll } from '../../base/poll.ts'
 
 /** The timeout of a request. The server may have to ask other servers first. */
 const TIMEOUT_MS = 30_000
@@ -50,14 +51,14 @@ export async function askServer<P extends JsonPath>(
  * Tries the servers in turn until one succeeds, and retries temporary failures for up to `withinMs`. Rejects with the
  * errors of all servers.
  */
-export async function askFirst<T>(
+export function askFirst<T>(
   addresses: readonly string[],
   ask: (address: string) => Promise<T>,
   withinMs = 0,
 ): Promise<T> {
-  const deadline = monotonicMs() + withinMs
-  for (;;) {
-    const failures: Error[] = []
+  let failures: Error[] = []
+  const askEach = async (): Promise<T> => {
+    failures = []
     for (const address of addresses) {
       try {
         return await ask(address)
@@ -65,11 +66,11 @@ export async function askFirst<T>(
         failures.push(error as Error)
       }
     }
-    const mayPass = failures.some(
-      (failure) => isUnanswered(failure) || (failure.cause instanceof ReplyError && failure.cause.status >= 500),
-    )
-    if (!mayPass || monotonicMs() >= deadline)
-      throw new Error(failures.map(({ message }) => message).join('; ') || 'no config server is known')
-    await sleep(PAUSE_MS)
+    throw new Error(failures.map(({ message }) => message).join('; ') || 'no config server is known')
   }
+  return poll(askEach, { retryOn: () => failures.some(mayPass), everyMs: PAUSE_MS, deadline: deadlineIn(withinMs) })
+}
+
+function mayPass(failure: Error): boolean {
+  return isUnanswered(failure) || (failure.cause instanceof ReplyError && failure.cause.status >= 500)
 }

@@ -2,13 +2,13 @@
 // certificate and accepts both plain and TLS connections; then the servers start to require TLS. Each step checks the
 // current state, so it can be repeated.
 import { randomBytes } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { parseHostPort } from '@coppice/protocol'
 import type { ConfigState } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, Credentials, type AuthMode } from '@coppice/runtime'
 import { ExitError, EXIT } from '../../base/exit.ts'
 import { note } from '../../base/note.ts'
 import type { Operator } from '../../base/operator.ts'
+import { deadlineIn, poll } from '../../base/poll.ts'
 import type { Authority } from '../authority/ca/authority.ts'
 import { urlOf } from '../tokens/cluster-url.ts'
 import { firstToken } from '../tokens/first-secrets.ts'
@@ -115,10 +115,7 @@ async function requestOf(address: string): Promise<string> {
 }
 
 async function switched(id: string, address: string): Promise<void> {
-  const deadline = performance.now() + SWITCH_MS
-  while (isOpen(await askSecurity(address))) {
-    if (performance.now() > deadline)
-      throw new ExitError(EXIT.error, `${id} has its certificate, but does not accept TLS yet`)
-    await sleep(POLL_MS)
-  }
+  const hasSwitched = async (): Promise<boolean> => !isOpen(await askSecurity(address))
+  if (await poll(hasSwitched, { until: Boolean, everyMs: POLL_MS, deadline: deadlineIn(SWITCH_MS) })) return
+  throw new ExitError(EXIT.error, `${id} has its certificate, but does not accept TLS yet`)
 }

@@ -1,9 +1,9 @@
 // Creates the first access tokens and join secrets of a secured cluster. The holder of the admin token can create all
 // further tokens.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { CoppiceError } from '@coppice/protocol'
 import type { Duration } from '@coppice/protocol'
+import { deadlineIn, poll } from '../../base/poll.ts'
 
 const JOIN_LIFE = '24h'
 const JOIN_USES = 8
@@ -47,15 +47,15 @@ export async function joinSecret(admin: AdminClient, uses: JoinUses = {}): Promi
   return (await whenReady(admin, () => admin.tokens.create(wanted))).secret
 }
 
-async function whenReady<T>(admin: AdminClient, ask: () => Promise<T>): Promise<T> {
-  const deadline = performance.now() + READY_MS
-  for (;;) {
-    try {
-      if ((await admin.getConfig()).members.length > 0 || performance.now() > deadline) return await ask()
-    } catch (error) {
-      const mayPass = error instanceof CoppiceError && ['CONFLICT', 'UNAVAILABLE', 'TIMEOUT'].includes(error.code)
-      if (!mayPass || performance.now() > deadline) throw error
-    }
-    await sleep(AGAIN_MS)
+function whenReady<T>(admin: AdminClient, ask: () => Promise<T>): Promise<T> {
+  const polling = { retryOn: mayPass, everyMs: AGAIN_MS, deadline: deadlineIn(READY_MS) }
+  const askWithMembers = async (): Promise<T> => {
+    await poll(() => admin.getConfig(), { ...polling, until: ({ members }) => members.length > 0 })
+    return ask()
   }
+  return poll(askWithMembers, polling)
+}
+
+function mayPass(error: unknown): boolean {
+  return error instanceof CoppiceError && ['CONFLICT', 'UNAVAILABLE', 'TIMEOUT'].includes(error.code)
 }
