@@ -14,7 +14,7 @@ vi.mock('@coppice/runtime', async (original) => ({
 /** Each question takes ten seconds, and the config servers answer from the third one on. */
 vi.mock('@coppice/clerk', () => ({
   connectAdmin: () => ({
-    close: () => undefined,
+    [Symbol.dispose]: () => undefined,
     status: async (address: string) => {
       vi.advanceTimersByTime(10_000)
       if (performance.now() <= 20_000) throw new Error('no answer')

@@ -110,12 +110,8 @@ export async function withAdmin<T>(
   const addresses = configAddresses(settings)
   const { options, dial } = await wayTo(settings)
   const { connectAdmin } = await import('@coppice/clerk')
-  const admin = connectAdmin(addresses, { ...options, timeout: settings.timeoutMs ?? defaultTimeoutMs }, dial)
-  try {
-    return await unlessNoGroup(settings, work(admin), () => admin.getConfig())
-  } finally {
-    admin.close()
-  }
+  using admin = connectAdmin(addresses, { ...options, timeout: settings.timeoutMs ?? defaultTimeoutMs }, dial)
+  return await unlessNoGroup(settings, work(admin), () => admin.getConfig())
 }
 
 /** A group that is being formed has this long to become known to the config leader. */

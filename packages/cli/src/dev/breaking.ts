@@ -27,14 +27,10 @@ export async function carryOut(dataDir: string, { what, id }: DashboardAction): 
 async function handOver({ configServers, group }: ClusterFile, id: string): Promise<string> {
   const { connectAdmin } = await import('@coppice/clerk')
   const addresses = configServers.map(({ address }) => address)
-  const admin = connectAdmin(addresses, { group, timeout: HANDOVER_MS })
-  try {
-    const { ok, epoch, message } = await admin.handover(id, randomBytes(16).toString('hex'))
-    if (!ok) throw new Error(message)
-    return `epoch ${epoch}: ${id} leads`
-  } finally {
-    admin.close()
-  }
+  using admin = connectAdmin(addresses, { group, timeout: HANDOVER_MS })
+  const { ok, epoch, message } = await admin.handover(id, randomBytes(16).toString('hex'))
+  if (!ok) throw new Error(message)
+  return `epoch ${epoch}: ${id} leads`
 }
 
 /** Returns the process with this id. For an unknown id, throws an ExitError that lists the existing ids. */

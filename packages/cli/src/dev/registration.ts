@@ -10,7 +10,7 @@ const POLL_MS = 50
 export async function untilRegistered(layout: ClusterFile, id: string, isStopping: () => boolean): Promise<void> {
   const { connectAdmin } = await import('@coppice/clerk')
   const addresses = layout.configServers.map(({ address }) => address)
-  const admin = connectAdmin(addresses, { group: layout.group, timeout: 2_000 })
+  using admin = connectAdmin(addresses, { group: layout.group, timeout: 2_000 })
   const deadline = deadlineIn(REGISTER_TIMEOUT_MS)
   const isRegistered = (): Promise<boolean> =>
     admin.getGroup().then(
@@ -18,10 +18,6 @@ export async function untilRegistered(layout: ClusterFile, id: string, isStoppin
       // Tokens are part of the group's state, so a cluster that demands one already has that state.
       (error: unknown) => error instanceof CoppiceError && error.code === 'UNAUTHORIZED',
     )
-  try {
-    if (await poll(() => isStopping() || isRegistered(), { until: Boolean, everyMs: POLL_MS, deadline })) return
-    throw new Error(`${id} has not registered with the config servers after ${REGISTER_TIMEOUT_MS / 1_000} s`)
-  } finally {
-    admin.close()
-  }
+  if (await poll(() => isStopping() || isRegistered(), { until: Boolean, everyMs: POLL_MS, deadline })) return
+  throw new Error(`${id} has not registered with the config servers after ${REGISTER_TIMEOUT_MS / 1_000} s`)
 }

@@ -89,12 +89,7 @@ export class Follower {
   }
 
   #readerOf(server: KnownServer): ServerEvents {
-    let reader = this.#readerByAddress.get(server.address)
-    if (reader === undefined) {
-      reader = new ServerEvents(server, this.#options.way)
-      this.#readerByAddress.set(server.address, reader)
-    }
-    return reader
+    return this.#readerByAddress.getOrInsertComputed(server.address, () => new ServerEvents(server, this.#options.way))
   }
 
   #hold(events: readonly SeenEvent[]): void {

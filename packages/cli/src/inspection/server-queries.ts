@@ -110,10 +110,7 @@ export class ServerQueries {
 
   /** Asks the server at an address, unless it was asked already. */
   of(server: KnownServer): Promise<ServerResponse> {
-    const key = `${server.kind} ${server.address}`
-    const response = this.#responses.get(key) ?? this.#ask(server)
-    this.#responses.set(key, response)
-    return response
+    return this.#responses.getOrInsertComputed(`${server.kind} ${server.address}`, () => this.#ask(server))
   }
 
   /** Returns a replica's status in `group`, or undefined if the replica does not respond for that group. */

@@ -68,8 +68,7 @@ export async function openRegisterStore(dir: string, id: NodeId): Promise<Regist
         `data directory ${dir} holds a replica's store (${STORE_NAMES.replica}); give this config server a directory of its own`,
       )
     let store: RegisterStore | undefined
-    let refuse!: (error: StartupError) => void
-    const failed = new Promise<never>((_, reject) => (refuse = reject))
+    const { promise: failed, reject: refuse } = Promise.withResolvers<never>()
     // Once the store is open, it reports failures through `onFailed`.
     failed.catch(() => undefined)
     const onFailure = (reason: string): void => {

@@ -38,26 +38,21 @@ class MemoryDisks implements Disks {
   }
 
   timesOf(id: NodeId): TimeNotes {
-    let times = this.#timesById.get(id)
-    if (times === undefined) this.#timesById.set(id, (times = new MemoryTimes()))
-    return times
+    return this.#timesById.getOrInsertComputed(id, () => new MemoryTimes())
   }
 
   async openReplica(id: NodeId, group: GroupName): Promise<ReplicaStorage> {
-    let content = this.#contentById.get(id)
-    if (content === undefined) {
-      content = new StoreContent(formatMeta({ id, group, storeId: randomId() }))
-      this.#contentById.set(id, content)
-    }
+    const content = this.#contentById.getOrInsertComputed(
+      id,
+      () => new StoreContent(formatMeta({ id, group, storeId: randomId() })),
+    )
     return new MemoryStore(content)
   }
 
   async openRegister(id: NodeId): Promise<RegisterStore> {
-    let content = this.#registerById.get(id)
-    if (content === undefined) {
-      content = { register: { storeId: randomId(), promised: ZERO_BALLOT, accepted: [] } }
-      this.#registerById.set(id, content)
-    }
+    const content = this.#registerById.getOrInsertComputed(id, () => ({
+      register: { storeId: randomId(), promised: ZERO_BALLOT, accepted: [] },
+    }))
     return new MemoryRegister(content)
   }
 }

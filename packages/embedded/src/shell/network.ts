@@ -128,8 +128,7 @@ export class Network implements PipeNetwork {
   }
 
   async #listenOnTcp(name: string, address: string, onChannel: OnChannel, ...others: Others): Promise<Listener> {
-    const gate = this.#gates.get(name) ?? new Gate()
-    this.#gates.set(name, gate)
+    const gate = this.#gates.getOrInsertComputed(name, () => new Gate())
     return wsTransport.listen(address, (channel, from) => onChannel(gate.guard(channel), from), ...others)
   }
 }

@@ -130,8 +130,7 @@ class Queues {
   }
 
   run<T>(name: string, task: () => Promise<T>): Promise<T> {
-    const queue = this.#queues.get(name) ?? { last: Promise.resolve(), length: 0 }
-    this.#queues.set(name, queue)
+    const queue = this.#queues.getOrInsert(name, { last: Promise.resolve(), length: 0 })
     queue.length++
     const result = queue.last.then(task)
     const leave = (): void => void (--queue.length === 0 && this.#queues.delete(name))

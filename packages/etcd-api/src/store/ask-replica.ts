@@ -13,9 +13,8 @@ export async function askReplica(
   who: CallerCredentials,
   request: ClientToReplica,
 ): Promise<ReplicaToClient | undefined> {
-  let settle!: (answer?: ReplicaToClient) => void
-  const answered = new Promise<ReplicaToClient | undefined>((resolve) => (settle = resolve))
-  const timer = setTimeout(settle, ANSWER_TIMEOUT_MS)
+  const { promise: answered, resolve: settle } = Promise.withResolvers<ReplicaToClient | undefined>()
+  const timer = setTimeout(() => settle(undefined), ANSWER_TIMEOUT_MS)
   const visit = access.visit(who, settle)
   try {
     visit.send(request)

@@ -41,8 +41,7 @@ export async function renewLease(call: Call, store: Store, id: bigint): Promise<
 async function renewForeign(call: Call, store: Store, id: bigint): Promise<EtcdReply | undefined> {
   const { access, connections } = call.gateway
   if (access.authMode() !== 'closed' || identityOf(call).kind !== 'token') return undefined
-  const asking = knownRights.get(store) ?? rightsOf(call)
-  knownRights.set(store, asking)
+  const asking = knownRights.getOrInsertComputed(store, () => rightsOf(call))
   const rights = await asking.catch((error: unknown) => {
     knownRights.delete(store)
     throw error

@@ -26,12 +26,9 @@ export class Tokens {
 
   /** Rejects if the token is invalid, or if the group cannot be reached. */
   verify(token: string): Promise<void> {
-    let verifying = this.#verifying.get(token)
-    if (verifying === undefined) {
-      verifying = this.#ask(token).finally(() => this.#verifying.delete(token))
-      this.#verifying.set(token, verifying)
-    }
-    return verifying
+    return this.#verifying.getOrInsertComputed(token, () =>
+      this.#ask(token).finally(() => this.#verifying.delete(token)),
+    )
   }
 
   async #ask(token: string): Promise<void> {

@@ -21,8 +21,7 @@ export function expositionOf(parts: readonly LabelledMetrics[]): Promise<string>
   for (const { metrics, labels } of parts) {
     for (const metric of metrics) {
       const { name, help, type } = metric
-      const family = families.get(name) ?? { name, help, type, values: [] }
-      families.set(name, family)
+      const family = families.getOrInsert(name, { name, help, type, values: [] })
       const samples = metric.type === 'histogram' ? bucketsOf(name, metric.durations) : plain(metric.values)
       const common = metric.type === 'histogram' ? { ...metric.labels, ...labels } : labels
       for (const sample of samples) family.values.push({ ...sample, labels: { ...sample.labels, ...common } })

@@ -35,8 +35,7 @@ export async function openStoredCluster(
     lock.release()
   }
   try {
-    let refuse!: (error: StartupError) => void
-    const failed = new Promise<never>((_, reject) => (refuse = reject))
+    const { promise: failed, reject: refuse } = Promise.withResolvers<never>()
     failed.catch(() => undefined)
     const onFailure = (reason: string): void =>
       refuse(new StartupError('STORE_UNUSABLE', `store ${path} cannot be written: ${reason}`))

@@ -82,7 +82,8 @@ export interface LivingServer {
 
 /** Stops a server exactly once, in the right order, and reports how it stopped. */
 export class ServerLife {
-  readonly stopped: Promise<ServerStopped>
+  readonly #stopped = Promise.withResolvers<ServerStopped>()
+  readonly stopped = this.#stopped.promise
   readonly #server: LivingServer
   #ending: Promise<void> | undefined
   /** Set before the links are closed, because their callbacks may call `halt`. */
@@ -91,11 +92,9 @@ export class ServerLife {
   #refusal: StartupError | undefined
   #stopping: Promise<void> | undefined
   #onLeft: (() => void) | undefined
-  #settle!: (how: ServerStopped) => void
 
   constructor(server: LivingServer) {
     this.#server = server
-    this.stopped = new Promise((resolve) => (this.#settle = resolve))
   }
 
   /** Whether the server has stopped or is stopping. */
@@ -139,7 +138,7 @@ export class ServerLife {
     this.#server.logger.event('stopping', {})
     if (this.#isServing) await this.#server.drain?.()
     await this.#end()
-    this.#settle({ exitCode: 0, reason: 'stopped' })
+    this.#stopped.resolve({ exitCode: 0, reason: 'stopped' })
   }
 
   /**
@@ -152,7 +151,7 @@ export class ServerLife {
     if (typeof cause !== 'string') this.#refusal = cause
     const { logger } = this.#server
     logger.error(reason)
-    this.#settle({ exitCode: 1, reason, ...(this.#refusal && { error: this.#refusal }) })
+    this.#stopped.resolve({ exitCode: 1, reason, ...(this.#refusal && { error: this.#refusal }) })
     this.#end().catch((error: unknown) => logger.error(`closing failed: ${String(error)}`))
   }
 
@@ -195,7 +194,7 @@ export class ServerLife {
   async #crash(): Promise<void> {
     this.#ending ??= this.#endOnce(() => this.#server.store.abandon())
     await this.#ending
-    this.#settle({ exitCode: 1, reason: 'crashed' })
+    this.#stopped.resolve({ exitCode: 1, reason: 'crashed' })
   }
 
   #end(): Promise<void> {

@@ -9,12 +9,8 @@ export async function confirm(question: string): Promise<boolean> {
 
 /** Resolves with the answer, without surrounding spaces. */
 export async function ask(question: string): Promise<string> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  using terminal = createInterface({ input: process.stdin, output: process.stderr })
   // Ctrl-D and Ctrl-C close the interface without an answer.
   const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')))
-  try {
-    return (await Promise.race([terminal.question(`${forTerminal(question)} `).catch(() => ''), closed])).trim()
-  } finally {
-    terminal.close()
-  }
+  return (await Promise.race([terminal.question(`${forTerminal(question)} `).catch(() => ''), closed])).trim()
 }

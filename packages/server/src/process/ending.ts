@@ -10,12 +10,11 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 export class Ending {
   onStop: (signal: (typeof SIGNALS)[number]) => Promise<void> = () => Promise.resolve()
   begun = false
-  readonly done: Promise<void>
-  #settle!: () => void
+  readonly #done = Promise.withResolvers<void>()
+  readonly done = this.#done.promise
   #stopping: Promise<void> | undefined
 
   constructor() {
-    this.done = new Promise((resolve) => (this.#settle = resolve))
     for (const signal of SIGNALS)
       process.on(signal, () => {
         if (this.begun) process.exit(EXIT.interrupted)
@@ -25,7 +24,7 @@ export class Ending {
 
   stop(signal: (typeof SIGNALS)[number] = 'SIGINT'): Promise<void> {
     this.begun = true
-    this.#stopping ??= this.onStop(signal).then(this.#settle)
+    this.#stopping ??= this.onStop(signal).then(this.#done.resolve)
     return this.#stopping
   }
 }

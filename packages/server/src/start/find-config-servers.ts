@@ -48,7 +48,7 @@ export async function findConfigServers(
   const { connectAdmin } = await import('@coppice/clerk')
   const addresses = given.map(({ address }) => address)
   const dial = credentials === undefined ? undefined : secureDial({ credentials })
-  const admin = connectAdmin(addresses, { group, timeout: ASK_MS }, dial)
+  using admin = connectAdmin(addresses, { group, timeout: ASK_MS }, dial)
   const isUsed = !isNewList && (hasStore(dataDir, 'replica') || hasStore(dataDir, 'config'))
   const deadline = deadlineIn(isUsed ? FIND_WITH_STORE_MS : FIND_TIMEOUT_MS)
   let quiet = deadlineIn(QUIET_MS)
@@ -69,11 +69,7 @@ export async function findConfigServers(
     }
     return undefined
   }
-  try {
-    return (await poll(find, { until: Boolean, everyMs: PAUSE_MS }))!
-  } finally {
-    admin.close()
-  }
+  return (await poll(find, { until: Boolean, everyMs: PAUSE_MS }))!
 }
 
 async function idOf(admin: AdminClient, address: string): Promise<NamedServer> {

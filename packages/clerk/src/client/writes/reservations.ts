@@ -141,9 +141,8 @@ export class Reservations {
 }
 
 function newEvent(): [Event, () => void] {
-  let fire: () => void
-  const event = new Promise<void>((resolve) => (fire = resolve))
-  return [event, fire!]
+  const { promise, resolve } = Promise.withResolvers<void>()
+  return [promise, resolve]
 }
 
 /** The result has no value, so that a long chain of events retains no memory. */

@@ -38,18 +38,14 @@ export function addInvite(program: Command): void {
           `${dataDir} is not the data directory of a host in a secured cluster; set --data to the directory that "coppice init" or "coppice join" created`,
         )
       await reachOwnServers(settings)
-      const admin = await adminOf(dataDir, machine)
-      try {
-        const { configServers } = (await admin.getGroup()).state
-        const url = urlOf(
-          configServers.map(({ address }) => address),
-          credentials,
-        )
-        const join = await newJoinLine(admin, url, { machines: flags.machines, expiresIn: flags.expires })
-        if (settings.output === 'json') printJson({ join, url })
-        else print(join)
-      } finally {
-        admin.close()
-      }
+      using admin = await adminOf(dataDir, machine)
+      const { configServers } = (await admin.getGroup()).state
+      const url = urlOf(
+        configServers.map(({ address }) => address),
+        credentials,
+      )
+      const join = await newJoinLine(admin, url, { machines: flags.machines, expiresIn: flags.expires })
+      if (settings.output === 'json') printJson({ join, url })
+      else print(join)
     })
 }

@@ -28,9 +28,8 @@ export class ReplicaHost implements LivingServer {
   readonly dataDir: string | undefined
   readonly store: ReplicaStorage
   #address = ''
-  #onStarted!: () => void
   /** A wrong cluster is reported only after the start, because a halt during it would lose its reason. */
-  readonly #started = new Promise<void>((resolve) => (this.#onStarted = resolve))
+  readonly #started = Promise.withResolvers<void>()
   readonly #options: HostReplicaOptions
   readonly #process: GroupProcess
   readonly #runner: CoreRunner
@@ -119,7 +118,7 @@ export class ReplicaHost implements LivingServer {
     this.#runner.driver.start(core)
     this.#event('started', { address: this.#process.reached, version: VERSION, dataDir: this.#options.dataDir })
     this.#runner.driver.admitClients()
-    setImmediate(this.#onStarted)
+    setImmediate(this.#started.resolve)
     return this.#address
   }
 
@@ -206,7 +205,7 @@ export class ReplicaHost implements LivingServer {
         const wrong = this.#cluster.onRefused(fields)
         // Check first whether a rebuilt cluster has replaced this one. That would be the more precise reason to stop,
         // and the check also marks the data directory so that it cannot be used again.
-        void Promise.all([this.#process.onLinkRefused(fields), this.#started]).then(() => {
+        void Promise.all([this.#process.onLinkRefused(fields), this.#started.promise]).then(() => {
           if (wrong !== undefined) this.life.halt(`data directory ${dataDir} ${wrong}`)
         })
       },

@@ -65,13 +65,11 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
   let store: DiskStore | undefined
   try {
     refuseOtherStores(dataDir)
-    let onFailure!: (reason: string) => void
-    const failed = new Promise<never>((_, reject) => {
-      onFailure = (reason) => {
-        store?.fail(`${path}: ${reason}`)
-        reject(new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${reason}`))
-      }
-    })
+    const { promise: failed, reject } = Promise.withResolvers<never>()
+    const onFailure = (reason: string): void => {
+      store?.fail(`${path}: ${reason}`)
+      reject(new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${reason}`))
+    }
     // Once the store is open, it reports its own failures.
     failed.catch(() => undefined)
     const logDir = join(dataDir, LOG_DIR)

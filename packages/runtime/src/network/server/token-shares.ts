@@ -30,11 +30,10 @@ export class TokenShares {
 
   /** Counts a new client, and returns the send budget of its token. */
   enter(hash: string): SendBudget {
-    let share = this.#byHash.get(hash)
-    if (share === undefined) {
-      share = { connections: 0, budget: new SendBudget(MAX_SEND_QUEUE_BYTES * BYTES_PART, undefined, clientBudget) }
-      this.#byHash.set(hash, share)
-    }
+    const share = this.#byHash.getOrInsertComputed(hash, () => ({
+      connections: 0,
+      budget: new SendBudget(MAX_SEND_QUEUE_BYTES * BYTES_PART, undefined, clientBudget),
+    }))
     share.connections++
     return share.budget
   }

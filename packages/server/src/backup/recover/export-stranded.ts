@@ -119,11 +119,7 @@ function field(name: string, bytes: Uint8Array): Record<string, string> {
 
 async function writeUnfinished(path: string, content: Iterable<string> | AsyncIterable<Uint8Array>): Promise<void> {
   await rm(`${path}${UNFINISHED}`, { force: true })
-  const file = await open(`${path}${UNFINISHED}`, 'wx', 0o600)
-  try {
-    for await (const piece of content) await file.appendFile(piece)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
+  await using file = await open(`${path}${UNFINISHED}`, 'wx', 0o600)
+  for await (const piece of content) await file.appendFile(piece)
+  await file.sync()
 }

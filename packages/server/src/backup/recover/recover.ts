@@ -211,13 +211,10 @@ export async function finishRecovery(
 }
 
 async function whileLocked({ configDir, replicaDir }: Survivor, work: () => Promise<void>): Promise<void> {
-  const locks = []
-  try {
-    for (const dir of [configDir, replicaDir]) locks.push(await lockDataDir(dir, 'coppice recover'))
-    await work()
-  } finally {
-    for (const lock of locks) lock.release()
-  }
+  using locks = new DisposableStack()
+  for (const dir of [configDir, replicaDir])
+    locks.adopt(await lockDataDir(dir, 'coppice recover'), (lock) => lock.release())
+  await work()
 }
 
 async function exchange(dir: string, oldDataDir: string): Promise<void> {

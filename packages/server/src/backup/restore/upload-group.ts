@@ -1,5 +1,5 @@
 // Sends one group of a backup file to the replica on which `group create --restore` starts the group.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { GroupName } from '@coppice/protocol'
@@ -85,10 +85,9 @@ async function sectionOf(file: OpenedBackup, name: GroupName, source: GroupName 
 async function* loadable({ head, settings, bytes }: GroupSection): AsyncGenerator<Uint8Array, void, void> {
   const code = codeInUse(settings.code, head.version)
   if (code === undefined || bundlesIn(code).length === 1) return yield* bytes
-  const scratch = mkdtempSync(join(tmpdir(), 'coppice-restore-'))
-  try {
-    yield* compactBackup(bytes, await loadMachine(writeArchive(scratch, head.group, code), scratch, { isolated: true }))
-  } finally {
-    rmSync(scratch, { recursive: true, force: true })
-  }
+  using scratch = mkdtempDisposableSync(join(tmpdir(), 'coppice-restore-'))
+  yield* compactBackup(
+    bytes,
+    await loadMachine(writeArchive(scratch.path, head.group, code), scratch.path, { isolated: true }),
+  )
 }

@@ -71,7 +71,7 @@ export async function fetchBackup(
     // Closes the connection to the replica if the target fails.
     const attempt = new AbortController()
     const either = AbortSignal.any([signal, attempt.signal])
-    const hasHistory = [...sources.values()].every(({ withoutHistory }) => withoutHistory !== true)
+    const hasHistory = sources.values().every(({ withoutHistory }) => withoutHistory !== true)
     const facts = { hasHistory, ...(!isPipe && mayLackValues.size === 0 && { hasAllValues: true }) }
     const plain = encodeBackupFile({ ...manifest, ...facts }, (group) => {
       const source = sources.get(group)!

@@ -60,10 +60,10 @@ export class HeldResources {
     if (this.#closed !== undefined) return this.#closed
     // Set `#closed` before any resource is ended, because ending a resource aborts its signal, and a listener may call
     // close again. That second call then waits for the same graceful close instead of cutting it short.
-    let follow!: (released: Promise<void>) => void
-    this.#closed = new Promise((resolve) => (follow = resolve))
-    follow(this.#giveAllBack())
-    return this.#closed
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#closed = promise
+    resolve(this.#giveAllBack())
+    return promise
   }
 
   async #giveAllBack(): Promise<void> {

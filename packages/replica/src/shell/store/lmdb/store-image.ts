@@ -233,8 +233,6 @@ export class StoreImage implements StoreView {
   }
 
   #piecesOf(slot: number): Set<number> {
-    let pieces = this.#piecesBySlot.get(slot)
-    if (pieces === undefined) this.#piecesBySlot.set(slot, (pieces = new Set()))
-    return pieces
+    return this.#piecesBySlot.getOrInsertComputed(slot, () => new Set())
   }
 }
