@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InspectedCluster, InspectedServer } from '@coppice/monitoring/diagnostics'
 import { conditionsOf, DEFAULT_ELECTION, type ConfigState } from '@coppice/protocol'
+import { lacksGroup } from '@coppice/protocol/internal/helpers'
 import { EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.ts'
 import { allGroups } from '../groups/ask-groups.ts'
@@ -48,10 +49,9 @@ export async function collect(settings: Settings, queries: ServerQueries): Promi
     .map(({ server }) => server)
   const found = { ...group, servers, here, skippedGroups: [], atMs: Date.now() }
   if (state === undefined) {
-    // A request that timed out proves nothing. Only the leader's list of groups shows that this one does not exist.
     const leaders = servers.filter(({ status }) => status?.role === 'leader')
-    const listed = (await askLiveness(leaders, { ...queries.way, group: undefined }))?.groups
-    return { ...found, isGroupUnknown: listed !== undefined && !Object.hasOwn(listed, settings.group) }
+    const listed = await askLiveness(leaders, { ...queries.way, group: undefined })
+    return { ...found, isGroupUnknown: lacksGroup(listed, settings.group) }
   }
   const own = registered(servers, state)
   // A caller that needs only the roles polls, and must not wait for the leader to notice a change.

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InspectedServer } from '@coppice/monitoring/diagnostics'
 import type { Liveness } from '@coppice/protocol'
-import { failureTolerance } from '@coppice/protocol/internal/helpers'
+import { disputedServers, failureTolerance } from '@coppice/protocol/internal/helpers'
 import { tryRoute, type HttpWay } from '@coppice/server/internal/base'
 
 const TIMEOUT_MS = 3_000
@@ -51,12 +51,7 @@ export async function settledLiveness(
 }
 
 /** Whether the leader can reach a server that this client cannot, or the other way round. */
-export function disagrees(
-  { configServers, groups }: Liveness,
-  servers: readonly InspectedServer[],
-  group: string,
-): boolean {
-  const ups = [configServers, ...Object.values(groups)].flatMap(({ up }) => up)
-  const downs = [...configServers.down, ...(groups[group]?.down ?? [])]
-  return servers.some(({ id, status }) => (status === undefined ? ups : downs).includes(id))
+export function disagrees(liveness: Liveness, servers: readonly InspectedServer[], group: string): boolean {
+  const asked = servers.map(({ id, status }) => ({ id, responds: status !== undefined }))
+  return disputedServers(liveness, asked, group).length > 0
 }
