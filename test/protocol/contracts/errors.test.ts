@@ -1,9 +1,10 @@
 import { CompactedError, CoppiceError } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import {
-  CompactedError as OtherCompactedError,
-  CoppiceError as OtherError,
-} from '../../../packages/protocol/src/contracts/errors.ts'
+import type * as Errors from '../../../packages/protocol/src/contracts/errors.ts'
+
+/** The query makes the loader evaluate the module once more. */
+const COPY = '../../../packages/protocol/src/contracts/errors.ts?copy'
+const { CompactedError: OtherCompactedError, CoppiceError: OtherError }: typeof Errors = await import(COPY)
 
 test('instanceof recognizes errors from another copy of the package', () => {
   expect(OtherError).not.toBe(CoppiceError)
