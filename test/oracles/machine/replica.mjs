@@ -1,4 +1,5 @@
 // One replica of the oracle's machine, driven entry by entry through the StateMachine interface.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { runProgram } from './program.mjs'
@@ -7,16 +8,19 @@ import { print, randomFrom, stateFrom } from './values.mjs'
 /** The same command has several names, because a machine adapts the way that it runs a command to its past runs. */
 export const RUN_NAMES = ['run', ...Array.from({ length: 11 }, (_, i) => `run${i}`)]
 
-/** Loads a built checkout of Coppice, and returns a function that creates replicas with it. */
+/** Loads a checkout of Coppice, and returns a function that creates replicas with it. */
 export async function loadReplicas(root) {
-  const load = (path) => import(pathToFileURL(join(root, 'packages', path)).href)
-  const { command, defineMachine, query } = await load('machine/dist/index.js')
-  const wire = await load('machine/dist/core/wire.js')
-  const { decodeData } = await load('machine/dist/core/data/decode.js')
-  const { DefinedMachine } = await load('machine/dist/core/machine.js')
-  const { guard } = await load('machine/dist/shell/guard.js')
-  const { Reader, Writer } = await load('protocol/dist/index.js')
-  const { nodeBytes } = await load('runtime/dist/index.js')
+  // The checkout of a release up to 0.11.0 exports compiled files, and must have been built.
+  const isCompiled = readFileSync(join(root, 'packages/machine/package.json'), 'utf8').includes('./dist/')
+  const load = (name, file) =>
+    import(pathToFileURL(join(root, 'packages', name, isCompiled ? `dist/${file}.js` : `src/${file}.ts`)).href)
+  const { command, defineMachine, query } = await load('machine', 'index')
+  const wire = await load('machine', 'core/wire')
+  const { decodeData } = await load('machine', 'core/data/decode')
+  const { DefinedMachine } = await load('machine', 'core/machine')
+  const { guard } = await load('machine', 'shell/guard')
+  const { Reader, Writer } = await load('protocol', 'index')
+  const { nodeBytes } = await load('runtime', 'index')
   const anything = { '~standard': { validate: (value) => ({ value }) } }
   const runs = Object.fromEntries(RUN_NAMES.map((name) => [name, command(anything, runProgram)]))
 

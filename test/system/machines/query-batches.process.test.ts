@@ -7,14 +7,10 @@ import type { StateMachine } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { decodeReply, encodeQuery } from '../../../packages/machine/src/core/wire.ts'
+import { hostIsolated } from '../../../packages/machine/src/shell/isolation/host-isolated.ts'
+import { MachineProcess } from '../../../packages/machine/src/shell/isolation/machine-process.ts'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
-
-// The machine's process starts from the built files.
-const built = (file: string): Promise<Any> =>
-  import(/* @vite-ignore */ new URL(`../../../packages/machine/dist/shell/isolation/${file}`, import.meta.url).href)
-const { hostIsolated } = await built('host-isolated.js')
-const { MachineProcess } = await built('machine-process.js')
 
 const MODULE = `
 const validate = (value) => {
