@@ -31,9 +31,12 @@ test('a bundle is used as long as the sources have the same content', async () =
 test('an import of an outdated bundle fails with the remedy, also if the edited file keeps its time', async () => {
   const path = join(clone.dir, EDITED)
   const { atime, mtime } = statSync(path)
-  utimesSync(join(clone.dir, 'dist/packages/.inputs'), new Date(), new Date())
+  // The bundle now counts as made after every file of the copy.
+  const readAt = new Date(Date.now() + 1)
+  utimesSync(join(clone.dir, 'dist/packages/.inputs'), readAt, readAt)
   edit(`console.error('edited')\n`)
-  utimesSync(path, atime, mtime)
+  const setTimeBack = () => (utimesSync(path, atime, mtime), statSync(path).ctimeMs)
+  await expect.poll(setTimeBack).toBeGreaterThan(readAt.getTime())
   for (const program of ['imports.mjs', 'requires.cjs'])
     expect(await clone.run([program])).toMatchObject({ code: 1, err: expect.stringContaining('npm run setup') })
 })
