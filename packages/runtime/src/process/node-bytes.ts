@@ -30,31 +30,9 @@ export const nodeBytes: BytesPort = {
   crc32: (bytes, start, end) => zlibCrc32(bytes.subarray(start, end)),
 }
 
-/** Strings up to this length share slabs. `Buffer.from` does that too, but reads each string twice. */
-const SHARED_CHARS = 512
-const SLAB_BYTES = 8 * 1024
-const MAX_BYTES_PER_CHAR = 3
-
-let slab = Buffer.alloc(0)
-let slabBuffer = slab.buffer
-let used = 0
-
-function encode(text: string): Uint8Array {
-  if (text.length > SHARED_CHARS) return plain(Buffer.from(text, 'utf8'))
-  if (used + MAX_BYTES_PER_CHAR * text.length >= slab.length) {
-    slab = Buffer.alloc(SLAB_BYTES)
-    slabBuffer = slab.buffer
-    used = 0
-  }
-  const bytes = new Uint8Array(slabBuffer, used, slab.write(text, used))
-  // Align to eight bytes, so that numeric typed arrays can be created over the result.
-  used += (bytes.length + 7) & ~7
-  return bytes
-}
-
 /** The TextPort of Node: UTF-8. */
 export const nodeText: TextPort = {
-  encode,
+  encode: (text) => plain(Buffer.from(text, 'utf8')),
   decode: (bytes) => decoder.decode(bytes),
 }
 
