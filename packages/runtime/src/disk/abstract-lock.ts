@@ -31,7 +31,7 @@ export async function lockByName(name: string): Promise<{ release(): void } | un
   return undefined
 }
 
-/** Returns undefined if the padded name is in use, possibly by this process, or if libuv rejects it. */
+/** Returns undefined if the padded name is in use, possibly by this process, or if the runtime rejects it, as Bun does. */
 async function listeningPadded(name: string): Promise<Server | undefined> {
   try {
     return await listening(`\0${name}`.padEnd(ADDRESS_BYTES, '\0'))
