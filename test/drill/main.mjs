@@ -21,7 +21,18 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { pause, until } from '../kit/index.mjs'
-import { createNetwork, Host, installCommand } from './hosts.mjs'
+import {
+  coppice,
+  createNetwork,
+  cutPower,
+  destroy,
+  installCommand,
+  newHost,
+  redundancy,
+  run,
+  start,
+  stop,
+} from './hosts.mjs'
 import { ledger } from './ledger.mjs'
 import { runbook } from './runbook.mjs'
 import { findWeed, startSeaweed } from './seaweed.mjs'
@@ -81,7 +92,7 @@ process.once('uncaughtException', fail)
 /** The host at this address. It has an empty disk if it is new. */
 function hostAt(ip) {
   const place = places.find(({ address }) => address === ip)
-  if (!hosts.has(ip)) hosts.set(ip, new Host(place, dir, logDir, env))
+  if (!hosts.has(ip)) hosts.set(ip, newHost(place, dir, logDir, env))
   return hosts.get(ip)
 }
 
@@ -95,15 +106,15 @@ async function follow(steps, variables = {}, afterwards = () => undefined) {
     console.log(`  ${ip}$ ${line}`)
     const host = hostAt(ip)
     const runsServers = isNew || line.startsWith('coppice recover --yes')
-    if (line === 'systemctl stop coppice') await host.stop()
-    else await afterwards(line, await (runsServers ? host.start(line, variables) : host.run(line, variables)))
+    if (line === 'systemctl stop coppice') await stop(host)
+    else await afterwards(line, await (runsServers ? start : run)(host, line, variables))
   }
 }
 
 function untilWhole() {
   const isWhole = async () => {
     // The request fails while the config servers are being changed or elect a leader.
-    const seen = await [...hosts.values()][0].redundancy()
+    const seen = await redundancy([...hosts.values()][0])
     const groups = Object.values(seen.groups ?? {})
     const areWhole = groups.every(({ serving, hasPrimary }) => serving === 3 && hasPrimary === 1)
     assert.ok(seen.configServers === 3 && groups.length === groupCount && areWhole, JSON.stringify(seen))
@@ -169,8 +180,8 @@ let backedUp
 async function loseTwoHosts() {
   const dead = ['10.0.0.1', '10.0.0.3'].map(hostAt)
   for (const host of dead) {
-    host.kill()
-    hosts.delete(host.place.address)
+    cutPower(host)
+    hosts.delete(host.id)
   }
   await timed('recovery', async (serving) => {
     await follow(runbook('A lost majority'), { COPPICE_MACHINES: MACHINES }, async (line) => {
@@ -185,25 +196,25 @@ async function loseTwoHosts() {
 }
 
 async function returnFromTheDead(dead) {
-  await Promise.allSettled(dead.map((host) => host.start('coppice run --data /var/lib/coppice')))
+  await Promise.allSettled(dead.map((host) => start(host, 'coppice run --data /var/lib/coppice')))
   for (const host of dead) {
-    assert.equal(await host.exited, 4, `a dead host was not fenced:\n${host.log}`)
-    assert.match(host.log, /is fenced/)
-    await host.destroy()
+    assert.equal((await host.ending).code, 4, `a dead host was not fenced:\n${host.err}`)
+    assert.match(host.err, /is fenced/)
+    await destroy(host)
   }
 }
 
 async function loseAllHosts() {
   const survivor = hostAt('10.0.0.2')
-  const { clusterId } = await survivor.coppice('status')
+  const { clusterId } = await coppice(survivor, 'status')
   const hasAllBackups = async () => {
     // Each check starts a process.
     await pause(500)
-    const { histories } = await survivor.coppice(`backup ls ${LOCATION} --cluster ${clusterId}`)
+    const { histories } = await coppice(survivor, `backup ls ${LOCATION} --cluster ${clusterId}`)
     return new Set(histories[0]?.files.map(({ file }) => file.split('/').at(-2))).size === 3
   }
   await until('scheduled backup of each host', hasAllBackups, WAIT_TIMEOUT_MS)
-  await Promise.all([...hosts.values()].map((host) => host.destroy()))
+  await Promise.all([...hosts.values()].map(destroy))
   hosts.clear()
   // Writes after the start of the backup may be lost. A write that is being acknowledged right now is one of them.
   await pause(1_000)
@@ -232,21 +243,21 @@ Object.assign(env, {
 })
 const first = hostAt('10.0.0.1')
 const setUp = `--machines '${MACHINES}' --data /var/lib/coppice`
-const [line] = (await first.start(`coppice init --listen 10.0.0.1 ${setUp}`)).split('\n')
+const line = await start(first, `coppice init --listen 10.0.0.1 ${setUp}`)
 await Promise.all(
   ['10.0.0.2', '10.0.0.3'].map((ip) =>
-    hostAt(ip).start(`coppice join --listen ${ip} ${setUp}`, { COPPICE_JOIN: line }),
+    start(hostAt(ip), `coppice join --listen ${ip} ${setUp}`, { COPPICE_JOIN: line }),
   ),
 )
 await untilWhole()
-await first.coppice('group create orders')
-await first.coppice('group create ledger --machine ledger.mjs')
+await coppice(first, 'group create orders')
+await coppice(first, 'group create ledger --machine ledger.mjs')
 groupCount = GROUPS.length
 await follow(manualBackup)
-const { url } = await first.coppice('invite')
+const { url } = await coppice(first, 'invite')
 const writers = []
 for (const group of GROUPS) {
-  const { token } = await first.coppice(`--group ${group} token create --scope read,write,lock`)
+  const { token } = await coppice(first, `--group ${group} token create --scope read,write,lock`)
   writers.push(new Writer(url, group, token, fail))
 }
 /** The start of each value, by key. The values are random, so compression gains little. */

@@ -7,9 +7,9 @@ import https from 'node:https'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { Cluster } from './cluster.mjs'
+import { Cluster } from './cluster.ts'
 import { supervise } from './command.mjs'
-import { Dev } from './dev.mjs'
+import { Host } from './host.ts'
 import { freeAddress, until } from './index.mjs'
 
 /** The deadline for a wait that includes a start or a failover on a busy host, in ms. */
@@ -56,7 +56,7 @@ async function untilHealthy(addresses, ca) {
 /**
  * Starts an etcd cluster on loopback. `addresses` are those of its client ports. With `tls`, those ports serve TLS with a
  * self-signed certificate.
- * @param {{ tls?: boolean, flags?: object, program?: string | undefined } & import('./cluster.mjs').Placement} [options]
+ * @param {{ tls?: boolean, flags?: object, program?: string | undefined } & import('./cluster.ts').Placement} [options]
  */
 export async function startEtcd(members = 1, options = {}) {
   const { tls = false, peerTls = false, parent = tmpdir(), forward, detached = false, program = 'etcd' } = options
@@ -140,7 +140,7 @@ export async function startCoppice({
   settings = {},
   restartAfter = '1s',
 } = {}) {
-  const dev = new Dev(undefined, bin)
+  const dev = Host.dev(undefined, bin)
   const dir = dirname(dev.dataDir)
   const close = async () => {
     await dev.remove()
@@ -148,7 +148,10 @@ export async function startCoppice({
   }
   const command = (...args) => dev.succeed('--timeout', '60s', ...args)
   const start = (ms) =>
-    dev.start(['--port', String(port), '--spares', String(spares), '--restart-after', restartAfter], settings, ms)
+    dev.start(['--port', String(port), '--spares', String(spares), '--restart-after', restartAfter], {
+      env: settings,
+      timeoutMs: ms,
+    })
   return closingOnError(close, async () => {
     await start()
     let certificate

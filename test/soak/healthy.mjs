@@ -9,7 +9,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { connect } from '@coppice/vkv'
-import { Cluster } from '../kit/cluster.mjs'
+import { Cluster } from '../kit/cluster.ts'
 import { runCommand } from '../kit/command.mjs'
 import { pause } from '../kit/index.mjs'
 

@@ -26,12 +26,12 @@ export interface CoppiceSide extends Side {
 export async function coppiceSide(atEnd: AtEnd, options: ClusterOptions): Promise<CoppiceSide> {
   const { dataDir, replicas, configServers = 3, spares = 0, root, name = 'Coppice', maxInFlight, zones = [] } = options
   const flags = ['--config-servers', configServers, '--replicas', replicas, '--spares', spares].map(String)
-  const dev = new (await kit()).Dev(dataDir, commandOf(root))
+  const dev = (await kit()).Host.dev(dataDir, commandOf(root))
   // Ctrl-C then reaches only this process, which stops everything in order.
   dev.detached = true
-  const stop = async (): Promise<void> => void (await dev.signal('SIGTERM'))
+  const stop = async (): Promise<void> => void (await dev.stop())
   atEnd(stop)
-  await dev.start(zones.length === 0 ? flags : [...flags, '--zones', zones.join()], process.env)
+  await dev.start(zones.length === 0 ? flags : [...flags, '--zones', zones.join()], { env: process.env })
   const servers = dev.clusterJson
   const config = servers.configServers.map(({ address }) => address)
   const store: CoppiceOptions = { addresses: config, connect: { maxInFlight }, sdk: entryOf('index', root) }

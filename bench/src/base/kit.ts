@@ -23,14 +23,16 @@ interface Kit {
     members: number,
     options: { parent: string; forward?: Forward | undefined; detached?: boolean; tls?: boolean; peerTls?: boolean },
   ): Promise<{ addresses: string[]; pids: () => number[]; close: () => Promise<void> }>
-  readonly Dev: new (
-    dataDir: string,
-    command: string,
-  ) => {
-    detached: boolean
-    readonly clusterJson: { configServers: NamedProcess[]; replicas: NamedProcess[] }
-    start(args: readonly string[], settings: NodeJS.ProcessEnv): Promise<void>
-    signal(name: NodeJS.Signals): Promise<unknown>
+  readonly Host: {
+    dev(
+      dataDir: string,
+      command: string,
+    ): {
+      detached: boolean
+      readonly clusterJson: { configServers: NamedProcess[]; replicas: NamedProcess[] }
+      start(args: readonly string[], options: { env: NodeJS.ProcessEnv }): Promise<unknown>
+      stop(): Promise<unknown>
+    }
   }
   readonly Cluster: {
     start(options: {

@@ -4,7 +4,7 @@ import { existsSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { connectAdmin } from '../harness/sdk.ts'
 import { COMMAND } from '../../../test/kit/command.mjs'
-import { allGone } from '../../../test/kit/dev.mjs'
+import { allGone } from '../../../test/kit/processes.mjs'
 import { until } from '../../../test/kit/index.mjs'
 import { run, startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
 

@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { isInstalled, startEtcd, stop } from '../../../test/kit/servers.mjs'
 import { supervise } from '../../../test/kit/command.mjs'
-import { Dev } from '../../../test/kit/dev.mjs'
+import { Host } from '../../../test/kit/host.ts'
 import { freePorts, pause, until } from '../../../test/kit/index.mjs'
 import { installClients } from '../peers/clients.ts'
 
@@ -119,7 +119,7 @@ async function etcdTarget() {
 }
 
 async function coppiceTarget() {
-  const dev = new Dev(join(dir, 'coppice'))
+  const dev = Host.dev(join(dir, 'coppice'))
   await dev.start(['--spares', '0'])
   return { target: dev.url, close: () => dev.remove() }
 }

@@ -3,7 +3,7 @@
 //
 //   npm run bench -- pauses [--rounds 20]
 import { parseArgs } from 'node:util'
-import { Cluster } from '../../../test/kit/cluster.mjs'
+import { Cluster } from '../../../test/kit/cluster.ts'
 import { pause, until } from '../../../test/kit/index.mjs'
 import { median } from '../base/stats.ts'
 

@@ -5,14 +5,14 @@
 //   npm run bench -- permits [--seconds 15] [--held 0]
 import { parseArgs } from 'node:util'
 import { connect } from '../harness/sdk.ts'
-import { Dev } from '../../../test/kit/dev.mjs'
+import { Host } from '../../../test/kit/host.ts'
 
 const options = { seconds: { type: 'string', default: '15' }, held: { type: 'string', default: '0' } }
 const { values } = parseArgs({ options })
 const [seconds, held] = [Number(values.seconds), Number(values.held)]
 if (!(seconds > 0 && held >= 0)) throw new Error('--seconds must be above 0, and --held at least 0')
 
-const dev = new Dev()
+const dev = Host.dev()
 try {
   await dev.start()
   const db = await connect(dev.url, { timeout: '1m' })

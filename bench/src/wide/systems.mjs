@@ -1,7 +1,7 @@
 // Starts the servers of each system, and installs each build of Coppice as an application would have it.
 import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Cluster } from '../../../test/kit/cluster.mjs'
+import { Cluster } from '../../../test/kit/cluster.ts'
 import { startEtcd } from '../../../test/kit/servers.mjs'
 import { ROOT } from '../harness/builds.ts'
 import { installClients } from '../peers/clients.ts'

@@ -1,6 +1,6 @@
 // Which values lists read from the value files, and locks whose queue is too long for one query.
 import { afterAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
 
 const cluster = await Cluster.start({

@@ -3,7 +3,7 @@
 import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
 import { FixtureReplicas } from './fixture-replicas.mjs'

@@ -355,7 +355,7 @@ async function callEtcd({ address }, path, body) {
   return response.json()
 }
 
-function describe({ id, isRunning, events, stderr }) {
+function describe({ id, isRunning, events, err }) {
   const names = events.slice(-REPORTED_EVENTS).map(({ event }) => event)
-  return `  ${id} logged ${names.join(' ')}${isRunning ? '' : `, and stopped: ${stderr.slice(-2_000)}`}`
+  return `  ${id} logged ${names.join(' ')}${isRunning ? '' : `, and stopped: ${err.slice(-2_000)}`}`
 }

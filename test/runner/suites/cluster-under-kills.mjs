@@ -1,10 +1,10 @@
 // A cluster of real processes whose primary is killed (kill -9) every five seconds.
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 
 const EVERY_MS = 5_000
 
 export class ClusterUnderKills {
-  #dev = new Dev()
+  #dev = Host.dev()
   #timer
   #killing = Promise.resolve()
   kills = 0

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { expectAlerts, type Phase, type Scrapes } from '../support/prometheus.ts'
 import { findTool } from '../support/tools.ts'
@@ -14,7 +14,7 @@ const PROMTOOL = findTool('promtool')
 const NO_REDUNDANCY = ['CoppiceSingleCopy', 'CoppiceTooFewConfigServers']
 /** A scrape during an election or a failover would fire further alerts. */
 const SERVING = [/^coppice_config_leader\{.* 1$/m, /^coppice_replica_up\{.* 1$/m, /^coppice_primary\{.* 1$/m]
-const dev = new Dev()
+const dev = Host.dev()
 const dir = mkdtempSync(join(tmpdir(), 'coppice-backup-alerts-'))
 const phases: Phase[] = []
 
@@ -46,9 +46,11 @@ test('doctor reports a broken destination until it is repaired', async () => {
   // A file stands where the replica's directory should be.
   writeFileSync(join(dir, 'r1'), '')
   await dev.start(['--config-servers', '1', '--replicas', '1', '--spares', '0'], {
-    COPPICE_BACKUP_TO: dir,
-    COPPICE_BACKUP_EVERY: '3s',
-    COPPICE_BACKUP_KEEP: '1',
+    env: {
+      COPPICE_BACKUP_TO: dir,
+      COPPICE_BACKUP_EVERY: '3s',
+      COPPICE_BACKUP_KEEP: '1',
+    },
   })
   const failing = await scrapeWhen(/^coppice_backup_failing\{.* 1$/m)
   phases.push({ scrapes: failing, minutes: 10, firing: [...NO_REDUNDANCY, 'CoppiceBackupFailing'] })

@@ -8,12 +8,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-cluster-backup-'))
 const file = (name: string): string => join(dir, name)
-const [old, restored] = [new Dev(), new Dev()]
+const [old, restored] = [Host.dev(), Host.dev()]
 const SMALL = ['--config-servers', '1', '--replicas', '2', '--spares', '0']
 const built = (path: string): string => JSON.stringify(fileURLToPath(new URL(`../../../${path}`, import.meta.url)))
 
@@ -34,13 +34,13 @@ const source = (version: number): string => `
     queries: { read: query(z.null(), (state) => ({ ...state })) },
   })`
 
-async function json(dev: Dev, ...args: string[]) {
+async function json(dev: Host, ...args: string[]) {
   const ran = await dev.coppice([...args, '-o', 'json'])
   expect(ran, ran.err).toMatchObject({ code: 0 })
   return JSON.parse(ran.out)
 }
 
-async function call(dev: Dev, group: string, name: string, input: number | null = null) {
+async function call(dev: Host, group: string, name: string, input: number | null = null) {
   const { counter } = await import(/* @vite-ignore */ file('client.mjs'))
   const db = await connect([dev.clusterJson.configServers[0]!.address], { group, timeout: '60s' })
   const calls = db.machine(counter) as Record<string, (input: unknown) => Promise<{ sum: number; answers: number }>>
@@ -48,7 +48,7 @@ async function call(dev: Dev, group: string, name: string, input: number | null 
 }
 
 /** A replica loads its additional groups in the background. Without `only`, waits for all groups. */
-function untilServing(dev: Dev, only?: string): Promise<unknown> {
+function untilServing(dev: Host, only?: string): Promise<unknown> {
   return until(`a primary in ${only ?? 'every group'}`, async () => {
     const listed: { group: string; hasPrimary: number }[] = await json(dev, 'group', 'ls')
     const groups = listed.filter(({ group }) => only === undefined || group === only)
@@ -58,7 +58,7 @@ function untilServing(dev: Dev, only?: string): Promise<unknown> {
 
 beforeAll(async () => {
   for (const name of ['counter.mjs', 'client.mjs']) writeFileSync(file(name), source(1))
-  await old.start(SMALL, { COPPICE_MACHINES: dir })
+  await old.start(SMALL, { env: { COPPICE_MACHINES: dir } })
   await json(old, 'kv', 'put', 'first', '1')
   await json(old, 'group', 'create', 'orders', '--members', '1')
   await json(old, '--group', 'orders', 'kv', 'put', 'a', '1')
@@ -152,11 +152,13 @@ test('dev --restore restores every group although the restored replica stalls be
         return sent
       }`
   writeFileSync(file('stall.cjs'), stall)
-  const stalled = new Dev()
+  const stalled = Host.dev()
   onTestFinished(() => stalled.remove())
   await stalled.start(['--config-servers', '1', '--replicas', '1', '--spares', '1', '--restore', file('all.backup')], {
-    COPPICE_MACHINES: dir,
-    NODE_OPTIONS: `--require ${JSON.stringify(file('stall.cjs'))}`,
+    env: {
+      COPPICE_MACHINES: dir,
+      NODE_OPTIONS: `--require ${JSON.stringify(file('stall.cjs'))}`,
+    },
   })
   expect(await stalled.succeed('kv', 'get', 'first')).toBe('1')
   await untilServing(stalled, 'shop')
@@ -175,15 +177,15 @@ test(
   'a log of two machine versions is restored with only the newest source, or with no source',
   { timeout: 400_000 },
   async () => {
-    await old.signal('SIGTERM')
+    await old.stop()
     writeFileSync(file('counter.mjs'), source(2))
-    await old.start([], { COPPICE_MACHINES: dir })
+    await old.start([], { env: { COPPICE_MACHINES: dir } })
     await until('the upgrade', async () => (await call(old, 'bank', 'read')).sum === 1_110)
     await untilServing(old)
     await json(old, 'backup', file('upgraded.backup'))
     await json(old, 'group', 'create', 'bank-2', '--restore', file('upgraded.backup'), '--source', 'bank')
     expect((await call(old, 'bank-2', 'read')).sum).toBe(1_110)
-    await old.signal('SIGTERM')
+    await old.stop()
 
     const whole = readFileSync(file('upgraded.backup'))
     writeFileSync(file('cut.backup'), whole.subarray(0, -9))
@@ -191,7 +193,9 @@ test(
     expect(existsSync(join(restored.dataDir, 'r1', 'replica.lmdb'))).toBe(false)
 
     await json(restored, 'backup', 'extract', file('upgraded.backup'), file('archives'))
-    await restored.start([...SMALL, '--restore', file('upgraded.backup')], { COPPICE_MACHINES: file('archives') })
+    await restored.start([...SMALL, '--restore', file('upgraded.backup')], {
+      env: { COPPICE_MACHINES: file('archives') },
+    })
     expect((await until('the restored group', () => call(restored, 'bank', 'read'))).sum).toBe(1_110)
     await untilServing(restored, 'orders')
     expect((await restored.coppice(['--group', 'orders', 'kv', 'get', 'a'])).out.trim()).toBe('1')

@@ -14,10 +14,10 @@ import { join } from 'node:path'
 import { readBackup } from '@coppice/replica/server'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { countOf, makeMembers, upTo, ValueModel } from '../support/large-values.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-lost-values-'))
@@ -30,8 +30,8 @@ const itemsOf = (...keys: string[]) => keys.map((key) => ({ group: 'main', key }
 
 let cluster: Cluster
 let db: Db
-let r1: ServerProcess
-let r2: ServerProcess
+let r1: Host
+let r2: Host
 
 async function coppice(...args: string[]) {
   const { code, out, err } = await runCommand([...args, '-o', 'json', '--config', cluster.addresses.join()])
@@ -39,7 +39,7 @@ async function coppice(...args: string[]) {
 }
 
 /** All places are found first, because one replica could repair itself from another while a search runs. */
-function damage(replicas: ServerProcess[], key: string, folder = 'values'): void {
+function damage(replicas: Host[], key: string, folder = 'values'): void {
   const places = replicas.map(({ dataDir }) => {
     const paths = readdirSync(join(dataDir, folder)).map((name) => join(dataDir, folder, name))
     const path = paths.findLast((each) => readFileSync(each).includes(`<${key}>`))!
@@ -50,7 +50,7 @@ function damage(replicas: ServerProcess[], key: string, folder = 'values'): void
 }
 
 /** Writes enough for a snapshot of an idle replica, and waits for one that has all earlier writes. */
-async function age(...replicas: ServerProcess[]): Promise<void> {
+async function age(...replicas: Host[]): Promise<void> {
   const before = replicas.map((each) => countOf(each, 'snapshotCommitted'))
   await filler.write(db, upTo(74))
   await until('the snapshots', () => replicas.every((each, i) => countOf(each, 'snapshotCommitted') > before[i]!))
@@ -64,7 +64,7 @@ async function etcdTxn(txn: object): Promise<void> {
 
 beforeAll(async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, replicaFlags: ['--value-cache', '0'] })
-  ;[r1, r2] = cluster.replicas as [ServerProcess, ServerProcess]
+  ;[r1, r2] = cluster.replicas as [Host, Host]
   db = await cluster.connect()
   for (const key of ['first', 'second', ODD_KEY]) {
     await db.kv.put(key, valueOf(key), { ttl: '1h' })

@@ -4,10 +4,26 @@ import { join } from 'node:path'
 import { supersedes } from '@coppice/protocol'
 import { noticesIn, readSuccession } from '@coppice/runtime/server'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { Host } from '../../kit/host.ts'
 import { pause, until } from '../../kit/index.mjs'
-import type { Host } from '../support/host.ts'
+import { interrupt } from '../support/interrupt.ts'
 import { Network } from '../support/network.ts'
-import { Deployment, DEPLOYMENT_SIZE } from '../support/deployment.ts'
+import {
+  asApplication,
+  boot,
+  clusterOf,
+  type Deployment,
+  DEPLOYMENT_SIZE,
+  emptyHost,
+  heal,
+  newDeployment,
+  partition,
+  removeDeployment,
+  setVariables,
+  skew,
+  startDeployment,
+  untilWhole,
+} from '../support/deployment.ts'
 
 const network = Network.create(DEPLOYMENT_SIZE)
 const inNetwork = test.skipIf(network === undefined)
@@ -19,18 +35,18 @@ let [first, second, third] = [] as unknown as [Host, Host, Host]
 
 beforeAll(async () => {
   if (network === undefined) return
-  deployment = new Deployment(network)
-  await deployment.start('1h')
+  deployment = newDeployment(network)
+  await startDeployment(deployment, '1h')
   ;[first, second, third] = [...deployment.hosts.values()] as [Host, Host, Host]
 }, 400_000)
 afterAll(async () => {
-  await deployment?.remove()
+  if (deployment !== undefined) await removeDeployment(deployment)
   network?.remove()
 })
 
 const untilFenced = (...hosts: Host[]) => until('fenced hosts', () => hosts.every((host) => !host.isRunning), 120_000)
-const asApplication = async (slots: number[], ...args: string[]) => {
-  const { code, out, err } = await deployment.asApplication([...args, '--timeout', '60s'], slots)
+const application = async (slots: number[], ...args: string[]) => {
+  const { code, out, err } = await asApplication(deployment, [...args, '--timeout', '60s'], slots)
   expect(code, err).toBe(0)
   return out
 }
@@ -38,31 +54,31 @@ const findingsOn = async (host: Host): Promise<{ name: string; cause: string; ne
   JSON.parse((await host.coppice(['doctor', '-o', 'json'])).out).findings
 
 inNetwork('doctor and recover say that the hosts which do not answer may be alive', LONG, async () => {
-  await asApplication([1], 'kv', 'put', 'early', 'shared')
+  await application([1], 'kv', 'put', 'early', 'shared')
   expect(await first.coppice(['backup', 'monday.backup'])).toMatchObject({ code: 0 })
   // On a busy host, a member may have been left out for a moment.
-  await deployment.untilWhole()
-  deployment.partition(2)
+  await untilWhole(deployment)
+  partition(deployment, 2)
   expect((await second.coppice(['doctor'])).out).toMatch(
     /may also be busy or cut off from this host, and serve other clients/,
   )
-  await second.crash()
-  await asApplication([1], 'kv', 'put', 'late', 'of the majority')
-  await asApplication([3], 'kv', 'del', 'early')
+  await second.kill()
+  await application([1], 'kv', 'put', 'late', 'of the majority')
+  await application([3], 'kv', 'del', 'early')
   const recovered = await second.coppice(['recover', '--yes', '--no-start'])
   expect(recovered).toMatchObject({ code: 0, err: expect.stringContaining('cannot know whether those hosts are down') })
-  await deployment.boot(second)
+  await boot(second)
 })
 
 inNetwork('a client that sees both clusters takes the successor, and that stops the old cluster', LONG, async () => {
-  await asApplication([2], 'kv', 'get', 'early')
+  await application([2], 'kv', 'get', 'early')
   expect([first.isRunning, third.isRunning]).toEqual([true, true])
   // The URL does not name the third host, which hears of the successor from the first.
   // Only the successor still has this key. On a busy host, it may answer after a short command has ended.
-  await until('an answer of the successor', () => asApplication([1, 2], 'kv', 'get', 'early'))
+  await until('an answer of the successor', () => application([1, 2], 'kv', 'get', 'early'))
   await untilFenced(first, third)
-  await asApplication([1, 2], 'kv', 'put', 'new', 'of the successor')
-  expect(await asApplication([2], 'kv', 'get', 'new')).toBe('of the successor')
+  await application([1, 2], 'kv', 'put', 'new', 'of the successor')
+  expect(await application([2], 'kv', 'get', 'new')).toBe('of the successor')
   for (const host of [first, third])
     await until('the count', () => /holds 2 writes that the new cluster lacks, .*could not be told/.test(host.err))
 })
@@ -71,14 +87,14 @@ inNetwork(
   'under the unit file, a fenced host that is cut off reports its writes when the network heals',
   LONG,
   async () => {
-    deployment.setVariables(3, /^Environment=(.*)/m.exec(readFileSync(UNIT, 'utf8'))![1]!)
+    setVariables(deployment, 3, /^Environment=(.*)/m.exec(readFileSync(UNIT, 'utf8'))![1]!)
     // The command prints nothing on stdout, so `start` rejects.
     void third.start(['run']).catch(() => undefined)
     await until('the message', () => third.err.includes('ends when it has told the new cluster'))
     expect(third.isRunning).toBe(true)
-    deployment.heal()
+    heal(deployment)
     await untilFenced(third)
-    expect(await third.stop()).toBe(4)
+    expect((await third.stop()).code).toBe(4)
     const stranded = { name: 'stranded-writes', cause: expect.stringMatching(/r3 .* holds 2 writes/) }
     expect(await findingsOn(second)).toContainEqual(expect.objectContaining(stranded))
   },
@@ -114,7 +130,7 @@ inNetwork('doctor on a fenced host reports the stranded writes too, and one comm
   expect(await first.coppice(['recover', '--export', into])).toMatchObject({ code: 4 })
 
   // The same report does not raise the dismissed alert again.
-  await deployment.boot(first)
+  await boot(first)
   expect((await findingsOn(second)).map(({ name }) => name)).not.toContain('stranded-writes')
 })
 
@@ -122,24 +138,24 @@ inNetwork('a restore on another host of the old cluster replaces the recovered o
   const restore = [
     'init',
     '--listen',
-    deployment.addressOf(3),
+    deployment.network.addressOf(3),
     '--restore',
     'monday.backup',
     '--identity',
     deployment.identity,
   ]
-  expect(await deployment.emptyHost(3).coppice(restore)).toMatchObject({
+  expect(await emptyHost(deployment, 3).coppice(restore)).toMatchObject({
     code: 4,
     err: expect.stringMatching(/already been restored or recovered.*"coppice join"/),
   })
 
   // A forced restore does replace it, even with a clock that is behind. This one is killed before its servers start.
-  deployment.skew(3, -10 * 86_400_000)
-  const forced = deployment.emptyHost(3)
-  expect(await forced.interrupt([...restore, '--force'], 'r1/FENCED')).toBe(false)
+  skew(deployment, 3, -10 * 86_400_000)
+  const forced = emptyHost(deployment, 3)
+  expect(await interrupt(forced, [...restore, '--force'], 'r1/FENCED')).toBe(false)
   const [restored] = noticesIn(readSuccession(join(forced.dataDir, 'c1')).notices)
   expect(
-    supersedes(restored!.clusterId, await until('the recovered cluster', () => deployment.clusterOf(second))),
+    supersedes(restored!.clusterId, await until('the recovered cluster', () => clusterOf(deployment, second))),
   ).toBe(true)
 })
 
@@ -147,20 +163,20 @@ inNetwork(
   'a recovery on the fenced host makes its history survive, even with a clock that is behind',
   LONG,
   async () => {
-    const put = (slot: number) => asApplication([slot], 'kv', 'put', 'new', 'again', '-o', 'json').then(JSON.parse)
+    const put = (slot: number) => application([slot], 'kv', 'put', 'new', 'again', '-o', 'json').then(JSON.parse)
     const before = await put(2)
-    deployment.skew(1, -10 * 86_400_000)
+    skew(deployment, 1, -10 * 86_400_000)
     expect(await first.coppice(['recover', '--yes'])).toMatchObject({
       code: 4,
       err: expect.stringContaining('already replaced'),
     })
     expect(await first.coppice(['recover', '--yes', '--allow-data-loss', '--no-start'])).toMatchObject({ code: 0 })
-    await deployment.boot(first)
+    await boot(first)
     await untilFenced(second)
     await until('the count', () =>
       /holds 2 writes that the new cluster lacks.* in groups main, stranded/.test(second.err),
     )
-    expect(await asApplication([1, 2, 3], 'kv', 'get', 'late')).toBe('of the majority')
+    expect(await application([1, 2, 3], 'kv', 'get', 'late')).toBe('of the majority')
     expect((await put(1)).version).toBeGreaterThan(before.version)
   },
 )
@@ -180,21 +196,21 @@ inNetwork(
   'if it does not, doctor names the cluster that still runs, and its advice saves the writes',
   LONG,
   async () => {
-    deployment.partition(2)
+    partition(deployment, 2)
     expect(await second.coppice(['recover', '--yes', '--allow-data-loss', '--no-start'])).toMatchObject({ code: 0 })
-    await asApplication([1], 'kv', 'put', 'rotated', 'under the new CA')
-    deployment.heal()
-    await deployment.boot(second)
+    await application([1], 'kv', 'put', 'rotated', 'under the new CA')
+    heal(deployment)
+    await boot(second)
     const unfenced = async () => (await findingsOn(second)).find(({ name }) => name === 'not-fenced')
     const { cause, next } = await until(
       'the finding',
       async () => (await unfenced()) ?? pause(2_000).then(() => undefined),
       180_000,
     )
-    expect(cause).toContain(deployment.addressOf(1))
+    expect(cause).toContain(deployment.network.addressOf(1))
     expect(first.isRunning).toBe(true)
 
-    await first.crash()
+    await first.kill()
     rmSync(join(deployment.dir, 'stranded-writes'), { recursive: true })
     const { code, err } = await first.coppice(/coppice (.*) --data DIR/.exec(next)![1]!.split(' '))
     expect(code, err).toBe(0)
@@ -203,10 +219,10 @@ inNetwork(
 )
 
 inNetwork('a stopped host that reaches no newer cluster exports all its data', LONG, async () => {
-  await second.crash()
+  await second.kill()
   // A killed export leaves no file that looks complete, and can be repeated.
   const command = ['recover', '--export', 'everything']
-  expect(await first.interrupt(command, 'main.jsonl.unfinished')).toBe(false)
+  expect(await interrupt(first, command, 'main.jsonl.unfinished')).toBe(false)
   const exported = () => readdirSync(join(deployment.dir, 'everything'))
   expect(exported()).toEqual(['main.backup.unfinished', 'restore.unfinished'])
   expect(await first.coppice(command)).toMatchObject({ code: 0 })

@@ -8,7 +8,15 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { firstNewSeed, isSoak, until } from '../../kit/index.mjs'
 import { Network } from '../support/network.ts'
 import { Operator, STEP_KINDS, type StepKind } from '../support/operator.ts'
-import { Deployment, DEPLOYMENT_SIZE } from '../support/deployment.ts'
+import {
+  backedUp,
+  backedUpIn,
+  DEPLOYMENT_SIZE,
+  newDeployment,
+  removeDeployment,
+  startDeployment,
+  write,
+} from '../support/deployment.ts'
 
 const network = Network.create(DEPLOYMENT_SIZE)
 afterAll(() => network?.remove())
@@ -34,7 +42,7 @@ test.skipIf(network === undefined).each(RUNS)(
   'no sequence of mistakes loses an acknowledged write or leaves two clusters (seed %i)',
   { timeout: 300_000 + 120_000 * RUNS[0]![1].length },
   async (seed, steps) => {
-    const deployment = new Deployment(network!)
+    const deployment = newDeployment(network!)
     const operator = new Operator(deployment, seed)
     onTestFinished(async ({ task }) => {
       const hasFailed = task.result?.state === 'fail'
@@ -43,16 +51,16 @@ test.skipIf(network === undefined).each(RUNS)(
       )
       if (hasFailed || isSoak)
         process.stderr.write(`seed ${seed}:\n${[...operator.log, ...(hasFailed ? outputs : [])].join('\n')}\n`)
-      await deployment.remove()
+      await removeDeployment(deployment)
     }, 120_000)
-    await deployment.start('20s')
+    await startDeployment(deployment, '20s')
     await operator.begin()
-    await until('a first write', () => deployment.write())
-    await until("a backup that has the application's token", () => deployment.backedUpIn('r3').length > 0, 120_000)
+    await until('a first write', () => write(deployment))
+    await until("a backup that has the application's token", () => backedUpIn(deployment, 'r3').length > 0, 120_000)
     for (const kind of steps) {
-      const before = deployment.backedUp
+      const before = backedUp(deployment)
       await operator.step(kind)
-      expect(deployment.backedUp).toEqual(expect.arrayContaining(before))
+      expect(backedUp(deployment)).toEqual(expect.arrayContaining(before))
     }
     await operator.settleAndCheck()
   },

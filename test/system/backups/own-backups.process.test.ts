@@ -3,17 +3,19 @@ import { existsSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Ran, runCommand } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 
 const KEPT = 2
-const dev = new Dev()
+const dev = Host.dev()
 const dir = join(dirname(dev.dataDir), 'backups')
 beforeAll(() =>
   dev.start(['--config-servers', '1', '--spares', '0'], {
-    COPPICE_BACKUP_TO: dir,
-    COPPICE_BACKUP_EVERY: '10s',
-    COPPICE_BACKUP_KEEP: String(KEPT),
+    env: {
+      COPPICE_BACKUP_TO: dir,
+      COPPICE_BACKUP_EVERY: '10s',
+      COPPICE_BACKUP_KEEP: String(KEPT),
+    },
   }),
 )
 afterAll(() => dev.remove())

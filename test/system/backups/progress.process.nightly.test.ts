@@ -5,12 +5,12 @@ import { dirname, join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { COMMAND } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { pause } from '../../kit/index.mjs'
 import { run } from '../../kit/servers.mjs'
 
 const PROGRESS = String.raw`\d+ of \d{2,3} MiB, about \d+ (s|min) left`
-const dev = new Dev()
+const dev = Host.dev()
 const dir = dirname(dev.dataDir)
 
 function onTerminal(line: string): Promise<string> {

@@ -7,16 +7,16 @@ import { parseHostPort, successorId } from '@coppice/protocol'
 import { readSuccession, writeSuccession } from '@coppice/runtime/server'
 import { finishRecovery, planRecovery, prepareRecovery } from '@coppice/server/internal/backup/operations'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { COMMAND, runCommand, runNode } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
-import { KILL_AT } from '../support/host.ts'
+import { KILL_AT } from '../support/interrupt.ts'
 
 let cluster: Cluster
-let config: ServerProcess
-let [member, former, spare] = [] as unknown as [ServerProcess, ServerProcess, ServerProcess]
-const recover = (replica: ServerProcess, ...flags: string[]) =>
+let config: Host
+let [member, former, spare] = [] as unknown as [Host, Host, Host]
+const recover = (replica: Host, ...flags: string[]) =>
   runCommand(['recover', config.dataDir, replica.dataDir, ...flags])
 
 beforeAll(async () => {

@@ -10,14 +10,14 @@ import { connect } from '@coppice/vkv'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { overHttp2 } from '../../runtime/support/http-kit.ts'
 import { runCommand } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, rounds, until } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
+import { interrupt } from '../support/interrupt.ts'
 
 const MODULE = fileURLToPath(new URL('../../drill/ledger.mjs', import.meta.url))
 const dir = mkdtempSync(join(tmpdir(), 'coppice-restore-host-'))
 const file = join(dir, 'monday.backup')
-const [first, second, third] = [new Host([]), new Host([]), new Host([])]
+const [first, second, third] = [new Host(), new Host(), new Host()]
 let listen: string[]
 let token: string
 let url: string
@@ -64,7 +64,7 @@ test('init --restore takes the state machine from the file, and says that the UR
 })
 
 test('after "restore", the certificates have their names again once the cluster is secured', async () => {
-  const dev = new Dev(join(dir, 'dev'))
+  const dev = Host.dev(join(dir, 'dev'))
   onTestFinished(() => dev.remove())
   await dev.succeed('restore', file)
   expect(currentNames(readNames(join(dev.dataDir, 'r1')))).toEqual(['lb.test'])
@@ -102,14 +102,14 @@ test('a restore that is killed at any step can be repeated in the same directory
   await second.stop()
   const restore = ['init', ...listen, '--restore', file]
   // The last step removes the fence.
-  expect(await third.interrupt(restore, 'r1/FENCED')).toBe(false)
+  expect(await interrupt(third, restore, 'r1/FENCED')).toBe(false)
   expect(await third.coppice(['run'])).toMatchObject({
     code: 4,
     err: expect.stringContaining('Run "coppice init --restore" again'),
   })
   // Each run has to clear up after the previous one.
   let step = 1
-  while (!(await third.interrupt(restore, step))) step += rounds(14, 1)
+  while (!(await interrupt(third, restore, step))) step += rounds(14, 1)
   expect(step).toBeGreaterThan(20)
   await until('the end of the killed servers', async () => third.start(['run']))
   ;({ url } = JSON.parse((await third.coppice(['invite', '--timeout', '60s', '-o', 'json'])).out))

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { findWeed, startSeaweed } from '../../drill/seaweed.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 
 const weed = findWeed()
@@ -19,7 +19,7 @@ if (weed === undefined)
 const ONE_REPLICA = ['--config-servers', '1', '--replicas', '1', '--spares', '0']
 
 describe.skipIf(weed === undefined)('S3', () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   const dir = mkdtempSync(join(tmpdir(), 'coppice-s3-'))
   const keyFile = join(dir, 'backup.key')
   let s3: Awaited<ReturnType<typeof startSeaweed>>
@@ -119,10 +119,10 @@ describe.skipIf(weed === undefined)('S3', () => {
 
   test("a replica's schedule reports its failures, and then its success", async () => {
     fault = () => 403
-    const own = new Dev()
+    const own = Host.dev()
     onTestFinished(() => own.remove())
     const schedule = { COPPICE_BACKUP_TO: 's3://backups/own', COPPICE_BACKUP_EVERY: '2s' }
-    await own.start(ONE_REPLICA, { ...env, ...schedule, COPPICE_BACKUP_ENCRYPT_TO: recipient })
+    await own.start(ONE_REPLICA, { env: { ...env, ...schedule, COPPICE_BACKUP_ENCRYPT_TO: recipient } })
     const status = async () => {
       const metrics = await (await fetch(`http://${own.clusterJson.replicas[0]!.address}/figures`)).json()
       return (metrics as { backups: { failing: boolean; lastSuccessAtMs?: number } }).backups

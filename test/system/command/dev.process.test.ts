@@ -4,10 +4,11 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { allGone, Dev, isAlive } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
+import { allGone, isAlive } from '../../kit/processes.mjs'
 
-const dev = new Dev()
+const dev = Host.dev()
 beforeAll(() => dev.start(['--restart-after', '200ms']))
 afterAll(() => dev.remove())
 
@@ -110,7 +111,7 @@ test('a server that chaos kills is restarted, unless --no-restart is given', asy
   await until('restart', () => dev.clusterJson.replicas.at(-1)!.pid > 0 && dev.clusterJson.replicas.at(-1)!.pid !== pid)
   const again = dev.clusterJson.replicas.at(-1)!.pid
   expect((await dev.coppice(['chaos', 'kill', id, '--no-restart'])).code).toBe(0)
-  await until('word that it stays down', () => dev.out.includes(`${id} stays down`))
+  await until('word that it stays down', () => dev.output.includes(`${id} stays down`))
   expect(dev.clusterJson.replicas.at(-1)!.pid).toBe(0)
   expect((await dev.coppice(['chaos', 'resume', id])).code).toBe(0)
   await until('restart', () => ![0, again].includes(dev.clusterJson.replicas.at(-1)!.pid))
@@ -151,7 +152,7 @@ test('status says how many config servers are needed while the config service is
 test('dev prints a new epoch', async () => {
   const { epoch } = await status()
   expect((await dev.coppice(['chaos', 'kill', 'primary'])).code).toBe(0)
-  const printed = () => [...dev.out.matchAll(/^epoch (\d+): r\d/gm)].map((match) => Number(match[1]))
+  const printed = () => [...dev.output.matchAll(/^epoch (\d+): r\d/gm)].map((match) => Number(match[1]))
   await until('line of the new epoch', () => printed().some((each) => each > epoch))
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
 })
@@ -164,7 +165,7 @@ test('an interrupted cluster leaves no process, and a second start continues wit
   const pids = dev.servers.map(({ pid }) => pid)
   expect(pids.every(isAlive)).toBe(true)
   const before = await status()
-  expect(await dev.signal('SIGINT')).toEqual({ code: 0, signal: null })
+  expect(await dev.stop('SIGINT')).toEqual({ code: 0, signal: null })
   expect(pids.filter(isAlive)).toEqual([])
   await dev.start()
   expect((await dev.coppice(['kv', 'get', 'greeting'])).out).toBe('new')
@@ -173,7 +174,7 @@ test('an interrupted cluster leaves no process, and a second start continues wit
 
 test('the servers exit when dev is killed', async () => {
   const pids = dev.servers.map(({ pid }) => pid)
-  expect(await dev.signal('SIGKILL')).toEqual({ code: null, signal: 'SIGKILL' })
+  expect(await dev.stop('SIGKILL')).toEqual({ code: null, signal: 'SIGKILL' })
   await allGone(pids)
   await dev.start()
   expect((await dev.coppice(['kv', 'get', 'greeting'])).out).toBe('new')

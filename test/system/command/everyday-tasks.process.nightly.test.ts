@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { COMMAND, endOf, withoutSettings, type Ran } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
 

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connectAdmin, type AdminClient } from '@coppice/clerk'
 import { connect, type Db } from '@coppice/vkv'
 import { runCommand } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { Load } from '../support/load.ts'
 
-const dev = new Dev()
+const dev = Host.dev()
 let db: Db
 let admin: AdminClient
 

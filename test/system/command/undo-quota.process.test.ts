@@ -1,6 +1,6 @@
 // coppice kv undo under a full quota.
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 
 test('an undo takes back a flood of new and grown keys that has filled a quota', async () => {

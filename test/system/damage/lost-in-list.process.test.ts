@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { b64, grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
 import { upTo, ValueModel } from '../support/large-values.ts'
 

@@ -3,10 +3,10 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, tru
 import { join } from 'node:path'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { countOf, makeMembers, upTo, ValueModel } from '../support/large-values.ts'
 
 const model = new ValueModel(20_000)
@@ -14,13 +14,13 @@ const SMALL = 'a small value that only the log, the journal and the snapshot hol
 
 let cluster: Cluster
 let db: Db
-let r1: ServerProcess
-let r2: ServerProcess
-let r3: ServerProcess
+let r1: Host
+let r2: Host
+let r3: Host
 
 beforeAll(async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 3, replicaFlags: ['--value-cache', '0'] })
-  ;[r1, r2, r3] = cluster.replicas as [ServerProcess, ServerProcess, ServerProcess]
+  ;[r1, r2, r3] = cluster.replicas as [Host, Host, Host]
   db = await cluster.connect()
   await db.kv.put('small', SMALL)
   // Only the history keeps the values of the first 50 writes.
@@ -31,7 +31,7 @@ afterAll(() => cluster?.stop())
 
 const coppice = (...args: string[]) => runCommand([...args, '--config', cluster.addresses.join()])
 
-const filesIn = ({ dataDir }: ServerProcess, dir: string) =>
+const filesIn = ({ dataDir }: Host, dir: string) =>
   readdirSync(join(dataDir, dir)).map((name) => join(dataDir, dir, name))
 
 /** Flips a bit wherever a file has this text. */
@@ -46,9 +46,9 @@ function flip(paths: readonly string[], text: string, maxCount = Infinity): void
   expect(count).toBeGreaterThan(0)
 }
 
-const flipValue = (server: ServerProcess, write: number) => flip(filesIn(server, 'values'), model.valueOf(write))
+const flipValue = (server: Host, write: number) => flip(filesIn(server, 'values'), model.valueOf(write))
 
-async function metric({ address }: ServerProcess, name: string, label = ''): Promise<number> {
+async function metric({ address }: Host, name: string, label = ''): Promise<number> {
   const lines = (await (await fetch(`http://${address}/metrics`)).text()).split('\n')
   return Number(
     lines
@@ -67,7 +67,7 @@ async function verify(): Promise<string[]> {
   return stores.flatMap(({ id, damaged }) => (damaged > 0 ? [id] : [])).sort()
 }
 
-async function restart(servers: readonly ServerProcess[], meanwhile?: () => void): Promise<void> {
+async function restart(servers: readonly Host[], meanwhile?: () => void): Promise<void> {
   await Promise.all(servers.map((server) => server.kill()))
   meanwhile?.()
   for (const server of servers) server.events.length = 0

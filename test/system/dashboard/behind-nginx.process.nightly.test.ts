@@ -10,9 +10,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { overHttp1 } from '../../runtime/support/http-kit.ts'
 import { TestCa } from '../../runtime/support/tls-kit.ts'
 import { supervise } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, freePort, pause, until } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
-import { Host } from '../support/host.ts'
 import { findTool } from '../support/tools.ts'
 import { click, edits, save, shows } from './dashboard-kit.ts'
 
@@ -37,7 +37,7 @@ const RECORD_LABEL_GAPS = `{
 }`
 
 describe.skipIf(BROWSER === undefined || NGINX === undefined)('the dashboard behind nginx', () => {
-  const hosts = [new Host([]), new Host([]), new Host([])] as const
+  const hosts = [new Host(), new Host(), new Host()] as const
   const dir = mkdtempSync(join(tmpdir(), 'coppice-nginx-'))
   const [errors, questions]: [Error[], string[]] = [[], []]
   let stopNginx: (() => Promise<unknown>) | undefined
@@ -55,7 +55,8 @@ describe.skipIf(BROWSER === undefined || NGINX === undefined)('the dashboard beh
   beforeAll(async () => {
     const [port, at] = [await freePort(), await freeAddress()]
     const printed = JSON.parse(await hosts[0].start(['init', '--listen', `127.0.78.1:${port}`, '-o', 'json']))
-    for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', `127.0.78.${i + 1}:${port}`], printed.join)
+    for (const i of [1, 2])
+      await hosts[i]!.start(['join', '--listen', `127.0.78.${i + 1}:${port}`], { stdin: printed.join })
     token = printed.appToken
     db = await connect(printed.url, { token, timeout: '60s' })
     const { key, chain, roots: ca } = await (await TestCa.create()).issue('proxy', { ip: '127.0.0.1' })

@@ -4,17 +4,17 @@ import { createServer } from 'node:http'
 import { connect, type Db } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, freePort } from '../../kit/index.mjs'
 import { rounds } from '../../kit/rounds.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
-import { Host } from '../support/host.ts'
 import { click, edits, save, shows } from './dashboard-kit.ts'
 
 const hex = (text: string): string => Buffer.from(text).toString('hex')
 const listed = (page: Page) => page.locator('#key-list li').allInnerTexts()
 
 describe.skipIf(BROWSER === undefined)('the key browser', () => {
-  const host = new Host([])
+  const host = new Host()
   let browser: BrowserContext | undefined
   let db: Db
   let [origin, appToken] = ['', '']

@@ -3,9 +3,9 @@ import { hostname } from 'node:os'
 import { connect, type Db } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
-import { Host } from '../support/host.ts'
 import { click, edits, save, shows } from './dashboard-kit.ts'
 
 /** The id of the focused element, or else its text. */
@@ -13,7 +13,7 @@ const focused = (page: Page) => page.evaluate('document.activeElement.id || docu
 const hasFocus = (page: Page, name: string) => expect.poll(() => focused(page)).toBe(name)
 
 describe.skipIf(BROWSER === undefined)('the key browser with a token for one prefix', () => {
-  const host = new Host([])
+  const host = new Host()
   let browser: BrowserContext | undefined
   let db: Db
   let [origin, password] = ['', '']

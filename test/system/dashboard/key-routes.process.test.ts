@@ -1,12 +1,12 @@
 // The requests that the dashboard's key browser makes, without a browser.
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 
 const hex = (text: string): string => Buffer.from(text).toString('hex')
 
 test('the routes of the key browser list, read, edit, restore and delete a key', async () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   onTestFinished(() => dev.remove())
   await dev.start(['--config-servers', '1', '--replicas', '1', '--spares', '0'])
   const db = await connect(dev.url, { timeout: '60s' })

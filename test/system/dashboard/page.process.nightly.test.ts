@@ -5,12 +5,12 @@ import type { AddressInfo } from 'node:net'
 import { connect } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
 import { click } from './dashboard-kit.ts'
 
-const dev = new Dev()
+const dev = Host.dev()
 let browser: BrowserContext | undefined
 let page: Page
 const problems: string[] = []
@@ -20,7 +20,7 @@ beforeAll(async () => {
   browser = await startBrowser()
   page = await browser.newPage()
   page.on('pageerror', ({ message }) => problems.push(message))
-  await page.goto(await until('address of the page', () => /look: +(http\S+)/.exec(dev.out)?.[1]))
+  await page.goto(await until('address of the page', () => /look: +(http\S+)/.exec(dev.output)?.[1]))
 })
 afterAll(async () => {
   await browser?.close()

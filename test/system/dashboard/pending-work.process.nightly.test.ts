@@ -10,7 +10,7 @@ test.skipIf(BROWSER === undefined)('the dashboard lists a timer that fails, and 
   const browser = await startBrowser()
   onTestFinished(() => browser.close())
   const page = await browser.newPage()
-  await page.goto(new URL('?group=app', /look: +(http\S+)/.exec(dev.out)![1]).href)
+  await page.goto(new URL('?group=app', /look: +(http\S+)/.exec(dev.output)![1]).href)
   await page.getByRole('link', { name: 'Pending work' }).click()
   await page.getByRole('cell', { name: 'Error: <b>no bell</b>' }).waitFor()
   await page.getByRole('button', { name: `Retry ${id}` }).click()

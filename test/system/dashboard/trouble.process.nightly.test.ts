@@ -2,13 +2,13 @@
 import { connect, type Db } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
 import { click, edits, save, shows } from './dashboard-kit.ts'
 
 describe.skipIf(BROWSER === undefined)('the dashboard of a cluster in trouble', () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   let browser: BrowserContext | undefined
   let page: Page
   let db: Db
@@ -100,7 +100,7 @@ describe.skipIf(BROWSER === undefined)('the dashboard of a cluster in trouble', 
 
   test('no server is shown as up after the whole cluster has stopped', async () => {
     await shows(page, 'servers', 'up for')
-    await dev.signal('SIGINT')
+    await dev.stop('SIGINT')
     await shows(page, 'headline', 'The state of the cluster is unknown')
     expect(await page.innerText('body')).not.toMatch(/healthy|up for/i)
     expect(await page.title()).toContain('✕')

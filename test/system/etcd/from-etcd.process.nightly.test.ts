@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { condaPrograms } from '../../kit/conda.mjs'
+import { Host } from '../../kit/host.ts'
 import { freePorts, pause, until } from '../../kit/index.mjs'
 import { Psql } from '../../oracles/postgresql/psql.mjs'
-import { Host } from '../support/host.ts'
 import { runShell } from '../support/shell.ts'
 import { findTool } from '../support/tools.ts'
 import { startClients } from './clients.ts'
@@ -28,7 +28,7 @@ test('the clients of a secured etcd need only new endpoints and a new CA, and ou
   const dir = mkdtempSync(join(tmpdir(), 'migration-'))
   chmodSync(dir, 0o755)
   onTestFinished(() => rmSync(dir, { recursive: true, maxRetries: 10 }))
-  const hosts = HOSTS.map(() => new Host([]))
+  const hosts = HOSTS.map(() => new Host())
   onTestFinished(async () => void (await Promise.all(hosts.map((host) => host.remove()))))
 
   const etcd = await startSecuredEtcd(dir)
@@ -83,7 +83,8 @@ test('the clients of a secured etcd need only new endpoints and a new CA, and ou
 
   const [init, joining] = here(install).match(/(?<=coppice ).*(?= --data)/g)!
   const invitation = JSON.parse(await hosts[0]!.start([...init.split(' '), '-o', 'json'])).join
-  for (const i of [1, 2]) await hosts[i]!.start(joining!.replace(HOSTS[1]!, HOSTS[i]!).split(' '), `${invitation}\n`)
+  for (const i of [1, 2])
+    await hosts[i]!.start(joining!.replace(HOSTS[1]!, HOSTS[i]!).split(' '), { stdin: `${invitation}\n` })
   await untilWhole()
   await follow(pausePatroni)
   await clients.stop()

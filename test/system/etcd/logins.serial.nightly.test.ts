@@ -8,11 +8,11 @@ import { SourceClient } from '../../../packages/etcd-api/src/import/source.ts'
 import { UsersResponse } from '../../../packages/etcd-api/src/schema/auth.ts'
 import { Empty } from '../../../packages/etcd-api/src/schema/kv.ts'
 import { TestCa } from '../../runtime/support/tls-kit.ts'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, pause, until } from '../../kit/index.mjs'
 import { isInstalled, PATIENCE_MS, run, stop } from '../../kit/servers.mjs'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
 import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
-import { Host } from '../support/host.ts'
 
 const USERS = 300
 const GO_CLIENTS = 10
@@ -33,10 +33,10 @@ async function succeed(host: Host, ...args: string[]): Promise<string> {
   return ran.out
 }
 
-async function startHost(args: string[], stdin?: string) {
-  const host = new Host([])
+async function startHost(args: string[], stdin = '') {
+  const host = new Host()
   onTestFinished(() => host.remove())
-  const printed = await host.start([...args, '--listen', await freeAddress(), '-o', 'json'], stdin)
+  const printed = await host.start([...args, '--listen', await freeAddress(), '-o', 'json'], { stdin })
   return Object.assign(host, { token: JSON.parse(printed).token as string })
 }
 

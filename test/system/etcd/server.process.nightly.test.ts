@@ -5,16 +5,18 @@ import { connect } from 'node:http2'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
 import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
 import { freeAddress } from '../../kit/index.mjs'
 import { isInstalled, run, startCoppice, startEtcd, stop } from '../../kit/servers.mjs'
-import { Dev } from '../../kit/dev.mjs'
 
-const dev = new Dev()
+const dev = Host.dev()
 let address: string
 beforeAll(async () => {
-  await dev.start(['--replicas', '1', '--spares', '0', '--config-servers', '1'], { COPPICE_ETCD_VERSION: '3.4.40' })
+  await dev.start(['--replicas', '1', '--spares', '0', '--config-servers', '1'], {
+    env: { COPPICE_ETCD_VERSION: '3.4.40' },
+  })
   address = dev.clusterJson.replicas[0]!.address
 })
 afterAll(() => dev.remove())
@@ -88,7 +90,7 @@ test('a replica that stops sends GOAWAY, answers the calls that it has accepted,
     'content-type': 'application/grpc',
   })
   await new Promise((resolve) => put.write(Uint8Array.of(0, 0, 0, 0, 3), resolve))
-  const stopped = dev.signal('SIGTERM')
+  const stopped = dev.stop()
   expect((await once(session, 'goaway'))[0]).toBe(0)
   const [trailers] = await once(put.end(Uint8Array.of(10, 1, 97)).resume(), 'trailers')
   expect(trailers['grpc-status']).toBe('0')

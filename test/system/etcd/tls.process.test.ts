@@ -14,11 +14,11 @@ import { connect } from '@coppice/vkv'
 import { encodeFrame } from '../../../packages/etcd-api/src/grpc/frames.ts'
 import { RangeRequest } from '../../../packages/etcd-api/src/schema/kv.ts'
 import { METHODS } from '../../../packages/etcd-api/src/services/index.ts'
+import { Host } from '../../kit/host.ts'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
 import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
 import { isInstalled, startCoppice } from '../../kit/servers.mjs'
 import { onSession, overHttp1, overHttp2 } from '../../runtime/support/http-kit.ts'
-import { Dev } from '../../kit/dev.mjs'
 
 let cluster: Awaited<ReturnType<typeof startCoppice>>
 beforeAll(async () => void (cluster = await startCoppice({ tls: true })), 300_000)
@@ -88,7 +88,7 @@ test('etcdctl with a token as its password saves a snapshot that can be restored
   const file = join(cluster.dir, 'snapshot')
   const { primary } = JSON.parse(await cluster.command('status', '-o', 'json'))
   await etcdctlAt([cluster.addresses[Number(primary.slice(1)) - 1]], ...flags)(['snapshot', 'save', file])
-  const restored = new Dev()
+  const restored = Host.dev()
   onTestFinished(() => restored.remove())
   await restored.start(['--restore', file, '--replicas', '1', '--spares', '0', '--config-servers', '1'])
   expect((await restored.coppice(['kv', 'get', 'saved'])).out.trim()).toBe('by etcdctl')

@@ -5,12 +5,12 @@ import { startEmbedded } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../kit/command.mjs'
 import { TestCa } from '../../runtime/support/tls-kit.ts'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { isInstalled, startEtcd } from '../../kit/servers.mjs'
 import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
 
 const DAY_MS = 86_400_000
-const dev = new Dev()
+const dev = Host.dev()
 const pathOf = (name: string): string => join(dirname(dev.dataDir), name)
 const json = async (...args: string[]) => JSON.parse(await dev.succeed(...args, '-o', 'json'))
 
@@ -20,7 +20,7 @@ function fileWith(name: string, text: string): string {
 }
 
 /** Returns a function that makes an etcdctl with the given flags. */
-async function startSecured(cluster: Dev, ...args: string[]) {
+async function startSecured(cluster: Host, ...args: string[]) {
   await cluster.start(['--replicas', '1', '--spares', '0', '--config-servers', '1', ...args])
   await cluster.succeed('secure')
   await cluster.succeed('secure', '--enforce', '--force')
@@ -140,7 +140,7 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))('users of a sec
     await etcdctl('--user=root:top')(['user', 'grant-role', 'dns', 'root'])
     await etcdctl(...certified)(['snapshot', 'save', file])
     expect(readFileSync(file).includes('unlogged')).toBe(false)
-    const restored = new Dev()
+    const restored = Host.dev()
     onTestFinished(() => restored.remove())
     const shop = (await startSecured(restored, '--restore', file))('--user=shop:a: b ')
     expect(await shop(['put', 'app/b', '2'])).toBe('OK\n')

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 
 const cwd = fileURLToPath(new URL('../../..', import.meta.url))
@@ -25,9 +25,9 @@ test.each([
 })
 
 test("the counts of the bank in a dev cluster end with the dashboard's address", async () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   onTestFinished(() => dev.remove())
   await dev.start(['--demo', '--config-servers', '1', '--replicas', '1', '--spares', '0'])
-  const counts = await until('counts of the bank', () => /^.* transfers .*(?=\n)/m.exec(dev.out)?.[0])
+  const counts = await until('counts of the bank', () => /^.* transfers .*(?=\n)/m.exec(dev.output)?.[0])
   expect(counts).toContain(`right │ look: http://${dev.clusterJson.configServers[0]!.address}/`)
 })

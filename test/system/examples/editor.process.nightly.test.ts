@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import type { BrowserContext, Page, WebSocketRoute } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freePort } from '../../kit/index.mjs'
 import { withoutSettings } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
 import { ForeignProject } from '../support/foreign-project.ts'
 import { INSTALL_MS } from '../support/tarball.ts'
@@ -67,7 +67,7 @@ class Person {
 }
 
 describe.skipIf(BROWSER === undefined)('the CodeMirror example', () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   const project = new ForeignProject()
   let server: ChildProcess | undefined
   let browser: BrowserContext | undefined

@@ -3,11 +3,11 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { EXAMPLE_OUTPUT, expectExampleOutput } from '../support/example-output.ts'
 
 const examples = fileURLToPath(new URL('../../../examples', import.meta.url))
-const dev = new Dev()
+const dev = Host.dev()
 beforeAll(() => dev.start())
 afterAll(() => dev.remove())
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { compileService, startService } from '../support/example-service.ts'
 import { ForeignProject } from '../support/foreign-project.ts'
 import { commandsOf, follow, INSTALL_MS } from '../support/tarball.ts'

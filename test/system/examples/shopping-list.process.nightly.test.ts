@@ -9,14 +9,14 @@ import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { freePorts } from '../../../packages/cli/src/base/free-ports.ts'
 import { withoutSettings } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
 import { INSTALL_MS } from '../support/tarball.ts'
 import { unpackExample } from '../support/unpacked-package.ts'
 
 const example = mkdtempSync(join(tmpdir(), 'coppice-lists-'))
-const dev = new Dev()
+const dev = Host.dev()
 const started = new Set<ChildProcess>()
 let ports: readonly number[]
 let allowed: readonly string[]
@@ -62,7 +62,7 @@ test('two terminals that edit the list while the cluster is down end with all ed
   const ben = new Program('terminal.mjs', ['ben'])
   ada.type('milk')
   await ben.says('milk (all sent)')
-  await dev.signal('SIGINT')
+  await dev.stop('SIGINT')
   ada.type('bread')
   ben.type('-milk')
   await ada.says('milk, bread (not sent yet)')
@@ -85,7 +85,7 @@ test.skipIf(BROWSER === undefined)(
       for (const page of [ada, ben]) await shows(page, 'all sent')
       await add(ada, 'tea')
       await shows(ben, 'tea Take off all sent')
-      await dev.signal('SIGINT')
+      await dev.stop('SIGINT')
       await add(ada, 'jam')
       await shows(ada, 'tea Take off jam Take off not sent yet')
       await ben.getByRole('button', { name: 'Take off' }).first().click()
@@ -120,7 +120,7 @@ test.skipIf(BROWSER === undefined)(
       await type(cem, 'Buy:')
       await has(dee, 'notes', /^Buy:$/)
       await status(cem, 'all sent')
-      await dev.signal('SIGINT')
+      await dev.stop('SIGINT')
       await type(cem, ' apples')
       await type(dee, ' pears')
       for (const page of [cem, dee]) await status(page, 'not sent yet')

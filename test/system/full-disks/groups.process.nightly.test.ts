@@ -1,7 +1,7 @@
 // The reports of the commands and the log about additional groups on a full disk.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { canMount, mountDisk } from '../support/full-disk.ts'

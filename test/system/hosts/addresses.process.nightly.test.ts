@@ -1,40 +1,31 @@
 // Servers whose addresses change, and servers that listen on all interfaces.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
-import { COMMAND, runCommand } from '../../kit/command.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import { runCommand } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 
-const dir = mkdtempSync(join(tmpdir(), 'coppice-addresses-'))
-const started: ServerProcess[] = []
-afterAll(async () => {
-  await Promise.all(started.map((server) => server.kill()))
-  rmSync(dir, { recursive: true, force: true })
-})
+const all = new Cluster()
+const { dir } = all
+afterAll(() => all.stop())
 
-async function start(id: string, address: string, ...args: string[]): Promise<ServerProcess> {
-  const kind = id.startsWith('c') ? 'config' : 'replica'
-  const dataDir = join(dir, id)
-  const common = ['--id', id, '--data', dataDir, ...args]
-  const verb = kind === 'config' ? 'configsvc' : 'replica'
-  const server = new ServerProcess({ id, kind, address, dataDir }, [COMMAND, 'server', verb, ...common])
-  started.push(server)
+async function start(id: string, listen: string, ...flags: string[]): Promise<Host> {
+  const server = all.addServer(id, listen, flags)
   await server.start()
   return server
 }
 
 /** All servers of a cluster with one replica, the first time or with the data of the last time. */
-async function cluster(): Promise<{ configs: string[]; servers: ServerProcess[] }> {
+async function cluster(): Promise<{ configs: string[]; servers: Host[] }> {
   const [c1, c2, c3, r1] = [await freeAddress(), await freeAddress(), await freeAddress(), await freeAddress()]
   const peers = `c1=${c1},c2=${c2},c3=${c3}`
   const configs = [c1, c2, c3]
   const servers = await Promise.all([
-    ...configs.map((at, i) => start(`c${i + 1}`, at, '--listen', at, '--peers', peers, '--wanted', '1')),
-    start('r1', r1, '--listen', r1, '--config', peers),
+    ...configs.map((at, i) => start(`c${i + 1}`, at, '--peers', peers, '--wanted', '1')),
+    start('r1', r1, '--config', peers),
   ])
   return { configs, servers }
 }
@@ -62,8 +53,8 @@ test('all data is kept when every address changes', async () => {
 test('a server that listens on all interfaces advertises a usable address', async () => {
   const [c9, r9] = [await freeAddress(), await freeAddress()]
   const port = r9.slice(r9.lastIndexOf(':') + 1)
-  await start('c9', c9, '--listen', c9, '--peers', `c9=${c9}`, '--wanted', '1')
-  await start('r9', r9, '--listen', `0.0.0.0:${port}`, '--config', `c9=${c9}`)
+  await start('c9', c9, '--peers', `c9=${c9}`, '--wanted', '1')
+  await start('r9', `0.0.0.0:${port}`, '--config', `c9=${c9}`)
   const admin = connectAdmin([c9], { timeout: '60s' })
   const server = await until('r9 to register', async () => (await admin.getGroup()).state.servers[0])
   expect(server.address).toBe(`127.0.0.1:${port}`)
@@ -71,10 +62,8 @@ test('a server that listens on all interfaces advertises a usable address', asyn
 })
 
 test('an address that cannot be dialed is refused, and the error names the flag', async () => {
-  const dataDir = join(dir, 'r8')
-  const args = ['--id', 'r8', '--data', dataDir, '--listen', '127.0.0.1:0', '--config', 'c1=127.0.0.1:1']
-  const command = [COMMAND, 'server', 'replica', ...args, '--advertise', '0.0.0.0:7111']
-  const refused = await new ServerProcess({ id: 'r8', kind: 'replica', address: '', dataDir }, command).runToEnd()
+  const flags = ['--config', 'c1=127.0.0.1:1', '--advertise', '0.0.0.0:7111']
+  const refused = await all.addServer('r8', '127.0.0.1:0', flags).runToEnd()
   expect(refused).toMatchObject({
     code: 2,
     messages: expect.stringMatching(/--advertise: 0\.0\.0\.0:7111 is a wildcard address/),

@@ -6,10 +6,10 @@ import { connect } from 'node:tls'
 import { askServer } from '@coppice/server/authority'
 import { parseClusterUrl } from '@coppice/clerk'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 
-const hosts = [new Host([]), new Host([]), new Host([]), new Host([])] as const
+const hosts = [new Host(), new Host(), new Host(), new Host()] as const
 const [first, second, third, fourth] = hosts
 afterAll(() => Promise.all(hosts.map((host) => host.remove())))
 const port = Number((await freeAddress()).split(':')[1])
@@ -62,12 +62,12 @@ onLinux('a config server dials only for the holder of a join line, and notices a
 
 onLinux('a host that cannot be dialed is told the remedy, and its join line stays valid', async () => {
   const args = ['join', '--listen', `127.0.81.3:${port}`]
-  await expect(second.start([...args, '--bind', '127.0.81.4'], `${line}\n`)).rejects.toThrow(
+  await expect(second.start([...args, '--bind', '127.0.81.4'], { stdin: `${line}\n` })).rejects.toThrow(
     /cannot reach 127\.0\.81\.3:\d+ and .*: the connection is refused\. Open the TCP ports .* --bind 0\.0\.0\.0/,
   )
   await first.stop()
   await first.start(['run', '--listen', `${BOUND}:${port}`])
-  expect(await second.start(args, `${line}\n`)).toContain('joined as r2')
+  expect(await second.start(args, { stdin: `${line}\n` })).toContain('joined as r2')
 })
 
 onLinux.each([
@@ -100,7 +100,9 @@ onLinux('a host joins behind a forwarder that passes only TLS with its server na
     onTestFinished(() => void forwarder.close())
   }
   const { out } = await first.coppice(['invite'])
-  expect(await third.start(['join', '--listen', `localhost:${own}`, '--bind', bound], out)).toContain('joined as r3')
+  expect(await third.start(['join', '--listen', `localhost:${own}`, '--bind', bound], { stdin: out })).toContain(
+    'joined as r3',
+  )
 })
 
 onLinux('a host joins behind a forwarder whose health check verifies the CA of the cluster', async () => {
@@ -124,6 +126,6 @@ onLinux('a host joins behind a forwarder whose health check verifies the CA of t
   }
   const { out } = await first.coppice(['invite', '--machines', '1'])
   const args = ['join', '--listen', `${advertised}:${port}`, '--bind', bound]
-  expect(await fourth.start(args, out)).toContain('joined as r4')
+  expect(await fourth.start(args, { stdin: out })).toContain('joined as r4')
   expect(forwarded).toEqual(new Set([port, port + 10]))
 })

@@ -6,10 +6,10 @@ import { MAX_FRAME_BYTES, PROTOCOL_VERSION } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { jsonOf, RawClient } from '../../runtime/support/wire-kit.ts'
-import { Cluster } from '../../kit/cluster.mjs'
-import { COMMAND, type Ran, runCommand } from '../../kit/command.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import { type Ran, runCommand } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { flip } from '../support/flip.ts'
 import { Load } from '../support/load.ts'
 
@@ -36,7 +36,7 @@ beforeEach(async () => {
   expect(cluster.processes.map(({ pid }) => pid)).toEqual(pids)
 })
 
-async function target(kind: (typeof KIND)[number]): Promise<ServerProcess> {
+async function target(kind: (typeof KIND)[number]): Promise<Host> {
   return kind === 'config' ? cluster.leader() : cluster.primary()
 }
 
@@ -149,12 +149,8 @@ test('a misspelled field in the config file is named in a usage error', async ()
 })
 
 /** A server that is expected not to start: its exit code and messages. */
-async function refusedStart(args: readonly string[]): Promise<{ code: number | null; messages: string }> {
-  const server = new ServerProcess({ id: 'refused', kind: 'replica', address: '', dataDir: '' }, [
-    COMMAND,
-    'server',
-    ...args,
-  ])
+async function refusedStart(id: string, listen: string, dataDir: string, flags = configOf(cluster)) {
+  const server = Host.server(cluster.dir, id, listen, flags, { dataDir })
   try {
     const { code, messages } = await server.runToEnd()
     return { code, messages }
@@ -163,28 +159,28 @@ async function refusedStart(args: readonly string[]): Promise<{ code: number | n
   }
 }
 
-const replicaArgs = (id: string, listen: string, data: string, of = cluster): string[] => {
-  const config = of.configServers.map((server) => `${server.id}=${server.address}`).join(',')
-  return ['replica', '--id', id, '--listen', listen, '--config', config, '--data', data]
-}
+const configOf = ({ configServers }: Cluster) => [
+  '--config',
+  configServers.map(({ id, address }) => `${id}=${address}`).join(),
+]
 
 test('a port that is in use is named', async () => {
   const { address } = cluster.replicas[0]!
-  const { code, messages } = await refusedStart(replicaArgs('r9', address, join(cluster.dir, 'r9')))
+  const { code, messages } = await refusedStart('r9', address, join(cluster.dir, 'r9'))
   const [host, port] = address.split(':')
   expect({ code, messages }).toEqual({ code: 1, messages: expect.stringContaining(`port ${port} of ${host} is taken`) })
 })
 
 test('a data directory that is in use is named with its holder', async () => {
   const { dataDir, id, pid } = cluster.replicas[0]!
-  const { code, messages } = await refusedStart(replicaArgs(id, await freeAddress(), dataDir))
+  const { code, messages } = await refusedStart(id, await freeAddress(), dataDir)
   expect({ code, messages }).toEqual({ code: 1, messages: expect.stringContaining(dataDir) })
   expect(messages).toContain(`pid ${pid}`)
 })
 
 test('the data directory of another server is refused by name', async () => {
   const { code, messages } = await inDirOf(async (other) =>
-    refusedStart(replicaArgs('r9', await freeAddress(), other.replicas[0]!.dataDir, other)),
+    refusedStart('r9', await freeAddress(), other.replicas[0]!.dataDir, configOf(other)),
   )
   expect(code).toBe(1)
   expect(messages).toContain('r9')
@@ -192,7 +188,7 @@ test('the data directory of another server is refused by name', async () => {
 
 test('a replica refuses the data directory of another cluster', async () => {
   const { code, messages } = await inDirOf(async (other) =>
-    refusedStart(replicaArgs('r1', await freeAddress(), other.replicas[0]!.dataDir)),
+    refusedStart('r1', await freeAddress(), other.replicas[0]!.dataDir),
   )
   expect({ code, messages }).toEqual({ code: 1, messages: expect.stringMatching(/data directory .* cluster/) })
 })
@@ -204,7 +200,7 @@ test('a config server refuses the data directory of another cluster', async () =
     const listen = await freeAddress()
     const peers = cluster.configServers.slice(1).map((server) => `${server.id}=${server.address}`)
     const named = [`c1=${listen}`, ...peers].join(',')
-    return refusedStart(['configsvc', '--id', 'c1', '--listen', listen, '--peers', named, '--data', dataDir])
+    return refusedStart('c1', listen, dataDir, ['--peers', named])
   })
   expect({ code, messages }).toEqual({ code: 1, messages: expect.stringMatching(/data directory .* cluster/) })
 })

@@ -1,10 +1,10 @@
 // Two near hosts are the members, and a far one votes and is a standby, as in the manual. Each host has a network namespace.
 import { readFileSync } from 'node:fs'
 import { afterAll, describe, expect, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { Network } from '../../kit/network.mjs'
 import { isInstalled } from '../../kit/servers.mjs'
-import { Host } from '../support/host.ts'
 import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../support/sized-cluster.ts'
 
 const MANUAL = readFileSync(new URL('../../../docs/operating/standbys.md', import.meta.url), 'utf8')
@@ -12,7 +12,7 @@ const RECIPE = 'reconfigure --to r1,r2 --standby r3'
 const NEAR = { voters: 'c1 c2 c3', main: 'r1 r2' }
 const CLIENT = 4
 const network = isInstalled('cc') ? Network.create(CLIENT) : undefined
-const hosts = network === undefined ? [] : [1, 2, 3].map((n) => new Host(network.on(n)))
+const hosts = network === undefined ? [] : [1, 2, 3].map((n) => new Host({ prefix: network.on(n) }))
 const first = hosts[0]!
 let [url, token] = ['', '']
 
@@ -36,8 +36,8 @@ describe.skipIf(network === undefined)('a far voter', { timeout: 3 * STEP_MS }, 
     for (const near of [1, 2]) await network!.setRoundTrip(near, 3, 60)
     const init = ['init', '--listen', network!.addressOf(1), '--zone', 'east', '-o', 'json']
     const printed = JSON.parse(await first.start(init))
-    await hosts[1]!.start(['join', '--zone', 'west'], `${printed.join}\n`)
-    await hosts[2]!.start(['join', '--zone', 'overseas'], `${printed.join}\n`)
+    await hosts[1]!.start(['join', '--zone', 'west'], { stdin: `${printed.join}\n` })
+    await hosts[2]!.start(['join', '--zone', 'overseas'], { stdin: `${printed.join}\n` })
     await untilLayout(first, { voters: 'c1 c2 c3', main: 'r1 r2 r3' })
     url = JSON.parse(await succeeds(first, 'invite', '-o', 'json')).url
     token = printed.appToken
@@ -59,7 +59,7 @@ describe.skipIf(network === undefined)('a far voter', { timeout: 3 * STEP_MS }, 
     const writer = startWriter(url, token, network!.on(CLIENT))
     await writer.more()
     host.signalAll('SIGKILL')
-    await host.crash()
+    await host.kill()
     await writer.more()
     await untilLayout(survivor, { main })
     await host.start(['run'])

@@ -2,11 +2,11 @@
 import { chmodSync, lstatSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 
 test('a data directory is private, also one that an earlier release left open', async () => {
-  const host = new Host(['sh', '-c', 'umask 022 && exec "$@"', 'sh'])
+  const host = new Host({ prefix: ['sh', '-c', 'umask 022 && exec "$@"', 'sh'] })
   onTestFinished(() => host.remove())
   const entries = () =>
     ['', ...readdirSync(host.dataDir, { recursive: true, encoding: 'utf8' })].flatMap((name) => {

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 
 let cluster: Cluster
 afterEach(() => cluster?.stop())
@@ -29,7 +29,7 @@ test.each([
   execFileSync('sh', ['-c', command, server.dataDir])
   server.signal('SIGCONT')
   expect((await server.ending).code).toBeGreaterThan(0)
-  expect(server.stderr).toContain(server.dataDir)
+  expect(server.err).toContain(server.dataDir)
   // A slow disk may still have been flushing that file.
-  expect(server.stderr).toMatch(/was deleted or replaced while this server was using it|ENOENT/)
+  expect(server.err).toMatch(/was deleted or replaced while this server was using it|ENOENT/)
 })

@@ -4,14 +4,14 @@ import { spawnSync } from 'node:child_process'
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { expectAlerts, scrapeAll, type Phase, type Scrapes } from '../support/prometheus.ts'
 import { runShell } from '../support/shell.ts'
 import { findTool } from '../support/tools.ts'
 
 const PROMTOOL = findTool('promtool')
-const hosts = [1, 2, 3, 4, 5].map(() => new Host([]))
+const hosts = [1, 2, 3, 4, 5].map(() => new Host())
 const first = hosts[0]!
 /** The config server and the replica of each host, as Prometheus is configured to scrape them. */
 const targets: string[][] = []
@@ -64,7 +64,7 @@ async function listenAddress(i: number): Promise<string> {
 }
 
 const join = async (i: number): Promise<string> =>
-  hosts[i]!.start(['join', '--listen', await listenAddress(i)], joinLine)
+  hosts[i]!.start(['join', '--listen', await listenAddress(i)], { stdin: joinLine })
 
 /**
  * Names what the scrapes show besides the losses that `firing` expects. A busy test host causes such states for a moment,
@@ -159,7 +159,7 @@ test('a running host is not removed', async () => {
 })
 
 test('a lost host fires an alert although a spare replaces it, and the printed command removes it', async () => {
-  await hosts[2]!.crash()
+  await hosts[2]!.kill()
   const down = [
     /^coppice_config_server_up\{config_server="c3".* 0$/m,
     /^coppice_replica_up\{.*replica="r3".* 0$/m,
@@ -185,7 +185,7 @@ test('a lost host fires an alert although a spare replaces it, and the printed c
 })
 
 test('groups with two of three members are reported, and a new host completes them', async () => {
-  await hosts[1]!.crash()
+  await hosts[1]!.kill()
   const firing = ['CoppiceConfigServerDown', 'CoppiceMemberMissing', 'CoppiceReplicaDown', 'CoppiceScrapeFailing']
   const settled = /^coppice_members\{group="orders",state="silent".* 0$/m
   await record(
@@ -216,7 +216,7 @@ test('groups with two of three members are reported, and a new host completes th
 })
 
 test('a lost majority is reported as stopped, and no suggested command needs a quorum', async () => {
-  await Promise.all([hosts[3]!.crash(), hosts[4]!.crash()])
+  await Promise.all([hosts[3]!.kill(), hosts[4]!.kill()])
   const found = await doctorFinds(['config-servers', 'members', 'members'])
   expect(found.slice(1).map(({ cause }) => cause.split(':')[0])).toEqual([
     'group main is stopped',

@@ -7,10 +7,10 @@ import { parseHostPort } from '@coppice/protocol'
 import { setFence } from '@coppice/runtime/server'
 import { allProcesses, startTimeOf } from '@coppice/server/internal/process'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 
-const host = new Host([])
+const host = new Host()
 let address = ''
 
 /** The process that has last locked the directory of a server or, without `id`, of the host. */
@@ -55,7 +55,7 @@ test('a config server that halts is started again in a process of its own, while
 
 test('the servers stop when the command is killed', async () => {
   const servers = ['c1', 'r1'].map(pidOf)
-  await host.crash()
+  await host.kill()
   await until('the end of the servers', () => servers.every((pid) => startTimeOf(pid) === undefined))
 })
 
@@ -71,7 +71,7 @@ test('a config server that cannot start is retried, while the replica runs', asy
   occupant.close()
   await until('the third start of c1', () => startsOf('c1') === 3, 60_000)
   await put('after the config server')
-  expect(await host.stop()).toBe(0)
+  expect((await host.stop()).code).toBe(0)
   await started
 })
 
@@ -81,7 +81,7 @@ test('a fenced server stops the host with exit code 4, and is not said to start 
   setFence(join(host.dataDir, 'r1'), 'its cluster was replaced')
   process.kill(pidOf('r1'), 'SIGKILL')
   await until('the end of the host', () => !host.isRunning)
-  expect(await host.stop()).toBe(4)
+  expect((await host.stop()).code).toBe(4)
   expect(host.err.slice(from)).toContain('r1 is fenced')
   expect(host.err.slice(from)).not.toContain('started again')
 })

@@ -2,16 +2,16 @@
 import { renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 
 let cluster: Cluster
 afterEach(() => cluster?.stop())
 
 /** Starts it on an empty directory, as when its volume was not mounted. Answers what brings the data back. */
-async function startEmpty(server: ServerProcess): Promise<() => Promise<void>> {
+async function startEmpty(server: Host): Promise<() => Promise<void>> {
   const aside = `${server.dataDir}.aside`
   await server.kill()
   renameSync(server.dataDir, aside)
@@ -47,7 +47,7 @@ test('a config server that has lost its register is refused by name', async () =
 test('a config server with an empty directory does not count towards a majority', async () => {
   cluster = await Cluster.start({ replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
-  const [first, second, third] = cluster.configServers as [ServerProcess, ServerProcess, ServerProcess]
+  const [first, second, third] = cluster.configServers as [Host, Host, Host]
   const bringBack = await startEmpty(third)
   await untilPrinted('status', 'c3 is a config server, but its data directory was lost')
   await second.kill()

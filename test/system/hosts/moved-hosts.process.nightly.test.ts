@@ -1,11 +1,11 @@
 // Hosts of `init` and `join` that all get other addresses at the same time, and copies of such hosts.
 import { afterAll, expect, test } from 'vitest'
 import { readMachine, writeMachine } from '../../../packages/server/src/host/machine-file.ts'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { untilWhole } from '../support/sized-cluster.ts'
 
-const hosts = [1, 2, 3].map(() => new Host([]))
+const hosts = [1, 2, 3].map(() => new Host())
 const [first, ...others] = hosts as [Host, Host, Host]
 const copies: Host[] = []
 afterAll(() => Promise.all([...hosts, ...copies].map((host) => host.remove())))
@@ -17,7 +17,8 @@ test.runIf(process.platform === 'linux')(
   'after all hosts have moved, status names the flag that restores the cluster with all its data',
   async () => {
     const { join } = JSON.parse(await first.start(['init', '--listen', at(71, 0), '-o', 'json'])) as { join: string }
-    for (const [i, host] of others.entries()) await host.start(['join', '--listen', at(71, i + 1)], `${join}\n`)
+    for (const [i, host] of others.entries())
+      await host.start(['join', '--listen', at(71, i + 1)], { stdin: `${join}\n` })
     await untilWhole(hosts, '127.0.71.')
     await until('each host to know all', () =>
       hosts.every(({ dataDir }) => readMachine(dataDir)!.configServers.length === 3),
@@ -51,7 +52,7 @@ test.runIf(process.platform === 'linux')(
 
     // Once is enough, however soon they are stopped.
     await Promise.all(hosts.map((host) => host.stop()))
-    copies.push(...hosts.map((host) => new Host([]).copyFrom(host)))
+    copies.push(...hosts.map((host) => new Host().copyFrom(host)))
     await Promise.all(hosts.map((host) => host.start(['run'])))
     await untilWhole(hosts, '127.0.72.')
   },

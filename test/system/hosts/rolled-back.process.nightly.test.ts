@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { untilWhole } from '../support/sized-cluster.ts'
 
 const port = (await freeAddress()).split(':')[1]!
@@ -14,12 +14,12 @@ const at = (i: number): string => `127.0.82.${i + 1}:${port}`
 test.runIf(process.platform === 'linux').each(['SIGKILL', 'SIGINT'] as const)(
   'after %s, a host with writes that two rolled-back hosts lack is fenced and named, and exports exactly those writes',
   async (signal) => {
-    const hosts = [0, 1, 2].map(() => new Host([]))
-    const snapshots = [1, 2].map(() => new Host([]))
+    const hosts = [0, 1, 2].map(() => new Host())
+    const snapshots = [1, 2].map(() => new Host())
     onTestFinished(async () => void (await Promise.all([...hosts, ...snapshots].map((host) => host.remove()))))
     const [intact] = hosts as [Host]
     const { join: line, url, token } = JSON.parse(await intact.start(['init', '--listen', at(0), '-o', 'json']))
-    for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', at(i)], `${line}\n`)
+    for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', at(i)], { stdin: `${line}\n` })
     await untilWhole(hosts)
     const write = async (keys: string[]): Promise<void> => {
       const db = await connect(url.replace(at(0), [0, 1, 2].map(at).join()), { token, timeout: '30s' })

@@ -1,11 +1,11 @@
 // Three hosts of `init` and `join` are shut down one after another, and only two of them return.
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { untilWhole } from '../support/sized-cluster.ts'
 
-const hosts = [0, 1, 2].map(() => new Host([]))
+const hosts = [0, 1, 2].map(() => new Host())
 const copies: Host[] = []
 afterAll(() => Promise.all([...hosts, ...copies].map((host) => host.remove())))
 const port = (await freeAddress()).split(':')[1]!
@@ -17,7 +17,7 @@ test.runIf(process.platform === 'linux')(
   async () => {
     const printed = await hosts[0]!.start(['init', '--listen', at(0), '-o', 'json'])
     const { join, url, token } = JSON.parse(printed) as { join: string; url: string; token: string }
-    for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', at(i)], `${join}\n`)
+    for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', at(i)], { stdin: `${join}\n` })
     await untilWhole(hosts)
     const writeAndRead = async (written: string[], read: string[] = []): Promise<unknown[]> => {
       const db = await connect(url.replace(at(0), [0, 1, 2].map(at).join()), { token, timeout: '30s' })
@@ -31,13 +31,13 @@ test.runIf(process.platform === 'linux')(
     // The first host misses the second half of the writes.
     const keys = Array.from({ length: 50 }, (_, n) => `order/${n}`)
     await writeAndRead(keys.slice(0, 25))
-    expect(await hosts[0]!.stop()).toBe(0)
+    expect((await hosts[0]!.stop()).code).toBe(0)
     await writeAndRead(keys.slice(25))
-    for (const host of hosts.slice(1)) expect(await host.stop()).toBe(0)
+    for (const host of hosts.slice(1)) expect((await host.stop()).code).toBe(0)
 
     // Each pair starts from the disks as the shutdown has left them.
     for (const [i, absent] of hosts.entries()) {
-      const pair = hosts.filter((host) => host !== absent).map((host) => new Host([]).copyFrom(host))
+      const pair = hosts.filter((host) => host !== absent).map((host) => new Host().copyFrom(host))
       copies.push(...pair)
       const startedAt = performance.now()
       await Promise.all(pair.map((host) => host.start(['run'])))

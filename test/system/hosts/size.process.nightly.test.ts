@@ -1,7 +1,7 @@
 // A cluster changes its size with the manual's commands, while a client writes. Each host has a network namespace.
 import { readFileSync } from 'node:fs'
 import { afterAll, describe, expect, test } from 'vitest'
-import { Host } from '../support/host.ts'
+import { Host } from '../../kit/host.ts'
 import { Network } from '../support/network.ts'
 import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../support/sized-cluster.ts'
 
@@ -9,7 +9,7 @@ const MANUAL = readFileSync(new URL('../../../docs/operating/maintenance.md', im
 const CLIENT = 6
 const [THREE, FIVE] = ['r1 r2 r3', 'r1 r2 r3 r4 r5']
 const network = Network.create(CLIENT)
-const hosts = network === undefined ? [] : [1, 2, 3, 4, 5].map((n) => new Host(network.on(n)))
+const hosts = network === undefined ? [] : [1, 2, 3, 4, 5].map((n) => new Host({ prefix: network.on(n) }))
 const first = hosts[0]!
 let [url, token] = ['', '']
 
@@ -29,7 +29,7 @@ describe.skipIf(network === undefined)('size', { timeout: 5 * STEP_MS }, () => {
     const printed = JSON.parse(await first.start(['init', '--listen', network!.addressOf(1), '-o', 'json']))
     await succeeds(first, 'group', 'create', 'early')
     await succeeds(first, 'group', 'create', 'single', '--members', '1')
-    for (const host of hosts.slice(1, 3)) await host.start(['join'], `${printed.join}\n`)
+    for (const host of hosts.slice(1, 3)) await host.start(['join'], { stdin: `${printed.join}\n` })
     await untilLayout(first, { size: 3, voters: 'c1 c2 c3', main: THREE, early: THREE, single: 'r1' })
     url = JSON.parse(await succeeds(first, 'invite', '-o', 'json')).url
     token = printed.appToken
@@ -38,7 +38,7 @@ describe.skipIf(network === undefined)('size', { timeout: 5 * STEP_MS }, () => {
   test('three hosts grow to five under writes', async () => {
     const writer = startWriter(url, token, network!.on(CLIENT))
     await writer.more()
-    for (const host of hosts.slice(3)) await host.start(['join'], await succeeds(first, 'invite'))
+    for (const host of hosts.slice(3)) await host.start(['join'], { stdin: await succeeds(first, 'invite') })
     await resize(5)
     expect(await layoutOf(first)).toEqual({ size: 5, voters: 'c1 c2 c3 c4 c5', main: FIVE, early: FIVE, single: 'r1' })
     await writer.more()
@@ -50,7 +50,7 @@ describe.skipIf(network === undefined)('size', { timeout: 5 * STEP_MS }, () => {
     await writer.more()
     for (const pair of hosts.flatMap((one, i) => hosts.slice(i + 1).map((other) => [one, other]))) {
       for (const host of pair) host.signalAll('SIGKILL')
-      await Promise.all(pair.map((host) => host.crash()))
+      await Promise.all(pair.map((host) => host.kill()))
       await writer.more()
       await Promise.all(pair.map((host) => host.start(['run'])))
       await untilLayout(first, { main: FIVE, early: FIVE })
@@ -63,7 +63,7 @@ describe.skipIf(network === undefined)('size', { timeout: 5 * STEP_MS }, () => {
     await writer.more()
     await resize(3)
     expect(await layoutOf(first)).toEqual({ size: 3, voters: 'c1 c2 c3', main: THREE, early: THREE, single: 'r1' })
-    await hosts[2]!.crash()
+    await hosts[2]!.kill()
     await untilLayout(first, { main: expect.stringMatching(/^r1 r2 r[45]$/) })
     await hosts[2]!.start(['run'])
     await untilLayout(first, { main: THREE, early: THREE })

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url'
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { Cluster } from '../../kit/cluster.mjs'
-import { Host } from '../support/host.ts'
+import { Cluster } from '../../kit/cluster.ts'
 
 const ALIVE = fileURLToPath(new URL('../../../deploy/alive.mjs', import.meta.url))
 const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0
@@ -36,10 +36,10 @@ test('scheduled backups succeed although a preloaded module prints in every proc
 test.runIf(canMount)(
   'without inodes, writes fail with NO_SPACE until some are free, and doctor names the cause',
   async () => {
-    const host = new Host([])
+    const host = new Host()
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=3g,nr_inodes=500,mode=700', 'none', host.dataDir])
     onTestFinished(async () => {
-      await host.crash()
+      await host.kill()
       execFileSync('umount', ['-l', host.dataDir])
       await host.remove()
     })
@@ -65,11 +65,11 @@ test.runIf(canMount)(
 )
 
 test.runIf(canMount)('a host whose options and state machine are unchanged starts on a full disk', async () => {
-  const host = new Host([])
+  const host = new Host()
   const dir = mkdtempSync(join(tmpdir(), 'coppice-machine-'))
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=400m,mode=700', 'none', host.dataDir])
   onTestFinished(async () => {
-    await host.crash()
+    await host.kill()
     execFileSync('umount', ['-l', host.dataDir])
     await host.remove()
     rmSync(dir, { recursive: true })
@@ -92,7 +92,7 @@ test('status says that its view may be old when it reaches no config leader', as
   const cluster = await Cluster.start({ configServers: 3, replicas: 1, wanted: 1 })
   onTestFinished(() => cluster.stop())
   const [near, ...far] = cluster.configServers
-  const status = async () => (await runNode([near!.command[0]!, 'status', '--config', near!.address])).out
+  const status = async () => (await runNode([near!.command, 'status', '--config', near!.address])).out
   expect(await status()).not.toContain('out of date')
   await Promise.all(far.map((server) => server.kill()))
   await expect.poll(status).toContain('This view may be out of date')

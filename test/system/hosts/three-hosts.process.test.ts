@@ -2,13 +2,13 @@
 // variables. Each host is a network namespace with an address of its own.
 import { afterAll, expect, test } from 'vitest'
 import { type Ran, runNode } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { Network } from '../support/network.ts'
 
 const MINUTE_MS = 60_000
 const network = Network.create(4)
-const hosts = [1, 2, 3, 4].map((i) => new Host(network?.on(i) ?? []))
+const hosts = [1, 2, 3, 4].map((i) => new Host({ prefix: network?.on(i) ?? [] }))
 const [first, second, third, fourth] = hosts as [Host, Host, Host, Host]
 const testInNetwork = test.skipIf(network === undefined)
 let lines: { join: string; url: string; token: string }
@@ -54,7 +54,7 @@ testInNetwork(
   async () => {
     const begun = performance.now()
     lines = JSON.parse(await first.start(['init', '--listen', network!.addressOf(1), '-o', 'json'])) as typeof lines
-    const joined = await Promise.all([second, third].map((host) => host.start(['join'], `${lines.join}\n`)))
+    const joined = await Promise.all([second, third].map((host) => host.start(['join'], { stdin: `${lines.join}\n` })))
     expect(joined.map((line) => line.replace(/,.*/, '')).sort()).toEqual(['joined as r2', 'joined as r3'])
     const { processes } = await whole(first)
     expect(new Set(processes.map(({ authMode }) => authMode))).toEqual(new Set(['strict']))
@@ -72,7 +72,7 @@ testInNetwork('an application without a token is refused', async () => {
 })
 
 testInNetwork('the cluster serves without a stopped host, which returns with run', async () => {
-  expect(await first.stop()).toBe(0)
+  expect((await first.stop()).code).toBe(0)
   const url = lines.url.replace(network!.addressOf(1), network!.addressOf(2))
   expect(await app({ COPPICE_URL: url, COPPICE_TOKEN: lines.token })).toMatchObject({ code: 0 })
   await first.start(['run'])
@@ -80,7 +80,7 @@ testInNetwork('the cluster serves without a stopped host, which returns with run
 })
 
 testInNetwork('a fourth host becomes a spare', async () => {
-  await fourth.start(['join'], `${lines.join}\n`)
+  await fourth.start(['join'], { stdin: `${lines.join}\n` })
   const status = await until('a spare', async () => {
     const now = await statusOn(fourth)
     // A member that has stalled is a spare too, until it or the new replica has filled its place.
@@ -94,8 +94,8 @@ testInNetwork('a fourth host becomes a spare', async () => {
 
 testInNetwork('a join with the wrong CA fails without printing its secret', async () => {
   const wrong = lines.join.replace(/sha256:../, (start) => (start === 'sha256:00' ? 'sha256:11' : 'sha256:00'))
-  const stranger = new Host(network!.on(4))
-  await expect(stranger.start(['join', '--listen', `${network!.addressOf(4)}:7201`], wrong)).rejects.toThrow(
+  const stranger = new Host({ prefix: network!.on(4) })
+  await expect(stranger.start(['join', '--listen', `${network!.addressOf(4)}:7201`], { stdin: wrong })).rejects.toThrow(
     'not trusted here',
   )
   expect(stranger.err).not.toContain('join-')

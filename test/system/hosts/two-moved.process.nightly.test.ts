@@ -3,22 +3,22 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { readMachine, writeMachine } from '../../../packages/server/src/host/machine-file.ts'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { untilWhole } from '../support/sized-cluster.ts'
 
 // Other systems have one address on loopback.
 test.runIf(process.platform === 'linux')(
   'the third host takes part although it had not recorded its vote',
   async () => {
-    const hosts = [1, 2, 3].map(() => new Host([]))
+    const hosts = [1, 2, 3].map(() => new Host())
     onTestFinished(async () => void (await Promise.all(hosts.map((host) => host.remove()))))
     const [first, second, third] = hosts as [Host, Host, Host]
     const port = (await freeAddress()).split(':')[1]!
     const at = (i: number): string => `127.0.74.${i}:${port}`
     const { join: line } = JSON.parse(await first.start(['init', '--listen', at(1), '-o', 'json']))
-    await second.start(['join', '--listen', at(2)], `${line}\n`)
-    await third.start(['join', '--listen', at(3)], `${line}\n`)
+    await second.start(['join', '--listen', at(2)], { stdin: `${line}\n` })
+    await third.start(['join', '--listen', at(3)], { stdin: `${line}\n` })
     await untilWhole(hosts, '127.0.74.')
     expect(await first.coppice(['kv', 'put', 'kept', 'yes'])).toMatchObject({ code: 0 })
     await Promise.all(hosts.map((host) => host.stop()))

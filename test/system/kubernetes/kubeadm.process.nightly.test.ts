@@ -1,6 +1,6 @@
 // The preflight checks of the real kubeadm, with Coppice as its external etcd.
 import { expect, onTestFinished, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { startCoppice } from '../../kit/servers.mjs'
 import { kubeadm, preflightOf } from '../support/kubeadm.ts'
 
@@ -17,9 +17,11 @@ test.skipIf(kubeadm === undefined)("kubeadm's preflight accepts a secured cluste
 test.skipIf(kubeadm === undefined)(
   "kubeadm's preflight objects to an old etcd version that the operator has set",
   async () => {
-    const dev = new Dev()
+    const dev = Host.dev()
     onTestFinished(() => dev.remove())
-    await dev.start(['--replicas', '1', '--spares', '0', '--config-servers', '1'], { COPPICE_ETCD_VERSION: '3.4.40' })
+    await dev.start(['--replicas', '1', '--spares', '0', '--config-servers', '1'], {
+      env: { COPPICE_ETCD_VERSION: '3.4.40' },
+    })
     expect(await preflightOf({ endpoints: [`http://${dev.clusterJson.replicas[0]!.address}`] })).toMatch(
       /ExternalEtcdVersion.*Current version: 3\.4\.40/,
     )

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
 import { commandsOf, follow, INSTALL_MS } from '../support/tarball.ts'
 
@@ -13,7 +13,7 @@ const empty = new ForeignProject()
 const project = join(empty.dir, 'seats')
 const module = join(project, 'seats.mjs')
 /** `npx coppice` runs this link. */
-const dev = new Dev(join(project, 'coppice-data'), join(project, 'node_modules/.bin/coppice'))
+const dev = Host.dev(join(project, 'coppice-data'), join(project, 'node_modules/.bin/coppice'))
 beforeAll(() => follow(empty, commandsOf(PAGE, 'npm install')), INSTALL_MS)
 afterAll(async () => {
   await dev.remove()
@@ -70,7 +70,7 @@ test('the steps of the tutorial install, test, run and upgrade a machine, and ad
   const calls = [...page.matchAll(/^node app\.mjs (\w+) +# (.*)$/gm)]
   expect(calls).toHaveLength(3)
   for (const [, who, output] of calls) expect(await app(who!)).toBe(output)
-  await dev.signal('SIGTERM')
+  await dev.stop()
 
   const [version, initial, upgrade, query] = [...page.matchAll(/^\d\. .*?`(.+?)`/gm)].map(([, code]) => code!)
   const changed = source

@@ -146,7 +146,7 @@ test('calls that exhaust or end their process fail by name, and the server conti
     await expect(calls[name]()).rejects.toMatchObject({ name: 'LimitError', message: expect.stringContaining(name) })
   expect(await calls.digits()).toBe(2)
   // The text is more than a pipe holds.
-  await until('the output', () => calls.print().then(() => replica!.stderr.includes('the last line')))
+  await until('the output', () => calls.print().then(() => replica!.err.includes('the last line')))
   // The next call is not to blame if somebody kills the process.
   process.kill(await calls.pid(), 'SIGKILL')
   expect(await calls.count()).toBe(2)
@@ -219,7 +219,7 @@ test('a server tells the config servers for how long short commands hold up its 
   const group = await newGroup(1)
   const [, replica] = await group.start('--import', `data:text/javascript,${encodeURIComponent(printWaits)}`, COMMAND)
   const { calls } = await group.callsOf()
-  const reported = () => [...replica!.stderr.matchAll(/held (\d+)/g)].map(([, ms]) => Number(ms))
+  const reported = () => [...replica!.err.matchAll(/held (\d+)/g)].map(([, ms]) => Number(ms))
   // A duration from 350 ms on could come from the core's silence instead of from a measurement.
   await until('a measured duration', async () => (await calls.short(), reported().some((ms) => ms >= 5 && ms < 350)))
 })

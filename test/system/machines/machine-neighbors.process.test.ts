@@ -32,6 +32,6 @@ test(
     const length = rounds(100, 10_000)
     await putsDuring(main, 'burst', Promise.all(Array.from({ length }, () => calls.short())))
     expect(await calls.short()).toBe(length + 2)
-    process.stdout.write(`  failovers: ${dev.out.match(/failover/g)?.length ?? 0}\n`)
+    process.stdout.write(`  failovers: ${dev.output.match(/failover/g)?.length ?? 0}\n`)
   },
 )

@@ -7,7 +7,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { COMMAND } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { newGroup } from '../support/machine-group.ts'
 import { nodeOf } from '../../kit/conda.mjs'
@@ -80,7 +80,7 @@ test(
     expect(await group.coppice('backup', file)).toMatchObject({ code: 0 })
     await group.kill()
     await deploy(4, `'edited'`)
-    const dev = new Dev(join(dir, 'restored'))
+    const dev = Host.dev(join(dir, 'restored'))
     onTestFinished(() => dev.remove())
     await dev.start([
       '--restore',

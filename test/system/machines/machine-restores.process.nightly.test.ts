@@ -7,7 +7,7 @@ import { SeededRandom } from '@coppice/protocol'
 import { connect, type Db } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { COMMAND } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { rounds } from '../../kit/index.mjs'
 import { newGroup, withSetting } from '../support/machine-group.ts'
 
@@ -61,14 +61,14 @@ test('libraries give the results of plain JavaScript on starved servers in sever
   await group.kill()
 
   for (const [i, zone] of RESTORE_ZONES.entries()) {
-    const dev = new Dev(join(group.dir, `restored-${i}`))
+    const dev = Host.dev(join(group.dir, `restored-${i}`))
     onTestFinished(() => dev.remove())
     const layout = ['--config-servers', '1', '--replicas', '1', '--spares', '0']
-    await dev.start(['--restore', file, '--machine', MODULE, ...layout], { TZ: zone })
+    await dev.start(['--restore', file, '--machine', MODULE, ...layout], { env: { TZ: zone } })
     const db = await connect(dev.url, { timeout: '100s' })
     await compare(db).finally(() => db.close())
     file = join(group.dir, `${i}.backup`)
     if (i + 1 < RESTORE_ZONES.length) await dev.succeed('backup', file)
-    await dev.signal('SIGINT')
+    await dev.stop('SIGINT')
   }
 })

@@ -4,9 +4,9 @@ import { parseClusterUrl } from '@coppice/protocol'
 import { askHttp, secureConnect } from '@coppice/runtime'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { allGone } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
+import { allGone } from '../../kit/processes.mjs'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 
@@ -27,7 +27,7 @@ const newToken = async (scope: string): Promise<string> =>
   JSON.parse(await succeed('token', 'create', '--scope', scope, '--all-groups', '-o', 'json')).token
 
 beforeAll(async () => {
-  host = new Host(['env', 'COPPICE_MACHINE_ISOLATION=shared'])
+  host = new Host({ env: { COPPICE_MACHINE_ISOLATION: 'shared' } })
   const init = ['init', '--listen', await freeAddress(), '--machines', fileURLToPath(SUPPORT), '-o', 'json']
   url = JSON.parse(await host.start(init)).url
   for (const group of ['a', 'b'])

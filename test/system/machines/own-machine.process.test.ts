@@ -6,11 +6,11 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Machine } from '@coppice/machine'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-own-machine-'))
 const module = join(dir, 'seats.ts')
-const dev = new Dev(join(dir, 'data'))
+const dev = Host.dev(join(dir, 'data'))
 symlinkSync(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(dir, 'node_modules'))
 afterAll(async () => {
   await dev.remove()
@@ -70,17 +70,17 @@ test(
     await expect(first.calls.lose()).rejects.toMatchObject({ name: 'TypeError' })
     const log = (): string => readFileSync(join(dev.dataDir, 'logs', 'r1.log'), 'utf8')
     await expect.poll(log, { timeout: 30_000 }).toMatch(/seats\.ts:12:\d/)
-    await expect.poll(() => dev.out).toMatch(/seats\.ts:12:\d/)
+    await expect.poll(() => dev.output).toMatch(/seats\.ts:12:\d/)
 
     write(1, 'free', '1', 'syntax error')
-    await expect.poll(() => dev.out).toContain('was not reloaded')
+    await expect.poll(() => dev.output).toContain('was not reloaded')
     expect(await first.calls.count()).toBe(2)
     write(1, 'free', '1', `{ class Writer { static self = Writer }; console.log('a', Writer.name); return -1 }`)
     await expect.poll(() => first.calls.count()).toBe(-1)
 
     write(2, 'left', '(old as any).lost.seats')
-    await expect.poll(() => dev.out).toContain('it now defines seats/2')
-    for (const line of ['a Writer\n', 'was reloaded', 'TypeError']) expect(dev.out.split(line), line).toHaveLength(2)
+    await expect.poll(() => dev.output).toContain('it now defines seats/2')
+    for (const line of ['a Writer\n', 'was reloaded', 'TypeError']) expect(dev.output.split(line), line).toHaveLength(2)
     const failed = await dev.coppice(['restart'])
     expect(failed).toMatchObject({ code: 1, err: expect.stringContaining('the upgrade to seats/2 has failed') })
     expect(await first.calls.free()).toBe(97)
@@ -105,7 +105,7 @@ test('a backup holds the code, and is restored with or without the module', asyn
 })
 
 test('after reset-cluster-id, a machine keeps its state, and does not name timers and effects as in the lost time', async () => {
-  await dev.signal('SIGINT')
+  await dev.stop('SIGINT')
   const name = `again-${Math.floor(Date.now() / 1_000)}`
   expect(await dev.coppice(['reset-cluster-id', '--as', name, dev.dataDir])).toMatchObject({ code: 0 })
   await start()

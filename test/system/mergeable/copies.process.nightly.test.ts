@@ -7,11 +7,11 @@ import { fileURLToPath } from 'node:url'
 import { counter, openWorkspace, record, set } from '@coppice/mergeable'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 
 const client = fileURLToPath(new URL('../support/copies-client.mjs', import.meta.url))
 const LIST = record({ n: counter(), seen: set() })
-const dev = new Dev()
+const dev = Host.dev()
 beforeAll(() => dev.start())
 afterAll(() => dev.remove())
 

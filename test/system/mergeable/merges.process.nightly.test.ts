@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { type Ran, runCommand } from '../../kit/command.mjs'
 
 let cluster: Cluster

@@ -4,10 +4,8 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
-import { COMMAND } from '../../kit/command.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { runShell } from '../support/shell.ts'
 
 let cluster: Cluster
@@ -94,15 +92,8 @@ test('the printed commands let members that have lost their data join again', as
 })
 
 test('the printed commands extend a group to a replica, and move a distant primary', async () => {
-  const [address, dataDir] = [await freeAddress(), join(cluster.dir, 'r4')]
-  const args = `server replica --id r4 --listen ${address} --config ${cluster.addresses.join()} --zone east --no-adopt-groups`
-  const r4 = new ServerProcess({ id: 'r4', kind: 'replica', address, dataDir }, [
-    COMMAND,
-    ...args.split(' '),
-    '--data',
-    dataDir,
-  ])
-  cluster.replicas.push(r4)
+  const flags = ['--config', cluster.addresses.join(), '--zone', 'east', '--no-adopt-groups']
+  const r4 = cluster.addServer('r4', await freeAddress(), flags)
   await r4.start()
   await followAdvice('groups', /r4 does not host group orders/)
   await until('r4 as a member', () => coppice('reconfigure --to r1,r2,r4 --group orders'))

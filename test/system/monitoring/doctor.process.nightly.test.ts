@@ -8,10 +8,10 @@ import { connectAdmin } from '@coppice/clerk'
 import { Credentials, secureDial } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type IssueOptions, TestCa } from '../../runtime/support/tls-kit.ts'
-import { Cluster } from '../../kit/cluster.mjs'
-import { COMMAND, runCommand } from '../../kit/command.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import { runCommand } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { flip } from '../support/flip.ts'
 
 const HOUR_MS = 3_600_000
@@ -19,7 +19,13 @@ const DAY_MS = 24 * HOUR_MS
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-doctor-'))
 /** Servers that are not part of `cluster`. */
-const others: ServerProcess[] = []
+const others: Host[] = []
+async function startOther(name: string, id: string, address: string, flags: string[]): Promise<Host> {
+  const server = Host.server(join(dir, name), id, address, flags)
+  others.push(server)
+  await server.start()
+  return server
+}
 let cluster: Cluster
 beforeAll(async () => {
   cluster = await Cluster.start({ replicas: 2, wanted: 2 })
@@ -47,8 +53,7 @@ async function doctor(...args: string[]): Promise<Found[]> {
 
 const fromAfar = (...more: string[]): Promise<Found[]> => doctor('--config', [...cluster.addresses, ...more].join())
 /** Runs doctor on the host of a server. */
-const besides = ({ dataDir }: ServerProcess): Promise<Found[]> =>
-  doctor('--config', cluster.addresses.join(), '--data', dataDir)
+const besides = ({ dataDir }: Host): Promise<Found[]> => doctor('--config', cluster.addresses.join(), '--data', dataDir)
 
 const finding = (name: string, cause: string, next: string) =>
   expect.objectContaining({
@@ -118,13 +123,7 @@ test('doctor reports that the config service has no quorum', async () => {
 
 test('doctor reports addresses of another cluster, of no server and of a removed config server', async () => {
   const address = await freeAddress()
-  const args = ['--id', 'c1', '--listen', address, '--peers', `c1=${address}`, '--data', join(dir, 'other')]
-  const other = new ServerProcess({ id: 'c1', kind: 'config', address, dataDir: join(dir, 'other') }, [
-    COMMAND,
-    ...['server', 'configsvc', ...args],
-  ])
-  others.push(other)
-  await other.start()
+  const other = await startOther('other', 'c1', address, ['--peers', `c1=${address}`])
   await until('a cluster of its own', () => other.events.some(({ event }) => event === 'formed'))
   const removed = cluster.configServers[2]!
   const change = { add: null, remove: removed.id }
@@ -149,28 +148,9 @@ test('doctor reports addresses of another cluster, of no server and of a removed
 test('a replica that only this client cannot reach is not reported as failed', async () => {
   // The replica reaches the config server, but advertises an address at which nothing listens.
   const [config, listen, advertised] = [await freeAddress(), await freeAddress(), await freeAddress()]
-  const servers = [
-    ['config', 'c1', config, 'configsvc', '--peers', `c1=${config}`, '--wanted', '1'],
-    ['replica', 'r1', listen, 'replica', '--config', config, '--advertise', advertised],
-  ] as const
-  for (const [kind, id, address, ...more] of servers) {
-    const dataDir = join(dir, 'cut-off', id)
-    others.push(
-      new ServerProcess({ id, kind, address, dataDir }, [
-        COMMAND,
-        'server',
-        ...more,
-        '--id',
-        id,
-        '--listen',
-        address,
-        '--data',
-        dataDir,
-      ]),
-    )
-    await others.at(-1)!.start()
-  }
-  await until('the group', () => others.at(-1)!.events.some(({ event }) => event === 'activated'))
+  await startOther('cut-off', 'c1', config, ['--peers', `c1=${config}`, '--wanted', '1'])
+  const replica = await startOther('cut-off', 'r1', listen, ['--config', config, '--advertise', advertised])
+  await until('the group', () => replica.events.some(({ event }) => event === 'activated'))
   const found = await doctor('--config', config)
   expect(found).toContainEqual(
     finding('client-cut-off', 'this host cannot reach r1, although', 'between this host and r1'),
@@ -180,10 +160,9 @@ test('a replica that only this client cannot reach is not reported as failed', a
 })
 
 /** A closed cluster of one config server and one replica. */
-async function closedCluster(name: string, ca: TestCa, options: IssueOptions): Promise<ServerProcess[]> {
+async function closedCluster(name: string, ca: TestCa, options: IssueOptions): Promise<Host[]> {
   const c1 = await freeAddress()
   const server = async (kind: 'config' | 'replica', id: string, address: string, more: string[]) => {
-    const dataDir = join(dir, name, id)
     const issued = await ca.issue(
       `${name}/${kind}/${id}`,
       kind === 'replica' ? options : { toMs: Date.now() + 30 * DAY_MS },
@@ -194,12 +173,7 @@ async function closedCluster(name: string, ca: TestCa, options: IssueOptions): P
       writeFileSync(path, text)
       return [`--${flag}`, path]
     })
-    const verb = kind === 'config' ? 'configsvc' : 'replica'
-    const args = ['server', verb, '--id', id, '--listen', address, '--data', dataDir, ...flags, ...more]
-    const started = new ServerProcess({ id, kind, address, dataDir }, [COMMAND, ...args])
-    others.push(started)
-    await started.start()
-    return started
+    return startOther(name, id, address, [...flags, ...more])
   }
   return [
     await server('config', 'c1', c1, ['--peers', `c1=${c1}`, '--wanted', '1']),

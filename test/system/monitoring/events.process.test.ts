@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { COMMAND, runCommand, withoutSettings } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
 
-const dev = new Dev()
+const dev = Host.dev()
 beforeAll(() => dev.start())
 afterAll(() => dev.remove())
 

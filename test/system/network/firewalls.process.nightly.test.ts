@@ -2,13 +2,13 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import type { Finding } from '@coppice/monitoring/diagnostics'
 import { afterAll, expect, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { Network } from '../support/network.ts'
 
 const network = spawnSync('nft', ['--version']).status === 0 ? Network.create(3) : undefined
 const inNetwork = test.skipIf(network === undefined)
-const hosts = network === undefined ? [] : [1, 2, 3].map((n) => new Host(network.on(n)))
+const hosts = network === undefined ? [] : [1, 2, 3].map((n) => new Host({ prefix: network.on(n) }))
 const [first, second, third] = hosts as [Host, Host, Host]
 afterAll(async () => {
   await Promise.all(hosts.map((host) => host.remove()))
@@ -32,7 +32,7 @@ const untilTolerates = (count: number, limit: string) =>
 
 inNetwork('three hosts tolerate the failure of one', async () => {
   const line = await first.start(['init', '--listen', network!.addressOf(1)])
-  for (const host of [second, third]) await host.start(['join'], `${line}\n`)
+  for (const host of [second, third]) await host.start(['join'], { stdin: `${line}\n` })
   await untilTolerates(1, 'members')
 })
 
@@ -75,7 +75,7 @@ inNetwork('doctor on a host that is cut off offers no recovery while the others 
 })
 
 inNetwork('after a host has taken the address of a dead one, doctor names only the dead one', async () => {
-  await Promise.all([first.crash(), third.stop()])
+  await Promise.all([first.kill(), third.stop()])
   const ip = (n: number, verb: string) => [...network!.on(n), 'ip', 'address', verb, '10.77.0.1/24', 'dev', 'eth0']
   // Host 2 would otherwise send to the dead host's interface until its ARP entry expires.
   const forget = [...network!.on(2), 'ip', 'neighbor', 'flush', 'all']
@@ -91,7 +91,7 @@ inNetwork('after a host has taken the address of a dead one, doctor names only t
 
 inNetwork('the survivor of two hosts that are switched off is led to the runbook, and serves again', async () => {
   for (const n of [1, 3]) drop(n, '')
-  await third.crash()
+  await third.kill()
   await until('the advice for lost hosts', async () => {
     const [{ name, next }] = (await report(second, 'doctor')).findings as [Finding]
     return name === 'no-answer' && next.includes('"A lost majority"')

@@ -11,12 +11,11 @@ import { Authority, newRequest } from '@coppice/server/authority'
 import { connectAdmin } from '@coppice/clerk'
 import { connect, type Db, type DbOptions } from '@coppice/vkv'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import '../support/cluster-names.mjs'
-import { COMMAND, runCommand } from '../../kit/command.mjs'
+import { runCommand } from '../../kit/command.mjs'
 import { freePort, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { forward } from '../support/forwarder.ts'
-import { Host } from '../support/host.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-forwarded-'))
 const NAMES = new URL('../support/cluster-names.mjs', import.meta.url).href
@@ -45,23 +44,25 @@ async function expectEveryCall(db: Db): Promise<void> {
 
 describe('an open cluster', () => {
   const ports: Record<string, number> = {}
-  const servers: ServerProcess[] = []
+  const servers: Host[] = []
   const advertised = (id: string) => `${id}.cluster.test:${ports[id]}`
   const urlOf = (...forwarders: { address: string }[]) => `coppice://${forwarders.map((each) => each.address).join()}`
 
   beforeAll(async () => {
     for (const id of ['c1', 'c2', 'c3', 'r1', 'r2']) ports[id] = await freePort()
     const peers = ['c1', 'c2', 'c3'].map((id) => `${id}=${advertised(id)}`).join()
-    const inside = ['--import', 'data:text/javascript,process.env.TEST_INSIDE_CLUSTER=1', '--import', NAMES]
+    const node = [
+      process.execPath,
+      '--import',
+      'data:text/javascript,process.env.TEST_INSIDE_CLUSTER=1',
+      '--import',
+      NAMES,
+    ]
     for (const id of Object.keys(ports)) {
-      const [address, dataDir, kind] = [
-        `127.0.0.1:${ports[id]}`,
-        join(scratch, id),
-        id[0] === 'c' ? 'config' : 'replica',
-      ] as const
-      const role = kind === 'config' ? ['configsvc', '--peers', peers, '--wanted', '2'] : ['replica', '--config', peers]
-      const flags = ['--id', id, '--listen', address, '--advertise', advertised(id), '--data', dataDir]
-      servers.push(new ServerProcess({ id, kind, address, dataDir }, [...inside, COMMAND, 'server', ...role, ...flags]))
+      const role = id[0] === 'c' ? ['--peers', peers, '--wanted', '2'] : ['--config', peers]
+      servers.push(
+        Host.server(scratch, id, `127.0.0.1:${ports[id]}`, [...role, '--advertise', advertised(id)], { node }),
+      )
     }
     await Promise.all(servers.map((server) => server.start()))
     for (const { address } of servers)
@@ -168,7 +169,7 @@ describe('an open cluster', () => {
 })
 
 describe('a secured cluster', () => {
-  const host = new Host(['env', 'TEST_INSIDE_CLUSTER=1', `NODE_OPTIONS=${OUTSIDE.NODE_OPTIONS}`])
+  const host = new Host({ env: { TEST_INSIDE_CLUSTER: '1', NODE_OPTIONS: OUTSIDE.NODE_OPTIONS } })
   let port: number
   let printed: { url: string; token: string }
 

@@ -1,6 +1,6 @@
 // The clients and groups inside a replica's process, when the config server on its command line is gone.
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 
 let cluster: Cluster

@@ -3,7 +3,7 @@
 import type { ClientToConfig, ConfigToClient } from '@coppice/protocol'
 import { wsDialer } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { until } from '../../kit/index.mjs'
 
 const OPEN_FILES = 200
@@ -15,7 +15,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ replicas: 1, wanted: 1, configServers: 1 })
   for (const server of [...cluster.configServers, ...cluster.replicas]) {
     await server.stop()
-    server.openFiles = OPEN_FILES
+    server.prefix = ['sh', '-c', `ulimit -n ${OPEN_FILES} && exec "$@"`, 'sh']
     await server.start()
   }
 })

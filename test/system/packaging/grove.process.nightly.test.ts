@@ -5,14 +5,14 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand, runNode } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const [table, parts] = readFileSync(join(root, 'docs/grove.md'), 'utf8').split('```sh') as [string, string]
 const commandsIn = (text: string) => text.match(/(?<=npx coppice )[^`&\n]+/g)!.map((line) => line.trim().split(' '))
 
 test('each command of the table succeeds on a dev cluster', async () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   onTestFinished(() => dev.remove())
   await dev.start()
   for (const args of commandsIn(table)) expect(await dev.coppice(args), args.join(' ')).toMatchObject({ code: 0 })

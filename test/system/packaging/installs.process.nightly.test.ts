@@ -5,10 +5,9 @@ import { basename, delimiter, dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { withLock } from '../../../scripts/package/build-lock.mjs'
 import { adapterDirs, manifestOf } from '../../../scripts/package/entries.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, isSoak } from '../../kit/index.mjs'
 import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
-import { Host } from '../support/host.ts'
 import { adapterPage, examplesOf, relocated } from '../support/readme.ts'
 import { toolOf } from '../support/runtimes.ts'
 import { commandsOf, follow, INSTALL_MS, packed, runScript, type Packed } from '../support/tarball.ts'
@@ -43,7 +42,7 @@ test('the commands of the install page set up a host that stores a key', SLOW, a
   await follow(project, commands.replace(/ \/(opt|usr)\//g, ` ${project.dir}/$1/`), pathWith(bin))
 
   // The shell drops this process's Node and the clone's command, which Host puts first.
-  const host = new Host(['sh', '-c', 'shift 2; exec "$0" "$@"', join(bin, 'coppice')])
+  const host = new Host({ prefix: ['sh', '-c', 'shift 2; exec "$0" "$@"', join(bin, 'coppice')] })
   onTestFinished(() => host.remove())
   expect(await host.start(['init', '--listen', await freeAddress()])).toMatch(/^coppice:\/\/.*#join-/)
   expect(await host.coppice(['kv', 'put', 'greeting', 'hello', '--timeout', '60s'])).toMatchObject({ code: 0 })
@@ -151,7 +150,7 @@ describe('in a clone', () => {
 })
 
 describe("the adapters' programs", () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   beforeAll(() => dev.start(['--replicas', '1', '--spares', '0', '--config-servers', '1']))
   afterAll(() => dev.remove())
   const examples = adapterDirs().flatMap((dir: string) => examplesOf(adapterPage(dir), basename(dir)))

@@ -6,14 +6,14 @@ import { basename, join } from 'node:path'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { compileService, startService } from '../support/example-service.ts'
 import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
 import { todaysExamples, wrongExamples } from '../support/readme.ts'
 import { commandsOf, follow, INSTALL_MS } from '../support/tarball.ts'
 
 const project = new ForeignProject()
-const dev = new Dev(join(project.dir, 'coppice-data'), join(project.dir, 'node_modules/coppice/bin/coppice.js'))
+const dev = Host.dev(join(project.dir, 'coppice-data'), join(project.dir, 'node_modules/coppice/bin/coppice.js'))
 /** Without a directory of installed packages, here or above. */
 const elsewhere = mkdtempSync(join(tmpdir(), 'coppice-bundle-'))
 

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { buildSync } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
 import { ForeignProject, HUNG_INSTALL_MS } from '../support/foreign-project.ts'
-import { Host } from '../support/host.ts'
 import { toolOf } from '../support/runtimes.ts'
 import { INSTALL_MS, packed } from '../support/tarball.ts'
 
@@ -85,7 +85,7 @@ test('the client package has no native code, no install scripts and no server', 
 })
 
 describe('while the CA is replaced', () => {
-  const host = new Host([])
+  const host = new Host()
   let [oldUrl, newUrl, token] = ['', '', '']
   beforeAll(async () => void ({ url: oldUrl, token } = await init(host)))
   afterAll(() => host.remove())

@@ -8,12 +8,12 @@ import { seeded } from '../../kit/random.mjs'
 import { Load } from '../support/load.ts'
 import { install, PREVIOUS } from '../support/released-packages.ts'
 import { STEP_MS, succeeds, untilLayout } from '../support/sized-cluster.ts'
-import { eventually, serversOf, Site } from './site.ts'
+import { eventually, joinHost, newSite, runProcedure, serversOf, type Site, startSite, write } from './site.ts'
 
 async function startPrevious(): Promise<Site> {
-  const site = new Site(seeded(1), PREVIOUS)
-  await site.start()
-  await site.write()
+  const site = newSite(seeded(1), PREVIOUS)
+  await startSite(site)
+  await write(site)
   return site
 }
 
@@ -35,7 +35,7 @@ async function startLoads(site: Site): Promise<Load[]> {
 
 async function downgrade(site: Site): Promise<void> {
   expect(await succeeds(site.hosts[0]!, 'status')).toContain(`downgrade: possible to ${PREVIOUS}; held at ${PREVIOUS}`)
-  await site.run('downgrade')
+  await runProcedure(site, 'downgrade')
   const listed = await succeeds(site.hosts[0]!, 'kv', 'ls', 'written/')
   expect(listed.match(/written\/\d+/g)).toEqual(site.written.toSorted())
 }
@@ -44,9 +44,9 @@ describe.skipIf(process.platform !== 'linux')('under a hold', { timeout: 10 * ST
   test('a standby joins, takes over and is removed, and a host is replaced, while no call fails', async () => {
     const site = await startPrevious()
     const loads = await startLoads(site)
-    await site.run('hold')
+    await runProcedure(site, 'hold')
 
-    await site.join('--standby')
+    await joinHost(site, '--standby')
     const [first, standby] = [site.hosts[0]!, site.hosts[3]!]
     await eventually('the copy', () => succeeds(standby, 'kv', 'get', site.written.at(-1)!, '--stale'))
     await succeeds(first, 'host', 'promote', 'r4')
@@ -54,7 +54,7 @@ describe.skipIf(process.platform !== 'linux')('under a hold', { timeout: 10 * ST
     await untilLayout(first, { voters: 'c1 c2 c4', main: 'r1 r2 r4' })
     await site.hosts.splice(2, 1)[0]!.remove()
     await succeeds(first, 'host', 'remove', 'r3')
-    await site.run('replace')
+    await runProcedure(site, 'replace')
 
     await downgrade(site)
     for (const load of loads) {
@@ -66,7 +66,8 @@ describe.skipIf(process.platform !== 'linux')('under a hold', { timeout: 10 * ST
 
   test('the cluster shrinks and grows, changes its CAs and is restored', async () => {
     const site = await startPrevious()
-    for (const procedure of ['hold', 'size1', 'rotate', 'size3', 'users', 'restore'] as const) await site.run(procedure)
+    for (const procedure of ['hold', 'size1', 'rotate', 'size3', 'users', 'restore'] as const)
+      await runProcedure(site, procedure)
     await downgrade(site)
   })
 })

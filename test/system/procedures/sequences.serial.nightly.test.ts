@@ -9,7 +9,27 @@ import { firstNewSeed, rounds } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
 import { STEP_MS, succeeds } from '../support/sized-cluster.ts'
 import { RELEASES } from '../../released/archive.mjs'
-import { eventually, identityOf, PROCEDURES, serversOf, Site, type Procedure } from './site.ts'
+import {
+  eventually,
+  fileWith,
+  identityOf,
+  joinHost,
+  newSite,
+  pick,
+  post,
+  type Procedure,
+  PROCEDURES,
+  report,
+  restartAll,
+  runProcedure,
+  serversOf,
+  type Site,
+  startSite,
+  trustedCas,
+  untilWhole,
+  votersOf,
+  write,
+} from './site.ts'
 
 const LENGTH = 5
 const REGROWTH: Procedure[] = ['size1', 'rotate', 'size3']
@@ -22,22 +42,22 @@ function draw(seed: number): Procedure[] {
 }
 
 async function play(procedures: readonly Procedure[], seed: number, release?: string): Promise<Site> {
-  const site = new Site(seeded(seed), release)
-  await site.start()
-  for (const procedure of procedures) await site.run(procedure)
+  const site = newSite(seeded(seed), release)
+  await startSite(site)
+  for (const procedure of procedures) await runProcedure(site, procedure)
   return site
 }
 
 /** A new name makes every running server renew its certificate. */
 async function renewAll(site: Site): Promise<void> {
-  const [before, name] = [site.trustedCas(), `renewed-${site.written.length}.test`]
+  const [before, name] = [trustedCas(site), `renewed-${site.written.length}.test`]
   const ran = await site.hosts[0]!.coppice(['certs', 'names', '--add', name])
-  expect(site.trustedCas(), 'the CAs that servers trust after a renewal').toEqual(before)
+  expect(trustedCas(site), 'the CAs that servers trust after a renewal').toEqual(before)
   expect(ran).toMatchObject({ code: 0 })
 }
 
 async function checkCredentials(site: Site): Promise<void> {
-  const voters = await site.voters()
+  const voters = await votersOf(site)
   for (const host of site.hosts) {
     const [config, replica] = serversOf(host)
     const expected = voters.includes(host) ? replica.credentials.roots.trim() : undefined
@@ -46,11 +66,11 @@ async function checkCredentials(site: Site): Promise<void> {
     )
     for (const { address } of voters.includes(host) ? [config, replica] : [replica]) {
       const all = [...site.oldServers, identityOf(config.credentials)]
-      const answers = await Promise.all(all.map((as) => site.post(address, '/client-trust', { items: [] }, as)))
+      const answers = await Promise.all(all.map((as) => post(site, address, '/client-trust', { items: [] }, as)))
       expect(answers.indexOf(200), `servers at ${address}: ${answers}`).toBe(all.length - 1)
     }
     const answers = await Promise.all(
-      site.users.map((as) => site.post(replica.address, '/v3/kv/range', { key: 'YQ==' }, as)),
+      site.users.map((as) => post(site, replica.address, '/v3/kv/range', { key: 'YQ==' }, as)),
     )
     expect(answers.indexOf(200), `users at ${replica.address}: ${answers}`).toBe(site.users.length - 1)
   }
@@ -58,17 +78,18 @@ async function checkCredentials(site: Site): Promise<void> {
 
 async function verify(site: Site): Promise<void> {
   await renewAll(site)
-  await site.restartAll()
-  await site.untilWhole()
+  await restartAll(site)
+  await untilWhole(site)
   await checkCredentials(site)
-  const voters = await site.voters()
+  const voters = await votersOf(site)
   // `untilWhole` has seen the cluster state this tolerance.
   for (let killed = 0; killed < (site.size - 1) / 2; killed++) {
-    const host = site.pick(voters.filter(({ isRunning }) => isRunning))
+    const running = voters.filter(({ isRunning }) => isRunning)
+    const host = pick(site, running)
     host.signalAll('SIGKILL')
-    await host.crash()
+    await host.kill()
   }
-  await site.write()
+  await write(site)
   const listed = await succeeds(
     voters.find(({ isRunning }) => isRunning)!,
     'kv',
@@ -78,7 +99,7 @@ async function verify(site: Site): Promise<void> {
 }
 
 const findingsOf = async (site: Site, name: string): Promise<Finding[]> =>
-  (await site.report('doctor')).findings.filter((finding: Finding) => finding.name === name)
+  (await report(site, 'doctor')).findings.filter((finding: Finding) => finding.name === name)
 
 /** Runs a command as `doctor` has printed it. */
 const type = (site: Site, command: string) => succeeds(site.hosts[0]!, ...command.split(' ').slice(1))
@@ -94,19 +115,19 @@ describe.skipIf(process.platform !== 'linux')('procedures', { timeout: 10 * STEP
   })
 
   test.each(['aabbc', 'aabc'])('the advice for the zones %s makes the cluster survive a zone', async (zones) => {
-    const site = new Site(seeded(1))
-    await site.start((index) => ['--zone', zones[index]!])
-    for (const zone of zones.slice(3)) await site.join('--zone', zone)
-    await site.untilWhole()
+    const site = newSite(seeded(1))
+    await startSite(site, (index) => ['--zone', zones[index]!])
+    for (const zone of zones.slice(3)) await joinHost(site, '--zone', zone)
+    await untilWhole(site)
     const [finding] = await findingsOf(site, 'failure-tolerance')
     for (const command of finding!.commands!) await type(site, command)
-    await eventually('even zones', async () => expect((await site.report('status')).failureTolerance.zones).toBe(1))
+    await eventually('even zones', async () => expect((await report(site, 'status')).failureTolerance.zones).toBe(1))
   })
 
   test('doctor reports the CA of users that only a removed host has named, until a command keeps it', async () => {
-    const site = new Site(seeded(1))
-    const file = site.fileWith('team.crt', (await TestCa.create('team')).pem)
-    await site.start((index) => (index === 2 ? ['--etcd-client-ca', file] : []))
+    const site = newSite(seeded(1))
+    const file = fileWith(site, 'team.crt', (await TestCa.create('team')).pem)
+    await startSite(site, (index) => (index === 2 ? ['--etcd-client-ca', file] : []))
     expect(await findingsOf(site, 'stored-trust')).toEqual([])
     rmSync(file)
     await site.hosts[2]!.stop()

@@ -1,16 +1,16 @@
 // Secured hosts, each on a loopback address of its own, and the manual's procedures on them.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { request } from 'node:https'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Credentials } from '@coppice/runtime'
 import { readMachine } from '@coppice/server/internal/host'
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished } from 'vitest'
 import { TestCa } from '../../runtime/support/tls-kit.ts'
+import { Cluster } from '../../kit/cluster.ts'
 import { COMMAND } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { freeAddress, pause, until } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { PREVIOUS } from '../support/released-packages.ts'
 import { STEP_MS, succeeds } from '../support/sized-cluster.ts'
 import { unpackPackages } from '../../released/archive.mjs'
@@ -62,245 +62,248 @@ export async function expectNoAdvice(hosts: readonly Host[], { isOnOneHost = fal
     })
 }
 
-export class Site {
-  hosts: Host[] = []
-  size = 3
-  /** The URL that `init` has printed. */
-  url = ''
-  token = ''
-  /** Certificates of servers from CAs that have been dropped. */
-  readonly oldServers: Identity[] = []
-  /** A certificate of the user root from each CA of users. Only the last CA is still trusted. */
-  readonly users: (Identity & { readonly ca: string })[] = []
-  readonly written: string[] = []
-  protected readonly dir = mkdtempSync(join(tmpdir(), 'coppice-procedures-'))
-  readonly #random: () => number
-  readonly #first: string
-  /** The prefix of every command on the hosts, which they share. It sets the hold. */
-  readonly #environment: string[] = []
-  #command: string
-  #port = ''
-  #started = 0
-  #hasQuota = false
-  #queueSteps = 0
+export type Site = ReturnType<typeof newSite>
 
-  /** The hosts run `release` until they are upgraded. */
-  constructor(random: () => number, release?: string) {
-    this.#random = random
-    this.#first =
-      release === undefined ? COMMAND : join(unpackPackages(this.dir, release), '@coppice/cli/bin/coppice.js')
-    this.#command = this.#first
-    onTestFinished(async () => {
-      await Promise.all(this.hosts.map((host) => host.remove()))
-      rmSync(this.dir, { recursive: true })
+/** The hosts run `release` until they are upgraded. They are removed when the test ends. */
+export function newSite(random: () => number, release?: string) {
+  const cluster = new Cluster()
+  onTestFinished(() => cluster.stop())
+  const command =
+    release === undefined ? COMMAND : join(unpackPackages(cluster.dir, release), '@coppice/cli/bin/coppice.js')
+  return {
+    cluster,
+    random,
+    hosts: [] as Host[],
+    size: 3,
+    /** The URL that `init` has printed. */
+    url: '',
+    token: '',
+    /** Certificates of servers from CAs that have been dropped. */
+    oldServers: [] as Identity[],
+    /** A certificate of the user root from each CA of users. Only the last CA is still trusted. */
+    users: [] as (Identity & { readonly ca: string })[],
+    written: [] as string[],
+    firstCommand: command,
+    command,
+    /** The prefix of every command on the hosts, which they share. It sets the hold. */
+    environment: [] as string[],
+    port: '',
+    started: 0,
+    hasQuota: false,
+    queueSteps: 0,
+  }
+}
+
+export async function startSite(site: Site, flagsOf: (index: number) => string[] = () => []): Promise<void> {
+  site.port = (await freeAddress()).split(':')[1]!
+  ;({ url: site.url, token: site.token } = JSON.parse(await addHost(site, ['init', ...flagsOf(0)])))
+  for (const index of [1, 2]) await joinHost(site, ...flagsOf(index))
+  await untilWhole(site)
+  const calls = {
+    'user/add': { name: 'root', options: { no_password: true } },
+    'user/grant': { user: 'root', role: 'root' },
+  }
+  for (const [path, body] of Object.entries(calls))
+    expect(await post(site, serversOf(site.hosts[0]!)[1].address, `/v3/auth/${path}`, body)).toBe(200)
+}
+
+export async function joinHost(site: Site, ...flags: string[]): Promise<void> {
+  await addHost(site, ['join', ...flags], await succeeds(site.hosts[0]!, 'invite'))
+}
+
+export async function runProcedure(site: Site, procedure: Procedure): Promise<void> {
+  await {
+    size1: () => resize(site, 1),
+    size3: () => resize(site, 3),
+    size5: () => resize(site, 5),
+    replace: () => replaceHost(site),
+    rotate: () => rotateCa(site),
+    users: () => changeUsersCa(site),
+    restore: () => restore(site),
+    upgrade: () => install(site, COMMAND),
+    hold: () => install(site, COMMAND, 'env', `COPPICE_HOLD_VERSION=${PREVIOUS}`),
+    downgrade: () => install(site, site.firstCommand),
+  }[procedure]()
+  await untilWhole(site)
+  await write(site)
+  await expectNoAdvice(site.hosts)
+}
+
+export async function write(site: Site): Promise<void> {
+  const key = `written/${site.written.length}`
+  // The key comes last, so a standby that has it has the jobs too.
+  if (hasQueues(site)) await checkQueue(site, key)
+  await succeeds(runningHost(site), 'kv', 'put', key, 'yes')
+  site.written.push(key)
+  await checkQuota(site)
+}
+
+/** A quota is set once. It and its usage must outlast every procedure. */
+async function checkQuota(site: Site): Promise<void> {
+  if (!site.hasQuota) await succeeds(runningHost(site), 'quota', 'set', 'written/', '1MiB')
+  site.hasQuota = true
+  const used = site.written.reduce((sum, key) => sum + key.length + 'yes'.length + 100, 0)
+  const { quotas } = JSON.parse(await succeeds(runningHost(site), 'quota', 'ls', '-o', 'json'))
+  expect(quotas).toEqual([{ prefix: 'written/', limit: 2 ** 20, used }])
+}
+
+/** A group has queues once all its members run this release without a hold. */
+function hasQueues(site: Site): boolean {
+  return site.command === COMMAND && site.environment.length === 0
+}
+
+/** Each step leaves a delayed, a dead and a ready job, and completes the ready one of the step before. */
+async function checkQueue(site: Site, id: string): Promise<void> {
+  const ca = serversOf(runningHost(site))[1].credentials.roots
+  const db = await connect(`coppice://${(await votersOf(site)).map((host) => serversOf(host)[0].address).join()}`, {
+    token: site.token,
+    ca,
+    timeout: STEP_MS,
+  })
+  try {
+    const queue = db.queue<string>('steps', { attempts: 1 })
+    await db.kv.json<number>().transact(async (t) => {
+      await t.update('steps/begun', (begun = 0) => begun + 1)
+      t.enqueue(queue, 'waits', { id, delay: '1d' })
+      t.enqueue(queue, 'fails')
     })
+    const worker = queue.work(({ data, complete }) =>
+      data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed')),
+    )
+    await worker.idle({ timeout: STEP_MS })
+    await worker.close()
+    await queue.enqueue('runs')
+    const steps = ++site.queueSteps
+    expect(await queue.counts()).toEqual({ ready: 1, delayed: steps, running: 0, dead: steps })
+    expect(Number((await db.kv.get('steps/completed')) ?? 0)).toBe(steps - 1)
+    // The key has kept the ttl of the step before, which was one day for each step.
+    const { value, ttlMs = 0 } = (await db.kv.getEntry('steps/begun'))!
+    expect([Number(value), Math.round(ttlMs / DAY_MS)]).toEqual([steps, steps - 1])
+    await db.kv.expire('steps/begun', steps * DAY_MS)
+  } finally {
+    await db.close()
   }
+}
 
-  async start(flagsOf: (index: number) => string[] = () => []): Promise<void> {
-    this.#port = (await freeAddress()).split(':')[1]!
-    ;({ url: this.url, token: this.token } = JSON.parse(await this.add(['init', ...flagsOf(0)])))
-    for (const index of [1, 2]) await this.join(...flagsOf(index))
-    await this.untilWhole()
-    const calls = {
-      'user/add': { name: 'root', options: { no_password: true } },
-      'user/grant': { user: 'root', role: 'root' },
-    }
-    for (const [path, body] of Object.entries(calls))
-      expect(await this.post(serversOf(this.hosts[0]!)[1].address, `/v3/auth/${path}`, body)).toBe(200)
-  }
+export async function report(site: Site, command: string) {
+  return JSON.parse((await runningHost(site).coppice([command, '-o', 'json'])).out)
+}
 
-  async join(...flags: string[]): Promise<void> {
-    await this.add(['join', ...flags], await succeeds(this.hosts[0]!, 'invite'))
-  }
+export async function votersOf(site: Site): Promise<Host[]> {
+  const { voters } = JSON.parse(await succeeds(runningHost(site), 'size', '-o', 'json'))
+  return site.hosts.filter((host) => voters.includes(serversOf(host)[0].id))
+}
 
-  async run(procedure: Procedure): Promise<void> {
-    await {
-      size1: () => this.#resize(1),
-      size3: () => this.#resize(3),
-      size5: () => this.#resize(5),
-      replace: () => this.#replaceHost(),
-      rotate: () => this.rotateCa(),
-      users: () => this.#changeUsersCa(),
-      restore: () => this.#restore(),
-      upgrade: () => this.#install(COMMAND),
-      hold: () => this.#install(COMMAND, 'env', `COPPICE_HOLD_VERSION=${PREVIOUS}`),
-      downgrade: () => this.#install(this.#first),
-    }[procedure]()
-    await this.untilWhole()
-    await this.write()
-    await expectNoAdvice(this.hosts)
-  }
+/** Waits until the voters and members of the size answer, and the cluster states the tolerance of that size. */
+export function untilWhole(site: Site): Promise<void> {
+  return eventually('whole cluster', async () => {
+    const { processes, failureTolerance } = await report(site, 'status')
+    const roles: string[] = processes.map(({ role }: { role: string }) => role)
+    expect(roles.filter((role) => /^(leader|configsvc|primary|backup)$/.test(role))).toHaveLength(2 * site.size)
+    expect(roles.filter((role) => role === 'spare')).toHaveLength(site.hosts.length - site.size)
+    expect(failureTolerance.hosts).toBe((site.size - 1) / 2)
+  })
+}
 
-  async write(): Promise<void> {
-    const key = `written/${this.written.length}`
-    // The key comes last, so a standby that has it has the jobs too.
-    if (this.#hasQueues) await this.#checkQueue(key)
-    await succeeds(this.running, 'kv', 'put', key, 'yes')
-    this.written.push(key)
-    await this.#checkQuota()
+export async function restartAll(site: Site): Promise<void> {
+  for (const host of site.hosts) {
+    await host.stop()
+    host.command = site.command
+    await host.start(['run', '-o', 'json'])
   }
+}
 
-  /** A quota is set once. It and its usage must outlast every procedure. */
-  async #checkQuota(): Promise<void> {
-    if (!this.#hasQuota) await succeeds(this.running, 'quota', 'set', 'written/', '1MiB')
-    this.#hasQuota = true
-    const used = this.written.reduce((sum, key) => sum + key.length + 'yes'.length + 100, 0)
-    const { quotas } = JSON.parse(await succeeds(this.running, 'quota', 'ls', '-o', 'json'))
-    expect(quotas).toEqual([{ prefix: 'written/', limit: 2 ** 20, used }])
-  }
+export function pick<T>(site: Site, items: readonly T[]): T {
+  return items[Math.floor(site.random() * items.length)]!
+}
 
-  /** A group has queues once all its members run this release without a hold. */
-  get #hasQueues(): boolean {
-    return this.#command === COMMAND && this.#environment.length === 0
-  }
+export function fileWith(site: Site, name: string, text: string): string {
+  writeFileSync(join(site.cluster.dir, name), text)
+  return join(site.cluster.dir, name)
+}
 
-  /** Each step leaves a delayed, a dead and a ready job, and completes the ready one of the step before. */
-  async #checkQueue(id: string): Promise<void> {
-    const ca = serversOf(this.running)[1].credentials.roots
-    const db = await connect(`coppice://${(await this.voters()).map((host) => serversOf(host)[0].address).join()}`, {
-      token: this.token,
-      ca,
-      timeout: STEP_MS,
-    })
-    try {
-      const queue = db.queue<string>('steps', { attempts: 1 })
-      await db.kv.json<number>().transact(async (t) => {
-        await t.update('steps/begun', (begun = 0) => begun + 1)
-        t.enqueue(queue, 'waits', { id, delay: '1d' })
-        t.enqueue(queue, 'fails')
-      })
-      const worker = queue.work(({ data, complete }) =>
-        data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed')),
-      )
-      await worker.idle({ timeout: STEP_MS })
-      await worker.close()
-      await queue.enqueue('runs')
-      const steps = ++this.#queueSteps
-      expect(await queue.counts()).toEqual({ ready: 1, delayed: steps, running: 0, dead: steps })
-      expect(Number((await db.kv.get('steps/completed')) ?? 0)).toBe(steps - 1)
-      // The key has kept the ttl of the step before, which was one day for each step.
-      const { value, ttlMs = 0 } = (await db.kv.getEntry('steps/begun'))!
-      expect([Number(value), Math.round(ttlMs / DAY_MS)]).toEqual([steps, steps - 1])
-      await db.kv.expire('steps/begun', steps * DAY_MS)
-    } finally {
-      await db.close()
-    }
-  }
+/** Presents a certificate, or else the token. Resolves with the HTTP status, or with the code of a connection error. */
+export function post(
+  site: Site,
+  address: string,
+  path: string,
+  body: object,
+  as?: Identity,
+): Promise<number | string | undefined> {
+  const caller = as === undefined ? { headers: { authorization: site.token } } : { cert: as.chain, key: as.key }
+  const ca = serversOf(runningHost(site))[1].credentials.roots
+  return new Promise((resolve) => {
+    request(`https://${address}${path}`, { method: 'POST', agent: false, ca, ...caller })
+      .on('response', (response) => resolve(response.resume().statusCode))
+      .on('error', ({ code }: NodeJS.ErrnoException) => resolve(code))
+      .end(JSON.stringify(body))
+  })
+}
 
-  async report(command: string) {
-    return JSON.parse((await this.running.coppice([command, '-o', 'json'])).out)
-  }
+export function runningHost(site: Site): Host {
+  return site.hosts.find(({ isRunning }) => isRunning)!
+}
 
-  async voters(): Promise<Host[]> {
-    const { voters } = JSON.parse(await succeeds(this.running, 'size', '-o', 'json'))
-    return this.hosts.filter((host) => voters.includes(serversOf(host)[0].id))
-  }
+export function addHost(site: Site, args: readonly string[], stdin = ''): Promise<string> {
+  const host = site.cluster.addHost({ prefix: site.environment, command: site.command })
+  site.hosts.push(host)
+  site.started++
+  return host.start([...args, '--listen', `127.0.0.${site.started}:${site.port}`, '-o', 'json'], { stdin })
+}
 
-  /** Waits until the voters and members of the size answer, and the cluster states the tolerance of that size. */
-  untilWhole(): Promise<void> {
-    return eventually('whole cluster', async () => {
-      const { processes, failureTolerance } = await this.report('status')
-      const roles: string[] = processes.map(({ role }: { role: string }) => role)
-      expect(roles.filter((role) => /^(leader|configsvc|primary|backup)$/.test(role))).toHaveLength(2 * this.size)
-      expect(roles.filter((role) => role === 'spare')).toHaveLength(this.hosts.length - this.size)
-      expect(failureTolerance.hosts).toBe((this.size - 1) / 2)
-    })
-  }
+async function resize(site: Site, size: number): Promise<void> {
+  while (site.hosts.length < size) await joinHost(site)
+  await succeeds(runningHost(site), 'size', String(size))
+  site.size = size
+  // A host stops its config server some seconds after that server has lost its vote.
+  const voters = await votersOf(site)
+  for (const [{ address }] of site.hosts.filter((host) => !voters.includes(host)).map(serversOf))
+    await eventually('idle', async () => expect(await post(site, address, '/door', {})).toBe('ECONNREFUSED'))
+}
 
-  async restartAll(): Promise<void> {
-    for (const host of this.hosts) {
-      await host.stop()
-      host.command = this.#command
-      await host.start(['run', '-o', 'json'])
-    }
-  }
+async function replaceHost(site: Site): Promise<void> {
+  const needed = site.size === 1 ? await votersOf(site) : []
+  const others = site.hosts.filter((host) => !needed.includes(host))
+  const lost = pick(site, others)
+  const [, { id }] = serversOf(lost)
+  await lost.remove()
+  site.hosts = site.hosts.filter((host) => host !== lost)
+  await succeeds(runningHost(site), 'host', 'remove', id)
+  await joinHost(site)
+}
 
-  pick<T>(items: readonly T[]): T {
-    return items[Math.floor(this.#random() * items.length)]!
-  }
+export async function rotateCa(site: Site): Promise<void> {
+  const voter = pick(site, await votersOf(site))
+  site.oldServers.push(...serversOf(voter).map(({ credentials }) => identityOf(credentials)))
+  await succeeds(voter, 'certs', 'rotate-ca')
+  await succeeds(voter, 'certs', 'rotate-ca', '--drop-old')
+  await eventually('common CA', () => expect(trustedCas(site)).toHaveLength(1))
+}
 
-  fileWith(name: string, text: string): string {
-    writeFileSync(join(this.dir, name), text)
-    return join(this.dir, name)
-  }
+/** The different sets of CAs that the servers trust. */
+export function trustedCas(site: Site): string[] {
+  return [...new Set(site.hosts.flatMap(serversOf).map(({ credentials }) => credentials.rootFingerprints.join()))]
+}
 
-  /** Presents a certificate, or else the token. Resolves with the HTTP status, or with the code of a connection error. */
-  post(address: string, path: string, body: object, as?: Identity): Promise<number | string | undefined> {
-    const caller = as === undefined ? { headers: { authorization: this.token } } : { cert: as.chain, key: as.key }
-    const ca = serversOf(this.running)[1].credentials.roots
-    return new Promise((resolve) => {
-      request(`https://${address}${path}`, { method: 'POST', agent: false, ca, ...caller })
-        .on('response', (response) => resolve(response.resume().statusCode))
-        .on('error', ({ code }: NodeJS.ErrnoException) => resolve(code))
-        .end(JSON.stringify(body))
-    })
-  }
+async function changeUsersCa(site: Site): Promise<void> {
+  const ca = await TestCa.create(`users ${site.users.length}`)
+  await succeeds(pick(site, site.hosts), 'certs', 'client-ca', '--add', fileWith(site, 'users.crt', ca.pem))
+  for (const old of site.users.slice(-1))
+    await succeeds(pick(site, site.hosts), 'certs', 'client-ca', '--remove', old.ca)
+  site.users.push({ ...(await ca.issue('root')), ca: ca.fingerprint })
+}
 
-  protected get running(): Host {
-    return this.hosts.find(({ isRunning }) => isRunning)!
-  }
+async function restore(site: Site): Promise<void> {
+  const file = join(site.cluster.dir, `backup-${site.started}`)
+  await succeeds(pick(site, await votersOf(site)), 'backup', file, '--plaintext-ca-key')
+  await Promise.all(site.hosts.splice(0).map((host) => host.remove()))
+  await addHost(site, ['init', '--restore', file])
+  site.size = Math.max(3, site.size)
+  while (site.hosts.length < site.size) await joinHost(site)
+}
 
-  protected add(args: readonly string[], stdin?: string): Promise<string> {
-    const host = new Host(this.#environment)
-    host.command = this.#command
-    this.hosts.push(host)
-    this.#started++
-    return host.start([...args, '--listen', `127.0.0.${this.#started}:${this.#port}`, '-o', 'json'], stdin)
-  }
-
-  async #resize(size: number): Promise<void> {
-    while (this.hosts.length < size) await this.join()
-    await succeeds(this.running, 'size', String(size))
-    this.size = size
-    // A host stops its config server some seconds after that server has lost its vote.
-    const voters = await this.voters()
-    for (const [{ address }] of this.hosts.filter((host) => !voters.includes(host)).map(serversOf))
-      await eventually('idle', async () => expect(await this.post(address, '/door', {})).toBe('ECONNREFUSED'))
-  }
-
-  async #replaceHost(): Promise<void> {
-    const needed = this.size === 1 ? await this.voters() : []
-    const lost = this.pick(this.hosts.filter((host) => !needed.includes(host)))
-    const [, { id }] = serversOf(lost)
-    await lost.remove()
-    this.hosts = this.hosts.filter((host) => host !== lost)
-    await succeeds(this.running, 'host', 'remove', id)
-    await this.join()
-  }
-
-  protected async rotateCa(): Promise<void> {
-    const voter = this.pick(await this.voters())
-    this.oldServers.push(...serversOf(voter).map(({ credentials }) => identityOf(credentials)))
-    await succeeds(voter, 'certs', 'rotate-ca')
-    await succeeds(voter, 'certs', 'rotate-ca', '--drop-old')
-    await eventually('common CA', () => expect(this.trustedCas()).toHaveLength(1))
-  }
-
-  /** The different sets of CAs that the servers trust. */
-  trustedCas(): string[] {
-    return [...new Set(this.hosts.flatMap(serversOf).map(({ credentials }) => credentials.rootFingerprints.join()))]
-  }
-
-  async #changeUsersCa(): Promise<void> {
-    const ca = await TestCa.create(`users ${this.users.length}`)
-    await succeeds(this.pick(this.hosts), 'certs', 'client-ca', '--add', this.fileWith('users.crt', ca.pem))
-    for (const old of this.users.slice(-1))
-      await succeeds(this.pick(this.hosts), 'certs', 'client-ca', '--remove', old.ca)
-    this.users.push({ ...(await ca.issue('root')), ca: ca.fingerprint })
-  }
-
-  async #restore(): Promise<void> {
-    const file = join(this.dir, `backup-${this.#started}`)
-    await succeeds(this.pick(await this.voters()), 'backup', file, '--plaintext-ca-key')
-    await Promise.all(this.hosts.splice(0).map((host) => host.remove()))
-    await this.add(['init', '--restore', file])
-    this.size = Math.max(3, this.size)
-    while (this.hosts.length < this.size) await this.join()
-  }
-
-  #install(command: string, ...environment: string[]): Promise<void> {
-    this.#command = command
-    this.#environment.splice(0, Infinity, ...environment)
-    return this.restartAll()
-  }
+function install(site: Site, command: string, ...environment: string[]): Promise<void> {
+  site.command = command
+  site.environment.splice(0, Infinity, ...environment)
+  return restartAll(site)
 }

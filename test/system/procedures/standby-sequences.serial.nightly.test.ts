@@ -4,7 +4,15 @@ import { describe, expect, test } from 'vitest'
 import { firstNewSeed, rounds } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
 import { STEP_MS, succeeds } from '../support/sized-cluster.ts'
-import { STANDBY_PROCEDURES, StandbySite, type Layout, type StandbyProcedure } from './standby-site.ts'
+import { restartAll } from './site.ts'
+import {
+  type Layout,
+  play,
+  STANDBY_PROCEDURES,
+  type StandbyProcedure,
+  startStandbySite,
+  untilLayout,
+} from './standby-site.ts'
 
 const LENGTH = 3
 type Sequence = [Layout, StandbyProcedure[], number]
@@ -25,11 +33,10 @@ describe.skipIf(process.platform !== 'linux')('procedures with a standby', { tim
     ['far copy', ['move', 'rotate', 'replaceNear', 'recover'], 3],
     ...Array.from({ length: rounds(1, 40) }, (_, i) => draw(firstNewSeed() + i)),
   ])('the layout with a %s outlasts %j and a restart, with seed %i', async (layout, procedures, seed) => {
-    const site = new StandbySite(layout, seeded(seed))
-    await site.setUp()
-    for (const procedure of procedures) await site.play(procedure)
-    await site.restartAll()
-    await site.untilLayout()
+    const site = await startStandbySite(layout, seeded(seed))
+    for (const procedure of procedures) await play(site, procedure)
+    await restartAll(site)
+    await untilLayout(site)
     const listed = await succeeds(site.hosts[0]!, 'kv', 'ls')
     expect(listed.match(/written\/\d+/g)).toEqual(site.written.toSorted())
   })

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test } from 'vitest'
 import { runbook } from '../../drill/runbook.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 import { layoutOf, startWriter, STEP_MS, succeeds, untilLayout } from '../support/sized-cluster.ts'
 import { eventually, expectNoAdvice, serversOf } from './site.ts'
 
@@ -27,7 +27,7 @@ afterAll(async () => {
 
 /** Runs a line of the manual on its host, and returns its output. */
 async function run({ ip, line }: { ip: string; line: string }): Promise<string> {
-  if (line === 'systemctl stop coppice') return hosts.get(ip)!.stop().then(String)
+  if (line === 'systemctl stop coppice') return String((await hosts.get(ip)!.stop()).code)
   const [command, file] = line.replace(' --data /var/lib/coppice', '').split(' > ') as [string, string?]
   const args = command
     .replaceAll('10.0.0.', '127.0.0.')
@@ -36,7 +36,7 @@ async function run({ ip, line }: { ip: string; line: string }): Promise<string> 
     .slice(1)
     .map((word) => (/^(join-line|\w+\.(backup|key))$/.test(word) ? join(dir, word) : word))
   const isNew = /^(init|join)$/.test(args[0]!)
-  if (isNew) hosts.set(ip, new Host([]))
+  if (isNew) hosts.set(ip, new Host())
   const serves = isNew || (args[0] === 'recover' && !args.includes('--dry-run'))
   const out = await (serves ? hosts.get(ip)!.start(args) : succeeds(hosts.get(ip)!, ...args))
   if (file !== undefined) writeFileSync(join(dir, file), out)

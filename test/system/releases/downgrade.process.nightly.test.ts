@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { COMMAND, runCommand, runNode } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { install, PREVIOUS } from '../support/released-packages.ts'
 import { shop } from '../../released/0.3.0/shop-2.mjs'
 
@@ -28,15 +28,12 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 /** Runs a cluster of this release on the same data as before, while `work` lasts. */
 async function serving(release: string, flags: string[], work: (db: Db) => Promise<void>) {
-  const serverOf = (id: string, kind: 'config' | 'replica', address: string, args: string[]) => {
-    const dataDir = join(dir, id)
-    const common = ['--id', id, '--listen', address, '--data', dataDir]
-    return new ServerProcess({ id, kind, address, dataDir }, [commands[release]!, 'server', ...args, ...common])
-  }
+  const serverOf = (id: string, address: string, role: string[]) =>
+    Host.server(dir, id, address, [...role, ...flags], { command: commands[release]! })
   const machines = release === 'current' ? RELEASED : join(dir, release)
   const servers = [
-    serverOf('c1', 'config', config, ['configsvc', '--peers', `c1=${config}`, '--wanted', '1', ...flags]),
-    serverOf('r1', 'replica', replica, ['replica', '--config', `c1=${config}`, '--machines', machines, ...flags]),
+    serverOf('c1', config, ['--peers', `c1=${config}`, '--wanted', '1']),
+    serverOf('r1', replica, ['--config', `c1=${config}`, '--machines', machines]),
   ]
   try {
     await Promise.all(servers.map((server) => server.start()))

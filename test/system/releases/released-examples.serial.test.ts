@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { transformSync } from 'esbuild'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { endOf, runNode, withoutSettings } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { unpackReleased } from '../../released/archive.mjs'
 import { upgraded } from '../../released/upgrade-steps.ts'
@@ -35,21 +35,21 @@ const files = readdirSync(examples, { recursive: true, encoding: 'utf8' })
   .sort()
 for (const name of files)
   writeFileSync(join(examples, name), upgraded(`examples/${name}`, readFileSync(join(examples, name), 'utf8')))
-let shared: Dev | undefined
+let shared: Host | undefined
 
-function newCluster(): Dev {
-  return new Dev(
+function newCluster(): Host {
+  return Host.dev(
     join(mkdtempSync(join(project, 'cluster-')), 'data'),
     join(project, 'node_modules/coppice/bin/coppice.js'),
   )
 }
 
-async function sharedCluster(): Promise<Dev> {
+async function sharedCluster(): Promise<Host> {
   if (shared === undefined) await (shared = newCluster()).start(SMALLEST_CLUSTER)
   return shared
 }
 
-async function ownCluster(args: readonly string[]): Promise<Dev> {
+async function ownCluster(args: readonly string[]): Promise<Host> {
   const dev = newCluster()
   onTestFinished(() => dev.remove(), 60_000)
   await dev.start(args)

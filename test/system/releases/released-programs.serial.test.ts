@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { unpackPackages } from '../../released/archive.mjs'
 import { UPGRADE_STEPS } from '../../released/upgrade-steps.ts'
 import { todaysExamples, wrongExamples, type Example } from '../support/readme.ts'
@@ -26,7 +26,7 @@ afterAll(() => rmSync(scratch, { recursive: true, force: true }))
 
 /** Runs programs on a new cluster of today's servers, because they expect an empty store. */
 async function expectStatedOutput(programs: readonly Example[], project: string): Promise<void> {
-  const dev = new Dev(join(mkdtempSync(join(scratch, 'cluster-')), 'data'))
+  const dev = Host.dev(join(mkdtempSync(join(scratch, 'cluster-')), 'data'))
   onTestFinished(() => dev.remove(), 60_000)
   await dev.start(['--config-servers', '1', '--spares', '0'])
   const addresses = dev.clusterJson.configServers.map(({ address }) => address)

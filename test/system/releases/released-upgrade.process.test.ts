@@ -10,8 +10,8 @@ import { connect, type Db } from '@coppice/vkv'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, onTestFinished, test } from 'vitest'
 import { COMMAND, runNode } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, isSoak, pause, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
 import { Load } from '../support/load.ts'
 import { install, PREVIOUS } from '../support/released-packages.ts'
@@ -57,26 +57,15 @@ async function startLoaded() {
   const at: Record<string, string> = {}
   for (const id of [...CONFIG_SERVERS, ...REPLICAS]) at[id] = await freeAddress()
   const config = CONFIG_SERVERS.map((id) => at[id]!)
-  const servers = new Map<string, ServerProcess>()
+  const servers = new Map<string, Host>()
   let log = ''
-  function start(id: string, release: keyof typeof commands, hold?: string): Promise<void> {
-    const kind = CONFIG_SERVERS.includes(id) ? 'config' : 'replica'
-    const role =
-      kind === 'config'
-        ? ['configsvc', '--peers', CONFIG_SERVERS.map((each) => `${each}=${at[each]}`).join()]
-        : ['replica', '--config', config.join(), '--machines', directories[release]]
-    const where = { id, kind, address: at[id]!, dataDir: join(data, id) } as const
-    const flags = [
-      '--id',
-      id,
-      '--listen',
-      where.address,
-      '--data',
-      where.dataDir,
-      ...(hold ? ['--hold-version', hold] : []),
-    ]
-    const server = new ServerProcess(where, [commands[release], 'server', ...role, ...flags])
-    server.cwd = release === 'today' ? scratch : directories.released
+  function start(id: string, release: keyof typeof commands, hold?: string): Promise<unknown> {
+    const flags = CONFIG_SERVERS.includes(id)
+      ? ['--peers', CONFIG_SERVERS.map((each) => `${each}=${at[each]}`).join()]
+      : ['--config', config.join(), '--machines', directories[release]]
+    if (hold) flags.push('--hold-version', hold)
+    const cwd = release === 'today' ? scratch : directories.released
+    const server = Host.server(data, id, at[id]!, flags, { command: commands[release], cwd })
     server.onLine = (line) => (log += `${line}\n`)
     servers.set(id, server)
     return server.start()

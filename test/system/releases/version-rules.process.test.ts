@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster, type ClusterOptions } from '../../kit/cluster.mjs'
+import { Cluster, type ClusterOptions } from '../../kit/cluster.ts'
 import { COMMAND, runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { RELEASES } from '../../released/archive.mjs'
@@ -33,10 +33,11 @@ test('a call of this release fails with the remedy until the servers are upgrade
   await expect(count()).rejects.toMatchObject(failure('INVALID_ARGUMENT', 'upgrade the servers first'))
 
   const replica = cluster.byId('r1')
-  const flags = replica.command.slice(1)
+  const flags = replica.args
   const restart = async (...more: string[]): Promise<void> => {
     await replica.kill()
-    replica.command = [COMMAND, ...flags, ...more]
+    replica.command = COMMAND
+    replica.args = [...flags, ...more]
     await replica.start()
   }
   await restart('--hold-version', PREVIOUS)
@@ -59,7 +60,7 @@ test('a server that has skipped a release says so, and a recovery with it fences
   const oldServers = cluster.processes.filter((each) => each !== config && each !== replica)
   for (const server of [config, replica]) {
     await server.kill()
-    server.command[0] = COMMAND
+    server.command = COMMAND
     await server.start()
     await until(`the reason in /readyz of ${server.id}`, async () => {
       const response = await fetch(`http://${server.address}/readyz`)

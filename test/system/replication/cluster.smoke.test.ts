@@ -1,7 +1,7 @@
 // One cluster of real processes loses its primary while writers, a bank and the users of a lock keep working.
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { pause, until } from '../../kit/index.mjs'
 import { Load } from '../support/load.ts'
 

@@ -1,10 +1,10 @@
 // `coppice configsvc replace`, until none of the first config servers is left, while clients write
 // and read; then everything that knows only the first ones finds its way.
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { type Ran, runCommand } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { rounds, until, within } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { Load } from '../support/load.ts'
 
 let cluster: Cluster
@@ -20,14 +20,14 @@ function configsvc(...args: string[]): Promise<Ran> {
   return runCommand(['configsvc', ...args, '--config', first.join(','), '-o', 'json'])
 }
 
-async function replace(old: ServerProcess, next: ServerProcess): Promise<string[]> {
+async function replace(old: Host, next: Host): Promise<string[]> {
   const { code, out, err } = await configsvc('replace', old.id, '--with', `${next.id}=${next.address}`)
   expect({ code, err }).toEqual({ code: 0, err: '' })
   return (JSON.parse(out) as { configServers: { id: string }[] }).configServers.map(({ id }) => id)
 }
 
 /** What `coppice status` says of one config server. */
-async function noteOf(server: ServerProcess): Promise<string> {
+async function noteOf(server: Host): Promise<string> {
   return (await cluster.admin.status(server.address, 'config')).note
 }
 
@@ -72,7 +72,7 @@ test('another config server takes over when the leader gets SIGTERM', async () =
 })
 
 /** Resolves when a server other than `old` logs that it was elected. */
-async function leaderAfter(old: ServerProcess): Promise<void> {
+async function leaderAfter(old: Host): Promise<void> {
   const elected = new Promise<void>((resolve) => {
     for (const server of cluster.configServers) {
       if (server === old) continue

@@ -3,9 +3,9 @@
 // epoch, and the operator's request gets one answer.
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import type { Host } from '../../kit/host.ts'
 import { within } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { Load } from '../support/load.ts'
 
 const STEPS = ['reserve', 'prepare', 'seal', 'enter', 'relinquish', 'activate']
@@ -45,8 +45,8 @@ test.each(STEPS)('the next config leader completes a change whose leader is kill
  * kill -9 of the config server whose log first tells of this step; resolves with it once it is
  * gone.
  */
-async function killAt(step: string): Promise<ServerProcess> {
-  const dead = new Promise<ServerProcess>((resolve) => {
+async function killAt(step: string): Promise<Host> {
+  const dead = new Promise<Host>((resolve) => {
     for (const server of cluster.configServers) {
       server.onEvent = ({ event, step: reached }) => {
         if (event !== 'attemptStep' || reached !== step) return

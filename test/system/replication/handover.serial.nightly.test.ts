@@ -2,7 +2,7 @@
 // is transferred, and no failover occurs.
 import type { EpochSummary } from '@coppice/protocol'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { rounds, until } from '../../kit/index.mjs'
 import { Load } from '../support/load.ts'

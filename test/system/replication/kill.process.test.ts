@@ -2,9 +2,9 @@
 // or done twice, the group is back at its size by itself.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Db } from '@coppice/vkv'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import type { Host } from '../../kit/host.ts'
 import { rounds, until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { Load } from '../support/load.ts'
 
 const WRITERS = 64
@@ -23,7 +23,7 @@ afterAll(() => cluster?.stop())
  * Kills what `victims` names, again and again under load; each is started again, and the group is
  * whole before the next.
  */
-async function killRounds(label: string, count: number, victims: () => Promise<ServerProcess[]>): Promise<void> {
+async function killRounds(label: string, count: number, victims: () => Promise<Host[]>): Promise<void> {
   const load = new Load(db, label, WRITERS, readers)
   for (let round = 0; round < count; round++) {
     await load.moreWrites()

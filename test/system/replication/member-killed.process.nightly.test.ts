@@ -4,9 +4,9 @@
 // one. A sample of the table that the simulator tells (test/system/replication/deaths.sim.nightly.test.ts).
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import type { Host, LoggedEvent } from '../../kit/host.ts'
 import { until, within } from '../../kit/index.mjs'
-import type { LoggedEvent, ServerProcess } from '../../kit/server-process.mjs'
 import { Load } from '../support/load.ts'
 
 /** What the log of the config leader or of the victim tells first. */
@@ -61,8 +61,8 @@ test.each(DEATHS)('the group continues when the %s is killed at the stage %s', a
 })
 
 /** kill -9 of `victim` as soon as any log tells of this stage; resolves with it once it is gone. */
-async function killAt(stage: string, victim: ServerProcess): Promise<ServerProcess> {
-  const dead = new Promise<ServerProcess>((resolve) => {
+async function killAt(stage: string, victim: Host): Promise<Host> {
+  const dead = new Promise<Host>((resolve) => {
     for (const server of cluster.processes) {
       server.onEvent = (event) => {
         if (!STAGES[stage]!(event, server === victim)) return

@@ -5,10 +5,10 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { type Ran, runCommand } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until, within } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { newsOf } from '../support/news.ts'
 
 let backup: string
@@ -23,17 +23,17 @@ afterEach(async () => {
   rmSync(backup, { recursive: true, force: true })
 })
 
-async function stop(servers: readonly ServerProcess[]): Promise<void> {
+async function stop(servers: readonly Host[]): Promise<void> {
   await Promise.all(servers.map((server) => server.stop()))
 }
 async function stopAll(): Promise<void> {
   await stop(cluster.replicas)
   await stop(cluster.configServers)
 }
-async function start(servers: readonly ServerProcess[]): Promise<void> {
+async function start(servers: readonly Host[]): Promise<void> {
   await Promise.all(servers.map((server) => server.start()))
 }
-function restore(servers: readonly ServerProcess[]): void {
+function restore(servers: readonly Host[]): void {
   for (const { id, dataDir } of servers) {
     rmSync(dataDir, { recursive: true })
     cpSync(join(backup, id), dataDir, { recursive: true })
@@ -88,7 +88,7 @@ test('copies of all data directories are served again, and clients that saw newe
 })
 
 test('when all members have older data and one returns with newer data, the other copies it without an operator', async () => {
-  const [first, second] = cluster.replicas as [ServerProcess, ServerProcess]
+  const [first, second] = cluster.replicas as [Host, Host]
   const config = ['--config', cluster.addresses.join(',')]
   const printed = (message: RegExp): Promise<RegExpExecArray> =>
     until('advice', async () => message.exec((await runCommand(['status', ...config])).out) ?? undefined)

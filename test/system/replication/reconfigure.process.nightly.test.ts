@@ -2,7 +2,7 @@
 // reads go on.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { rounds } from '../../kit/index.mjs'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { Load } from '../support/load.ts'
 

@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { pause, until } from '../../kit/index.mjs'
 import { Load } from '../support/load.ts'
 import { type PinnedAnswer, PinnedReader } from '../support/pinned-reader.ts'

@@ -1,6 +1,6 @@
 // `coppice verify` under load: the state hash of all members at one index, while they serve.
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { Load } from '../support/load.ts'
 

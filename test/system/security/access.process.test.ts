@@ -8,16 +8,15 @@ import { pipeline } from 'node:stream'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { STREAM_CACHES, topicOfHolder } from '../../../packages/vkv/src/core/wire/changes.ts'
-import { COMMAND, type Ran, runCommand } from '../../kit/command.mjs'
+import { type Ran, runCommand } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
-import { Host } from '../support/host.ts'
 import { httpsGet } from '../support/prometheus.ts'
 import { runShell, shellEnv } from '../support/shell.ts'
 import { findTool } from '../support/tools.ts'
 
 const SCRIPT = process.platform === 'linux' ? findTool('script') : undefined
-const host = new Host([])
+const host = new Host()
 let printed: { url: string; token: string; appToken: string }
 let [listen, replica, ca] = ['', '', '']
 
@@ -370,9 +369,7 @@ test('--drop-old with --force ignores such clients', async () => {
 test('a config server serves no page to any token while no member can verify tokens', async () => {
   const currentCa = await operator('certs', 'ca')
   await host.stop()
-  const dataDir = join(host.dataDir, 'c1')
-  const args = ['server', 'configsvc', '--id', 'c1', '--listen', listen, '--peers', `c1=${listen}`, '--data', dataDir]
-  const server = new ServerProcess({ id: 'c1', kind: 'config', address: listen, dataDir }, [COMMAND, ...args])
+  const server = Host.server(host.dataDir, 'c1', listen, ['--peers', `c1=${listen}`])
   onTestFinished(async () => void (await server.kill()))
   await server.start()
   const requests = ['/metrics', '/events', '/stats', '/summary', '/history'].flatMap((path) =>

@@ -19,8 +19,8 @@ import { connect } from '@coppice/vkv'
 import { startVkvReplica } from '@coppice/vkv/server'
 import { afterEach, expect, test } from 'vitest'
 import { runCommand } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, pause, rounds } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 
 const RENEWALS = rounds(60, 1_000)
 /** The host may be busy with other tests. */
@@ -136,7 +136,7 @@ test('no call fails while certificates are renewed and the CA is replaced', { ti
 })
 
 test("a command that runs with a host's certificate connects again with the new one after --drop-old", async () => {
-  const host = new Host([])
+  const host = new Host()
   ending.push(() => host.remove())
   const listen = await freeAddress()
   await host.start(['init', '--listen', listen, '-o', 'json'])
@@ -150,7 +150,7 @@ test("a command that runs with a host's certificate connects again with the new 
 })
 
 test('certs rotate-ca keeps the old URL valid until --drop-old', async () => {
-  const host = new Host([])
+  const host = new Host()
   ending.push(() => host.remove())
   const listen = await freeAddress()
   const printed = await host.start(['init', '--listen', listen, '-o', 'json'])

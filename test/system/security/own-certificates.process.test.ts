@@ -1,22 +1,18 @@
 // Servers with certificates that somebody else makes: --ca, --cert and --key.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
 import { Credentials, secureDial } from '@coppice/runtime'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { TestCa } from '../../runtime/support/tls-kit.ts'
-import { COMMAND, runCommand } from '../../kit/command.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import { runCommand } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 
-const dir = mkdtempSync(join(tmpdir(), 'coppice-certificates-'))
-const servers: ServerProcess[] = []
-afterAll(async () => {
-  await Promise.all(servers.map((server) => server.kill()))
-  rmSync(dir, { recursive: true, force: true })
-})
+const cluster = new Cluster()
+const { dir } = cluster
+afterAll(() => cluster.stop())
 
 interface Paths {
   readonly ca: string
@@ -33,15 +29,6 @@ async function certificate(ca: TestCa, name: string, id: string): Promise<Paths>
   return paths
 }
 
-function server(kind: 'config' | 'replica', id: string, address: string, args: readonly string[]): ServerProcess {
-  const dataDir = join(dir, id)
-  const verb = kind === 'config' ? 'configsvc' : 'replica'
-  const common = ['--id', id, '--listen', address, '--data', dataDir, ...args]
-  const started = new ServerProcess({ id, kind, address, dataDir }, [COMMAND, 'server', verb, ...common])
-  servers.push(started)
-  return started
-}
-
 const flagsOf = ({ ca, cert, key }: Paths): string[] => ['--ca', ca, '--cert', cert, '--key', key]
 
 test('a cluster with external certificates requires authentication', async () => {
@@ -49,8 +36,8 @@ test('a cluster with external certificates requires authentication', async () =>
   const [c1, r1] = [await freeAddress(), await freeAddress()]
   const own = await certificate(ca, 'ours/config/c1', 'c1')
   const theirs = await certificate(ca, 'ours/replica/r1', 'r1')
-  await server('config', 'c1', c1, ['--peers', `c1=${c1}`, '--wanted', '1', ...flagsOf(own)]).start()
-  await server('replica', 'r1', r1, ['--config', c1, ...flagsOf(theirs)]).start()
+  await cluster.addServer('c1', c1, ['--peers', `c1=${c1}`, '--wanted', '1', ...flagsOf(own)]).start()
+  await cluster.addServer('r1', r1, ['--config', c1, ...flagsOf(theirs)]).start()
 
   const admin = connectAdmin([c1], { timeout: '30s' }, secureDial({ credentials: Credentials.ofFiles(own) }))
   await until('a primary', async () => (await admin.getConfig()).members.length === 1)
@@ -58,7 +45,7 @@ test('a cluster with external certificates requires authentication', async () =>
 
   // It asks c1 who the config servers are, and shows its certificate.
   const [c2, joining] = [await freeAddress(), await certificate(ca, 'ours/config/c2', 'c2')]
-  await server('config', 'c2', c2, ['--join', c1, ...flagsOf(joining)]).start()
+  await cluster.addServer('c2', c2, ['--join', c1, ...flagsOf(joining)]).start()
   const change = { add: { id: 'c2', address: c2 }, remove: null }
   expect(await admin.changeConfigServers(change, 'add-c2')).toMatchObject({ ok: true })
   admin.close()
@@ -76,8 +63,8 @@ test('certificates of an intermediate CA are trusted by either fingerprint, and 
   const own = await certificate(intermediate, 'ours/config/c5', 'c5')
   writeFileSync(own.ca, root.pem)
   const theirs = await certificate(intermediate, 'ours/replica/r5', 'r5')
-  await server('config', 'c5', c5, ['--peers', `c5=${c5}`, '--wanted', '1', ...flagsOf(own)]).start()
-  await server('replica', 'r5', r5, ['--config', c5, ...flagsOf({ ...theirs, ca: own.ca })]).start()
+  await cluster.addServer('c5', c5, ['--peers', `c5=${c5}`, '--wanted', '1', ...flagsOf(own)]).start()
+  await cluster.addServer('r5', r5, ['--config', c5, ...flagsOf({ ...theirs, ca: own.ca })]).start()
 
   const create = ['token', 'create', '--scope', 'read,write', '--config', c5, '--data', join(dir, 'c5')]
   const token = await until('a token', async () => (await runCommand(create)).out.trim() || undefined)
@@ -92,7 +79,7 @@ test('certificates of an intermediate CA are trusted by either fingerprint, and 
 
 test('one of the three certificate flags alone is refused by name', async () => {
   const address = await freeAddress()
-  const alone = server('config', 'c3', address, ['--peers', `c3=${address}`, '--cert', join(dir, 'c1.crt')])
+  const alone = cluster.addServer('c3', address, ['--peers', `c3=${address}`, '--cert', join(dir, 'c1.crt')])
   expect(await alone.runToEnd()).toMatchObject({
     code: 2,
     messages: expect.stringContaining('--ca, --cert and --key must be given together'),

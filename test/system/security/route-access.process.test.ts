@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { misfitOf, ROUTES, type RouteRule } from '@coppice/protocol/internal/routes'
 import { Credentials, openHttp, secureConnect, textOf, type Trust } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Host } from '../../kit/host.ts'
 import { freeAddress } from '../../kit/index.mjs'
-import { Host } from '../support/host.ts'
 
 /** From the weakest to the strongest. Each may do what those before it may. */
 const CALLERS = ['stranger', 'reader', 'admin', 'replica', 'config'] as const
@@ -44,7 +44,7 @@ const NOT_ON_THIS_HOST = ['/work', '/work/cancel', '/work/retry', '/page/do']
 const NO_SUCH_PATH = 426
 
 const RULES: Readonly<Record<string, RouteRule>> = ROUTES
-const host = new Host([])
+const host = new Host()
 let addresses: { readonly config: string; readonly replica: string }
 let shown: Record<Caller, { readonly trust: Trust; readonly token?: string }>
 

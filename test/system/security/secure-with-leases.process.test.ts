@@ -1,10 +1,10 @@
 // `coppice secure` on a group with so many etcd leases that its gateways stay connected without callers.
 import { expect, onTestFinished, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 
 test('the connections that gateways keep for themselves do not count as clients that would be locked out', async () => {
-  const dev = new Dev()
-  onTestFinished(async () => void (await dev.signal('SIGTERM')))
+  const dev = Host.dev()
+  onTestFinished(async () => void (await dev.stop()))
   await dev.start(['--spares', '0', '--config-servers', '1'])
   const { id, address } = dev.clusterJson.replicas[0]!
   const grant = async (): Promise<void> => {

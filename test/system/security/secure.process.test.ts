@@ -6,20 +6,20 @@ import { join } from 'node:path'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { unpackPackages } from '../../released/archive.mjs'
 import { Load } from '../support/load.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-secure-'))
 const dataDir = join(scratch, 'data')
-const dev = new Dev(dataDir)
+const dev = Host.dev(dataDir)
 const open: Db[] = []
 let line: { url: string; token: string }
 
 beforeAll(async () => {
   const command = join(unpackPackages(scratch, '0.1.0'), '@coppice/cli/bin/coppice.js')
-  const released = new Dev(dataDir, command)
+  const released = Host.dev(dataDir, command)
   await released.start(['--spares', '0'])
   const put = [
     command,
@@ -33,13 +33,13 @@ beforeAll(async () => {
     '60s',
   ]
   const result = await runNode(put)
-  await released.signal('SIGTERM')
+  await released.stop()
   expect(result).toMatchObject({ code: 0 })
   await dev.start()
 }, 180_000)
 afterAll(async () => {
   await Promise.all(open.map((db) => db.close()))
-  await dev.signal('SIGTERM')
+  await dev.stop()
   rmSync(scratch, { recursive: true, force: true })
 })
 

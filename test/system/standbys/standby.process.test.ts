@@ -3,13 +3,13 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { Network } from '../../kit/network.mjs'
-import { Host } from '../support/host.ts'
 import { STEP_MS, succeeds } from '../support/sized-cluster.ts'
 
 const network = Network.create(2)
-const [home, standby] = [1, 2].map((n) => new Host(network?.on(n) ?? [])) as [Host, Host]
+const [home, standby] = [1, 2].map((n) => new Host({ prefix: network?.on(n) ?? [] })) as [Host, Host]
 const ADDRESS = `${network?.addressOf(2)}:7111`
 let env: { COPPICE_URL: string; COPPICE_TOKEN: string }
 let lostVersion = 0
@@ -57,7 +57,7 @@ describe.skipIf(network === undefined)('a standby at another site', { timeout: 2
   test('joins without a vote, follows the log, and is shown with its lag', async () => {
     const lines = JSON.parse(await home.start(['init', '--listen', network!.addressOf(1), '-o', 'json']))
     env = { COPPICE_URL: lines.url, COPPICE_TOKEN: lines.appToken }
-    expect(await standby.start(['join', '--standby'], `${lines.join}\n`)).toContain('joined as standby r2')
+    expect(await standby.start(['join', '--standby'], { stdin: `${lines.join}\n` })).toContain('joined as standby r2')
     await succeeds(home, 'kv', 'put', 'greeting', 'hello')
     await until('the copy', async () =>
       (await standby.coppice(['kv', 'get', 'greeting', '--stale'])).out.includes('hello'),

@@ -6,9 +6,9 @@ import { runInNewContext } from 'node:vm'
 import type { Clerk } from '@coppice/clerk'
 import { connect, CoppiceError, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import type { Host } from '../../kit/host.ts'
 import { pause, until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 
 let cluster: Cluster
 beforeAll(async () => {
@@ -48,11 +48,7 @@ test('a connect to hanging config servers can be aborted, and times out', async 
  * Forty writes, half of them aborted, half timed out, while the primary hangs. What they were is
  * asked afterwards, and looked at. Returns the primary that hung.
  */
-async function writesInTrouble(
-  db: Db,
-  label: string,
-  heal: (primary: ServerProcess) => Promise<void>,
-): Promise<ServerProcess> {
+async function writesInTrouble(db: Db, label: string, heal: (primary: Host) => Promise<void>): Promise<Host> {
   await db.kv.put(`${label}/first`, 'x')
   const primary = await cluster.primary()
   primary.signal('SIGSTOP')

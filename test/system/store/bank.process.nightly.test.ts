@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import type { Db } from '@coppice/vkv'
 import { CRASH_POINTS } from '@coppice/vkv/internal'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { until, within } from '../../kit/index.mjs'
 
 const CLIENT = fileURLToPath(new URL('../support/bank-client.mjs', import.meta.url))

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster, runScript } from '../../kit/cluster.ts'
 import { rounds, until } from '../../kit/index.mjs'
 import { install } from '../support/released-packages.ts'
 import { watchersOf, Writer, type Watcher } from '../support/watchers.ts'
@@ -41,7 +41,7 @@ beforeAll(async () => {
   })
   db = await cluster.connect()
   await writeUntilCompacted()
-  for (const { command } of cluster.replicas) command[0] = TODAY
+  for (const replica of cluster.replicas) replica.command = TODAY
   await cluster.restartAll()
   await cluster.whole()
   db = await cluster.connect()
@@ -90,7 +90,7 @@ async function expectWholeHistory(): Promise<void> {
 /** Makes a new replica the only member. It must copy a snapshot, and then serves every read. */
 async function moveTo(id: string): Promise<void> {
   const replica = await cluster.addReplica(id)
-  replica.command.splice(0, 3, TODAY)
+  runScript(replica, TODAY)
   await replica.start()
   await until(`${id} to register`, async () => (await cluster.view()).state.servers.some((each) => each.id === id))
   await until(`${id} to take over`, () => cluster.admin.reconfigure([id], randomUUID()).then(({ ok }) => ok))

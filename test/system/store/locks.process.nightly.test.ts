@@ -4,7 +4,7 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
 import { killLockClients, LockClient, LockRecord } from '../support/lock-clients.ts'

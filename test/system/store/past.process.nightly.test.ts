@@ -3,7 +3,7 @@ import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { undo } from '../../../packages/cli/src/kv/undo.ts'
 import { stepFor, type UndoStep } from '../../../packages/cli/src/kv/undo-plan.ts'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { seeded } from '../../kit/random.mjs'
 import { Writer } from '../support/watchers.ts'
 

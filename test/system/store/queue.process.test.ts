@@ -1,9 +1,9 @@
 // Queues on real servers: their promise through faults, and coppice queue with the metrics.
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { expectExactBalance } from '../support/queue-load.ts'
 
@@ -45,7 +45,7 @@ test('an operator sees the dead jobs, and retries and cancels them', async () =>
 })
 
 test('a backup has the jobs, with the payloads that are in the value files', { timeout: 300_000 }, async () => {
-  const [source, target] = [new Dev(), new Dev()]
+  const [source, target] = [Host.dev(), Host.dev()]
   onTestFinished(() => Promise.all([source.remove(), target.remove()]).then(() => undefined))
   await source.start(ONE_SERVER)
   const db = await connect(source.url, { timeout: '2m' })
@@ -66,9 +66,9 @@ test('a backup has the jobs, with the payloads that are in the value files', { t
 })
 
 test('under a hold at the last release, producers get an error that names the hold, and workers wait for its end', async () => {
-  const dev = new Dev()
+  const dev = Host.dev()
   onTestFinished(() => dev.remove())
-  await dev.start(ONE_SERVER, { COPPICE_HOLD_VERSION: '0.10.0' })
+  await dev.start(ONE_SERVER, { env: { COPPICE_HOLD_VERSION: '0.10.0' } })
   await using db = await connect(dev.url, { timeout: '2m' })
   const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('hold') as string }
   await expect(db.queue('mail').enqueue(1)).rejects.toMatchObject(refusal)
@@ -76,7 +76,7 @@ test('under a hold at the last release, producers get an error that names the ho
   onTestFinished(() => warn.mockRestore())
   const worker = db.queue('mail').work(() => undefined)
   await expect.poll(() => warn.mock.calls.join(), { timeout: 60_000 }).toMatch(/work "mail" will try again: .*hold/)
-  await dev.signal('SIGTERM')
+  await dev.stop()
   await dev.start(ONE_SERVER)
   await until('a job', () => db.queue('mail').enqueue(1))
   await worker.idle()

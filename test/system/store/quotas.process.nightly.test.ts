@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { firstNewSeed, until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
 
@@ -19,7 +19,7 @@ const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.le
 const anyKey = (): string => `${pick(FOLDERS)}${pick([1, 2, 3, 4, 5])}`
 const anyValue = (): string => 'v'.repeat(pick([0, 30, 600, 2_000]))
 
-let dev = new Dev()
+let dev = Host.dev()
 let db: Db
 let model = new Map<string, string>()
 let refusals = 0
@@ -134,7 +134,7 @@ async function untilMembers(isWanted: (members: string[]) => boolean): Promise<v
 }
 
 async function start(...args: string[]): Promise<void> {
-  await dev.start(['--config-servers', '1', '--restart-after', '5s', ...args], {}, STEP_MS)
+  await dev.start(['--config-servers', '1', '--restart-after', '5s', ...args], { timeoutMs: STEP_MS })
   db = await connect(dev.url, { timeout: '60s' })
 }
 
@@ -153,7 +153,7 @@ const CHANGES: Record<string, () => Promise<unknown>> = {
   'an import, an undo and a merge': async () => (await importAndUndo(), merge()),
   async 'a restart'() {
     await db.close()
-    await dev.signal('SIGINT')
+    await dev.stop('SIGINT')
     await start()
   },
   'a new member': () => command('reconfigure', '--to', 'r4,r2,r3'),
@@ -175,7 +175,7 @@ const CHANGES: Record<string, () => Promise<unknown>> = {
     await command('backup', file)
     await db.close()
     await dev.remove()
-    dev = new Dev()
+    dev = Host.dev()
     await start('--restore', file)
   },
 }

@@ -3,7 +3,7 @@
 // time.
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { pause } from '../../kit/index.mjs'
 
 const TTL_MS = 4_000

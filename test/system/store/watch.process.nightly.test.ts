@@ -2,7 +2,7 @@
 // killed and members are replaced.
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { watchersOf, Writer } from '../support/watchers.ts'
 

@@ -1,15 +1,13 @@
 // A member and a standby in network namespaces, and the conditions in which etcd's clients may find the standby.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { Cluster } from '../../kit/cluster.ts'
 import { COMMAND, runNode } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { Network } from '../../kit/network.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { isInstalled } from '../../kit/servers.mjs'
 import { b64, jsonClient } from '../../oracles/etcd/clients.mjs'
 import { forward } from './forwarder.ts'
@@ -36,24 +34,15 @@ export type StandbySite = Awaited<ReturnType<typeof startStandbySite>>
 /** `member` and `standby` are loopback addresses that lead to the two replicas, whatever the link between them does. */
 export async function startStandbySite(roundTripMs: number) {
   const network = Network.create(CLIENTS)!
-  const dir = mkdtempSync(join(tmpdir(), 'coppice-site-'))
+  const cluster = new Cluster()
+  const { dir } = cluster
   const disk = mountDisk(400)
-  const servers: ServerProcess[] = []
-  onTestFinished(async () => {
-    await Promise.all(servers.map((server) => server.kill()))
-    network.remove()
-    rmSync(dir, { recursive: true })
-  })
+  onTestFinished(() => cluster.stop().then(() => network.remove()))
   const config = `${network.addressOf(MEMBER)}:7101`
   const addressOf = (machine: number): string => `${network.addressOf(machine)}:${PORT}`
-  const start = (machine: number, id: string, parent: string, flags: string[]): Promise<void> => {
-    const [kind, address] = id === 'c1' ? (['config', config] as const) : (['replica', addressOf(machine)] as const)
-    const dataDir = join(parent, id)
-    const [program, ...prefix] = network.on(machine)
-    const words = ['server', ...flags, '--id', id, '--listen', address, '--data', dataDir]
-    const server = new ServerProcess({ id, kind, address, dataDir }, [...prefix, process.execPath, COMMAND, ...words])
-    servers.push(Object.assign(server, { node: program }))
-    return server.start()
+  const start = (machine: number, id: string, parent: string, flags: string[]) => {
+    const options = { prefix: network.on(machine), dataDir: join(parent, id) }
+    return cluster.addServer(id, id === 'c1' ? config : addressOf(machine), flags, options).start()
   }
   const relay = async (machine: number): Promise<string> => {
     const path = join(dir, `${machine}.socket`)
@@ -68,9 +57,9 @@ export async function startStandbySite(roundTripMs: number) {
   const [member, standby] = await Promise.all([
     relay(MEMBER),
     relay(STANDBY),
-    start(MEMBER, 'c1', dir, ['configsvc', '--peers', `c1=${config}`, '--wanted', '1']),
-    start(MEMBER, 'r1', dir, ['replica', '--config', config]),
-    start(STANDBY, 'r2', disk.parent, ['replica', '--config', config, '--standby']),
+    start(MEMBER, 'c1', dir, ['--peers', `c1=${config}`, '--wanted', '1']),
+    start(MEMBER, 'r1', dir, ['--config', config]),
+    start(STANDBY, 'r2', disk.parent, ['--config', config, '--standby']),
   ])
   const [near, far] = [jsonClient(member), jsonClient(standby)]
   onTestFinished(() => [near, far].forEach((client) => client.close()))

@@ -2,7 +2,7 @@
 import { basename } from 'node:path'
 import { expect } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
-import type { Dev } from '../../kit/dev.mjs'
+import type { Host } from '../../kit/host.ts'
 
 export const EXAMPLE_OUTPUT: Readonly<Record<string, string | RegExp>> = {
   'hello-kv.mjs': `written at version true
@@ -64,13 +64,13 @@ too late: clock is not for sale
 }
 
 /** The environment variables that lead an example to this cluster. */
-export function settingsOf(dev: Dev): Record<string, string> {
+export function settingsOf(dev: Host): Record<string, string> {
   const config = dev.clusterJson.configServers.map(({ address }) => address).join(',')
   return { COPPICE_CONFIG: config, COPPICE_DATA: dev.dataDir }
 }
 
 /** Runs the example in `file` on a cluster, and checks its exit code and its output. */
-export async function expectExampleOutput(file: string, dev: Dev): Promise<void> {
+export async function expectExampleOutput(file: string, dev: Host): Promise<void> {
   const { code, out, err } = await runNode([file], { env: settingsOf(dev) })
   expect({ code, err: err.replace(/^killed .*\n/gm, '') }).toEqual({ code: 0, err: '' })
   const expected = EXAMPLE_OUTPUT[basename(file)]!

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Db } from '@coppice/vkv'
 import { expect, onTestFinished } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { countOf, upTo, ValueModel } from './large-values.ts'
@@ -161,7 +161,7 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
     rmSync(ample, { force: true })
 
     expect(
-      cluster.processes.filter(({ isRunning }) => !isRunning).map(({ stderr }) => stderr),
+      cluster.processes.filter(({ isRunning }) => !isRunning).map(({ err }) => err),
       name,
     ).toEqual([])
     await provoked

@@ -4,9 +4,9 @@ import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import type { Db } from '@coppice/vkv'
 import { expect } from 'vitest'
-import type { Cluster } from '../../kit/cluster.mjs'
+import type { Cluster } from '../../kit/cluster.ts'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 
 export class ValueModel {
   /** The number of the last write of each key. */
@@ -56,10 +56,10 @@ export class ValueModel {
 
 export const upTo = (count: number) => Array.from({ length: count }, (_, n) => n)
 
-export const countOf = ({ events }: ServerProcess, name: string) => events.filter(({ event }) => event === name).length
+export const countOf = ({ events }: Host, name: string) => events.filter(({ event }) => event === name).length
 
 /** The space that an entry of a data directory takes. */
-export const mibOf = ({ dataDir }: ServerProcess, name: string) =>
+export const mibOf = ({ dataDir }: Host, name: string) =>
   parseInt(execFileSync('sh', ['-c', 'du -sm "$0" 2>/dev/null; true', join(dataDir, name)], { encoding: 'utf8' })) || 0
 
 export async function makeMembers(cluster: Cluster, ...ids: string[]): Promise<void> {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { connect } from '@coppice/vkv'
 import { onTestFinished } from 'vitest'
-import { Dev } from '../../kit/dev.mjs'
+import { Host } from '../../kit/host.ts'
 import { rounds } from '../../kit/index.mjs'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
@@ -35,7 +35,7 @@ export const BURST = { timeout: rounds(300_000, 900_000) }
 /** The cluster runs until the test ends. `main` and `other` are connections to its two groups. */
 export async function startMisbehavingMachine() {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-machine-neighbors-'))
-  const dev = new Dev(join(dir, 'data'))
+  const dev = Host.dev(join(dir, 'data'))
   onTestFinished(async () => {
     await dev.remove()
     rmSync(dir, { recursive: true, force: true })
@@ -43,7 +43,7 @@ export async function startMisbehavingMachine() {
   symlinkSync(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(dir, 'node_modules'))
   writeFileSync(join(dir, 'app.mjs'), MODULE)
   const layout = ['--config-servers', '1', '--replicas', '2', '--spares', '0']
-  await dev.start([...layout, '--machines', dir], { NODE_OPTIONS: '--max-old-space-size=256' })
+  await dev.start([...layout, '--machines', dir], { env: { NODE_OPTIONS: '--max-old-space-size=256' } })
   await dev.succeed('--timeout', '100s', 'group', 'create', 'app', '--machine', 'app.mjs')
   const { app } = await import(/* @vite-ignore */ pathToFileURL(join(dir, 'app.mjs')).href)
   const main = await connect(dev.url, { timeout: '100s' })

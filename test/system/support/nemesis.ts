@@ -1,9 +1,9 @@
 // What can happen to a cluster of real processes: members die or stand still, and are replaced,
 // moved and handed over meanwhile.
 import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
-import type { Cluster } from '../../kit/cluster.mjs'
+import type { Cluster } from '../../kit/cluster.ts'
+import type { Host } from '../../kit/host.ts'
 import { pause, until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 
 /** One trouble; what it answers heals. */
 export type Trouble = () => Promise<(() => Promise<unknown>) | undefined>
@@ -14,11 +14,11 @@ const SHORT_STALL_MS = 400
 
 /** Everything that may happen. A group has two spares at least. */
 export function troublesOf(cluster: Cluster, primaryPauseMs = 1_500) {
-  const killed = async (victim: ServerProcess) => {
+  const killed = async (victim: Host) => {
     await victim.kill()
     return () => victim.start()
   }
-  const stopped = async (victim: ServerProcess, ms: number) => {
+  const stopped = async (victim: Host, ms: number) => {
     victim.signal('SIGSTOP')
     await pause(ms)
     victim.signal('SIGCONT')

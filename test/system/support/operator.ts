@@ -3,9 +3,32 @@ import { join } from 'node:path'
 import { SeededRandom, supersedes } from '@coppice/protocol'
 import { expect } from 'vitest'
 import { readMachine } from '@coppice/server/internal/host'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { Host } from './host.ts'
-import { LAB, type Deployment, SLOTS } from './deployment.ts'
+import { interrupt } from './interrupt.ts'
+import {
+  backedUp,
+  boot,
+  caOf,
+  clusterOf,
+  type Deployment,
+  emptyHost,
+  heal,
+  invite,
+  joinHost,
+  keysOf,
+  LAB,
+  newHost,
+  partition,
+  recoveriesOf,
+  retire,
+  runningHosts,
+  settle,
+  skew,
+  SLOTS,
+  untilWhole,
+  write,
+} from './deployment.ts'
 
 export const STEP_KINDS = [
   'partition',
@@ -51,8 +74,8 @@ export class Operator {
   }
 
   async begin(): Promise<void> {
-    const [first] = this.#deployment.running
-    this.#ca = this.#deployment.caOf(first!)
+    const [first] = runningHosts(this.#deployment)
+    this.#ca = caOf(first!)
     await this.#noteCluster(first!)
   }
 
@@ -68,18 +91,19 @@ export class Operator {
     const skewMs = this.#pick(SKEWS_MS)
     const urls = [[slot], SLOTS.filter((each) => each !== slot), SLOTS].slice(0, this.#pick([2, 2, 3]))
     const steps: Record<StepKind, () => Promise<boolean> | boolean> = {
-      partition: () => (deployment.partition(slot), true),
-      heal: () => (deployment.heal(), true),
+      partition: () => (partition(deployment, slot), true),
+      heal: () => (heal(deployment), true),
       settle: () => this.#repair().then(() => true),
       // The other hosts are down, and return when the deployment settles.
-      recover: () => this.#recover(slot, killAt, () => Promise.all(deployment.running.map((host) => host.crash()))),
-      'cut off and recover': () => this.#recover(slot, killAt, () => deployment.partition(slot)),
+      recover: () =>
+        this.#recover(slot, killAt, () => Promise.all(runningHosts(deployment).map((host) => host.kill()))),
+      'cut off and recover': () => this.#recover(slot, killAt, () => partition(deployment, slot)),
       restore: () => this.#restore(slot, killAt),
       backup: () => this.#backUp(slot, killAt),
       rehearsal: () => this.#experiment(this.#source()),
       'new cluster with the old environment': () => this.#experiment([]),
       'CA rotation': () => this.#rotate(slot, killAt),
-      'clock step': () => (deployment.skew(slot, skewMs), this.#reboot(slot)),
+      'clock step': () => (skew(deployment, slot, skewMs), this.#reboot(slot)),
       'copy beside its host': () => this.#startCopy(slot),
       'clone of all hosts': () => this.#cloneAll(),
     }
@@ -90,19 +114,19 @@ export class Operator {
       if (this.#source() === undefined) await this.#backUp(slot, undefined)
       expect(await steps[kind](), `${kind} on a healthy deployment`).toBe(true)
     }
-    const written = await Promise.all(urls.map((slots) => deployment.write(slots)))
+    const written = await Promise.all(urls.map((slots) => write(deployment, slots)))
     this.log.push(`  writes through ${urls.map((slots, i) => `${slots.join('+')}: ${written[i]}`).join(', ')}`)
   }
 
   /** Deletes every host that does not belong to the serving cluster, after doing what it says. */
   async settleAndCheck(): Promise<void> {
     const deployment = this.#deployment
-    await deployment.settle()
+    await settle(deployment)
     for (const host of [...deployment.hosts.values(), ...deployment.displaced.keys()])
-      if (!host.isRunning) await deployment.retire(host)
-    this.log.push(`  the cluster has ${deployment.running.length} of ${SLOTS.length} hosts`)
-    await this.#noteCluster(deployment.running[0]!)
-    const keys = await deployment.keys()
+      if (!host.isRunning) await retire(deployment, host)
+    this.log.push(`  the cluster has ${runningHosts(deployment).length} of ${SLOTS.length} hosts`)
+    await this.#noteCluster(runningHosts(deployment)[0]!)
+    const keys = await keysOf(deployment)
     const elsewhere = deployment.acknowledged.filter((key) => !keys.includes(key))
     this.log.push(
       `  ${elsewhere.length} of ${deployment.acknowledged.length} acknowledged writes are not in the cluster`,
@@ -124,15 +148,15 @@ export class Operator {
   async #interrupt(host: Host, command: keyof typeof COMMAND_STEPS, args: string[], killAt: number | undefined) {
     if (killAt === undefined) return
     const step = 1 + Math.floor(killAt * COMMAND_STEPS[command])
-    const hasEnded = await host.interrupt(args, step, command === 'backup' || command === 'rotation')
+    const hasEnded = await interrupt(host, args, step, command === 'backup' || command === 'rotation')
     this.log.push(`  ${hasEnded ? 'ended before' : 'killed at'} step ${step}`)
   }
 
   async #reboot(slot: number): Promise<boolean> {
     const host = this.#deployment.hosts.get(slot)
     if (host?.isRunning !== true) return false
-    await host.crash()
-    await this.#deployment.boot(host)
+    await host.kill()
+    await boot(host)
     return true
   }
 
@@ -140,22 +164,22 @@ export class Operator {
   async #recover(slot: number, killAt: number | undefined, isolate: () => unknown): Promise<boolean> {
     const deployment = this.#deployment
     const host = deployment.hosts.get(slot)
-    if (host === undefined || deployment.caOf(host) !== this.#ca) return false
+    if (host === undefined || caOf(host) !== this.#ca) return false
     await isolate()
-    await host.crash()
+    await host.kill()
     const args = ['recover', '--yes', '--allow-data-loss', '--no-start']
-    const before = deployment.recoveriesOf(host)
+    const before = recoveriesOf(host)
     await this.#interrupt(host, 'recover', args, killAt)
     // The operator first tries whether the host starts.
-    if (killAt !== undefined) await deployment.boot(host)
-    if (deployment.recoveriesOf(host) === before) {
-      await host.crash()
+    if (killAt !== undefined) await boot(host)
+    if (recoveriesOf(host) === before) {
+      await host.kill()
       const { code, err } = await host.coppice(args)
       if (code !== 0) this.log.push(`  refused: ${err.trim()}`)
-      await deployment.boot(host)
+      await boot(host)
     }
     await this.#noteCluster(host)
-    return deployment.recoveriesOf(host) > before
+    return recoveriesOf(host) > before
   }
 
   /** All hosts go down, and the operator takes them for lost. They return when the deployment settles. */
@@ -163,13 +187,13 @@ export class Operator {
     const deployment = this.#deployment
     const source = this.#source()
     if (source === undefined) return false
-    await Promise.all(deployment.running.map((host) => host.crash()))
-    const args = ['init', '--listen', deployment.addressOf(slot), ...source]
-    const host = deployment.newHost(slot)
+    await Promise.all(runningHosts(deployment).map((host) => host.kill()))
+    const args = ['init', '--listen', deployment.network.addressOf(slot), ...source]
+    const host = newHost(deployment, slot)
     await this.#interrupt(host, 'restore', args, killAt)
     await host.start(args).catch((error: Error) => {
       expect(error.message).toContain('start it with "coppice run"')
-      return deployment.boot(host)
+      return boot(host)
     })
     await this.#noteCluster(host)
     return true
@@ -177,16 +201,16 @@ export class Operator {
 
   /** The arguments that restore the newest production cluster that has a backup. */
   #source(): string[] | undefined {
-    const { location, identity, backedUp } = this.#deployment
+    const { location, identity } = this.#deployment
     if (this.#hasNewCa) return this.#file === undefined ? undefined : ['--restore', this.#file, '--identity', identity]
-    const cluster = newestOf(backedUp.filter((id) => this.#clusters.has(id)))
+    const cluster = newestOf(backedUp(this.#deployment).filter((id) => this.#clusters.has(id)))
     return cluster === undefined ? undefined : ['--restore', location, '--cluster', cluster, '--identity', identity]
   }
 
   async #backUp(slot: number, killAt: number | undefined): Promise<boolean> {
     const deployment = this.#deployment
     const host = deployment.hosts.get(slot)
-    if (host?.isRunning !== true || deployment.caOf(host) !== this.#ca) return false
+    if (host?.isRunning !== true || caOf(host) !== this.#ca) return false
     // A killed command must leave the previous file intact.
     const backUpTo = (file: string) => [
       'backup',
@@ -216,11 +240,11 @@ export class Operator {
   async #experiment(source: string[] | undefined): Promise<boolean> {
     if (source === undefined) return false
     const deployment = this.#deployment
-    const host = deployment.newHost(LAB)
-    await host.start(['init', '--listen', deployment.addressOf(LAB), ...source])
+    const host = newHost(deployment, LAB)
+    await host.start(['init', '--listen', deployment.network.addressOf(LAB), ...source])
     expect(await host.coppice(['kv', 'put', 'lab/1', 'test data', '--timeout', '60s'])).toMatchObject({ code: 0 })
-    const clusterId = await until('the id of the experiment', () => deployment.clusterOf(host))
-    await until('a backup of the experiment', () => deployment.backedUp.includes(clusterId), 120_000)
+    const clusterId = await until('the id of the experiment', () => clusterOf(deployment, host))
+    await until('a backup of the experiment', () => backedUp(deployment).includes(clusterId), 120_000)
     await host.remove()
     for (const { err } of deployment.hosts.values()) expect(err).not.toContain(`replaced by ${clusterId}`)
     return true
@@ -235,19 +259,19 @@ export class Operator {
       originals.every(({ dataDir }) => readMachine(dataDir)!.configServers.length === 3),
     )
     await Promise.all(originals.map((host) => host.stop()))
-    const copies = originals.map((host) => deployment.emptyHost(LAB, slots.length === 1).copyFrom(host))
-    await Promise.all(originals.map((host) => deployment.boot(host)))
-    await deployment.untilWhole()
-    await deployment.write()
+    const copies = originals.map((host) => emptyHost(deployment, LAB, slots.length === 1).copyFrom(host))
+    await Promise.all(originals.map((host) => boot(host)))
+    await untilWhole(deployment)
+    await write(deployment)
     return copies
   }
 
   async #startCopy(slot: number): Promise<boolean> {
     const deployment = this.#deployment
     const copy = (await this.#copy([slot]))[0]!
-    const { code, err } = await copy.coppice(['run', '--listen', deployment.addressOf(LAB)])
-    expect([code, err]).toEqual([4, expect.stringContaining(`already runs at ${deployment.addressOf(slot)}`)])
-    expect(deployment.running).toHaveLength(SLOTS.length)
+    const { code, err } = await copy.coppice(['run', '--listen', deployment.network.addressOf(LAB)])
+    expect([code, err]).toEqual([4, expect.stringContaining(`already runs at ${deployment.network.addressOf(slot)}`)])
+    expect(runningHosts(deployment)).toHaveLength(SLOTS.length)
     await copy.remove()
     return true
   }
@@ -256,20 +280,20 @@ export class Operator {
   async #cloneAll(): Promise<boolean> {
     const deployment = this.#deployment
     const clones = await this.#copy(SLOTS)
-    const at = (i: number): string => `${deployment.addressOf(LAB)}:${7201 + i}`
+    const at = (i: number): string => `${deployment.network.addressOf(LAB)}:${7201 + i}`
     const peers = clones.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(i)}`).join()
     await Promise.all(clones.map((clone, i) => clone.start(['run', '--listen', at(i), '--peers', peers])))
     expect(await clones[0]!.coppice(['kv', 'put', 'lab/1', 'test data', '--timeout', '60s'])).toMatchObject({ code: 0 })
     await Promise.all(clones.map((clone) => clone.remove()))
-    expect(deployment.running).toHaveLength(SLOTS.length)
-    expect(await deployment.keys()).not.toContain('lab/1')
+    expect(runningHosts(deployment)).toHaveLength(SLOTS.length)
+    expect(await keysOf(deployment)).not.toContain('lab/1')
     return true
   }
 
   async #rotate(slot: number, killAt: number | undefined): Promise<boolean> {
     const deployment = this.#deployment
     const host = deployment.hosts.get(slot)
-    if (host?.isRunning !== true || (await deployment.clusterOf(host)) !== newestOf([...this.#clusters])) return false
+    if (host?.isRunning !== true || (await clusterOf(deployment, host)) !== newestOf([...this.#clusters])) return false
     const before = this.#ca
     await this.#interrupt(host, 'rotation', ['certs', 'rotate-ca'], killAt)
     let ran = await host.coppice(['certs', 'rotate-ca'])
@@ -281,10 +305,10 @@ export class Operator {
   }
 
   async #noteCluster(host: Host): Promise<void> {
-    const clusterId = host.isRunning ? await this.#deployment.clusterOf(host) : undefined
+    const clusterId = host.isRunning ? await clusterOf(this.#deployment, host) : undefined
     if (clusterId === undefined) return
     this.#clusters.add(clusterId)
-    const ca = this.#deployment.caOf(host)
+    const ca = caOf(host)
     if (ca === this.#ca || clusterId !== newestOf([...this.#clusters])) return
     ;[this.#ca, this.#hasNewCa, this.#file] = [ca, true, undefined]
   }
@@ -293,8 +317,8 @@ export class Operator {
     await this.settleAndCheck()
     const deployment = this.#deployment
     for (const slot of SLOTS)
-      if (!deployment.hosts.has(slot)) await deployment.join(slot, await deployment.invite(deployment.running[0]!))
-    await deployment.untilWhole()
+      if (!deployment.hosts.has(slot)) await joinHost(deployment, slot, await invite(runningHosts(deployment)[0]!))
+    await untilWhole(deployment)
   }
 }
 

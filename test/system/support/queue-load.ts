@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { until, within } from '../../kit/index.mjs'
 

@@ -28,14 +28,12 @@ import { mayHold, restoreSummaries } from '../../../packages/replica/src/core/jo
 import { verifyChecksum, withChecksum } from '../../../packages/replica/src/shell/store/lmdb/checksummed-bytes.ts'
 import { openReplicaStore } from '../../../packages/replica/src/shell/store/open-store.ts'
 import { Placement } from '../../../packages/server/src/start/placement.ts'
-import { COMMAND, runCommand } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
+import { runCommand } from '../../kit/command.mjs'
+import { Host } from '../../kit/host.ts'
 import { freeAddress, until } from '../../kit/index.mjs'
-import { ServerProcess } from '../../kit/server-process.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
 import { shop as thirdShop } from '../../released/0.4.0/shop-3.mjs'
 import { unpackReleased } from '../../released/archive.mjs'
-import { Host } from './host.ts'
 import { PREVIOUS } from './released-packages.ts'
 import { layoutOf, succeeds } from './sized-cluster.ts'
 
@@ -67,11 +65,8 @@ function shortenOutage(replicaDir: string): void {
 async function startServers(dir: string, ids: readonly string[], standby?: string): Promise<string> {
   const config = await freeAddress()
   for (const id of ids) {
-    const [kind, address] = id === 'c1' ? (['config', config] as const) : (['replica', await freeAddress()] as const)
-    const role = id === 'c1' ? ['configsvc', '--peers'] : ['replica', '--config']
-    const flags = [...role, `c1=${config}`, '--id', id, '--listen', address, '--data', join(dir, id)]
-    if (id === standby) flags.push('--standby')
-    const server = new ServerProcess({ id, kind, address, dataDir: join(dir, id) }, [COMMAND, 'server', ...flags])
+    const flags = [id === 'c1' ? '--peers' : '--config', `c1=${config}`, ...(id === standby ? ['--standby'] : [])]
+    const server = Host.server(dir, id, id === 'c1' ? config : await freeAddress(), flags)
     onTestFinished(() => server.kill())
     await server.start()
   }
@@ -87,7 +82,7 @@ export function testDataOf(release: string): void {
   for (const file of ['host', 'recovered'].map((dir) => join(scratch, dir, 'settings.json')).filter(existsSync))
     writeFileSync(file, JSON.stringify({ ...readJson(file), etcdClientCa: join(scratch, 'users-ca.crt') }))
   const machines = join(scratch, 'elsewhere')
-  const host = new Host(['env', `COPPICE_MACHINES=${machines}`])
+  const host = new Host({ env: { COPPICE_MACHINES: machines } })
   const clients: Db[] = []
   const addresses = { config: '', replica: '' }
   let db: Db
@@ -226,7 +221,7 @@ export function testDataOf(release: string): void {
   test('the backup file is verified and restored', async () => {
     const file = join(scratch, 'main.backup')
     expect(await runCommand(['backup', 'verify', file])).toMatchObject({ code: 0 })
-    const dev = new Dev(join(scratch, 'restored'))
+    const dev = Host.dev(join(scratch, 'restored'))
     try {
       await dev.start(['--restore', file, '--config-servers', '1', '--replicas', '1', '--spares', '0'])
       expect((await dev.coppice(['kv', 'get', 'plan'])).out.trim()).toBe('final')
@@ -260,7 +255,7 @@ export function testDataOf(release: string): void {
   })
 
   test('the encrypted cluster backup is restored with its groups, tokens and CA', async () => {
-    const restored = new Host(['env', `COPPICE_MACHINES=${machines}`])
+    const restored = new Host({ env: { COPPICE_MACHINES: machines } })
     onTestFinished(() => restored.remove())
     const listen = await freeAddress()
     const from = ['--restore', join(scratch, 'cluster.backup'), '--identity', join(scratch, 'backup.key')]
@@ -271,7 +266,7 @@ export function testDataOf(release: string): void {
   })
 
   test('the recovered cluster starts, with the writes from before and after its recovery', async () => {
-    const recovered = new Host(['env', `COPPICE_MACHINES=${machines}`])
+    const recovered = new Host({ env: { COPPICE_MACHINES: machines } })
     onTestFinished(() => recovered.remove())
     cpSync(join(scratch, 'recovered'), recovered.dataDir, { recursive: true })
     const listen = await freeAddress()
@@ -470,7 +465,7 @@ export function testDataOf(release: string): void {
     const file = join(scratch, 'partial.backup')
     const verified = await runCommand(['backup', 'verify', file, '-o', 'json'])
     expect([verified.code, JSON.parse(verified.out).lost]).toEqual([8, [{ group: 'main', key: 'kept/3' }]])
-    const dev = new Dev(join(scratch, 'restored-in-part'))
+    const dev = Host.dev(join(scratch, 'restored-in-part'))
     onTestFinished(() => dev.remove())
     await dev.start(['--restore', file, '--config-servers', '1', '--replicas', '1', '--spares', '0'])
     expect((await dev.coppice(['kv', 'get', 'kept/4'])).out.trim()).toBe(''.padEnd(604, 'kept/4'))
@@ -533,7 +528,7 @@ export function testDataOf(release: string): void {
   })
 
   test('a demoted host stays a standby, and follows the host that has taken its place', async () => {
-    const [home, far] = [new Host([]), new Host([])]
+    const [home, far] = [new Host(), new Host()]
     onTestFinished(async () => void (await Promise.all([home.remove(), far.remove()])))
     cpSync(join(scratch, 'moved/home'), home.dataDir, { recursive: true })
     cpSync(join(scratch, 'moved/far'), far.dataDir, { recursive: true })

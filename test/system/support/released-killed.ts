@@ -11,7 +11,7 @@ import { nodeBytes } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, onTestFinished } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand, runNode } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
@@ -106,7 +106,7 @@ export async function expectKilledClusterOpens(release: string): Promise<void> {
   }
   const acknowledged = await killUnderLoad(cluster, project, kinds)
 
-  if (hasGroups) for (const { command } of cluster.replicas) command[command.indexOf(project)] = today
+  if (hasGroups) for (const { args } of cluster.replicas) args[args.indexOf(project)] = today
   await cluster.restartAll()
   await cluster.whole()
   const db = await cluster.connect()

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { examplesOf, relocated } from './readme.ts'
 import { ORDER, takeSigterms } from './sigterms.ts'
 

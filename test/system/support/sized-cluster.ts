@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import { withoutSettings } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { Host } from './host.ts'
 
 const WRITER = fileURLToPath(new URL('steady-writer.mjs', import.meta.url))
 export const STEP_MS = 180_000

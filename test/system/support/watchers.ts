@@ -2,7 +2,7 @@
 // order.
 import type { Db, WatchEvent } from '@coppice/vkv'
 import { expect } from 'vitest'
-import type { Cluster } from '../../kit/cluster.mjs'
+import type { Cluster } from '../../kit/cluster.ts'
 import { pause, until } from '../../kit/index.mjs'
 
 /**

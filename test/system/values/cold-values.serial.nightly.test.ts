@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
 import { upTo, ValueModel } from '../support/large-values.ts'

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import type { Db } from '@coppice/vkv'
 import { purgeHistory } from '@coppice/vkv/internal'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { COMMAND } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../support/large-values.ts'
 import { RELEASES, unpackPackages } from '../../released/archive.mjs'
 
@@ -39,20 +39,20 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-const namesIn = ({ dataDir }: ServerProcess, name: string) => readdirSync(join(dataDir, name))
-const storedMib = (replica: ServerProcess) => mibOf(replica, 'values') + mibOf(replica, 'journal')
+const namesIn = ({ dataDir }: Host, name: string) => readdirSync(join(dataDir, name))
+const storedMib = (replica: Host) => mibOf(replica, 'values') + mibOf(replica, 'journal')
 
 /** Makes a new replica the only member, and stops the others. */
-async function moveTo(id: string, command: string, meanwhile?: (replica: ServerProcess) => Promise<void>) {
+async function moveTo(id: string, command: string, meanwhile?: (replica: Host) => Promise<void>) {
   const replica = await cluster.addReplica(id)
-  replica.command[0] = command
+  replica.command = command
   await replica.start()
   await Promise.all([makeMembers(cluster, id), meanwhile?.(replica)])
   await Promise.all(cluster.replicas.filter((each) => each !== replica).map((each) => each.kill()))
   return replica
 }
 
-async function expectWholeHistory(replica: ServerProcess): Promise<void> {
+async function expectWholeHistory(replica: Host): Promise<void> {
   for (const { history, valueOf } of models)
     for (const { key, write, version } of history)
       expect((await db.kv.get(key, { at: version })) === valueOf(write), `${key} at ${version}`).toBe(true)

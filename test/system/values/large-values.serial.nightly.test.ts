@@ -4,8 +4,8 @@ import { createHash, randomBytes } from 'node:crypto'
 import { MAX_VALUE_BYTES } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
+import { Cluster } from '../../kit/cluster.ts'
+import type { Host } from '../../kit/host.ts'
 
 const WRITERS = 3
 const STEPS = 2
@@ -21,7 +21,7 @@ afterAll(() => cluster?.stop())
 const digest = (bytes: Uint8Array | undefined): string =>
   bytes === undefined ? 'missing' : createHash('sha256').update(bytes).digest('hex')
 const key = (name: string): Uint8Array => Buffer.from(name)
-const longestStallMs = ({ events }: ServerProcess): number =>
+const longestStallMs = ({ events }: Host): number =>
   Math.max(0, ...events.filter(({ event }) => event === 'loopStalled').map(({ sleptMs }) => Number(sleptMs)))
 
 test('concurrent values of the maximum size arrive whole, while small operations continue and no running member is evicted', async () => {

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { COMMAND, runNode } from '../../kit/command.mjs'
+import type { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
-import type { ServerProcess } from '../../kit/server-process.mjs'
 import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../support/large-values.ts'
 import { install } from '../support/released-packages.ts'
 
@@ -22,12 +22,12 @@ const file = join(dir, 'backup')
 
 let cluster: Cluster
 let db: Db
-let r1: ServerProcess
-let r2: ServerProcess
+let r1: Host
+let r2: Host
 
 beforeAll(async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, ...(await install(dir, '0.6.0')) })
-  ;[r1, r2] = cluster.replicas as [ServerProcess, ServerProcess]
+  ;[r1, r2] = cluster.replicas as [Host, Host]
   db = await cluster.connect()
   await model.write(db, KEYS)
   await until('the snapshots', () => [r1, r2].every((each) => countOf(each, 'snapshotCommitted') > 0))
@@ -43,18 +43,19 @@ async function coppice(...args: string[]): Promise<string> {
   return out
 }
 
-function use(server: ServerProcess, command: string, ...flags: string[]): ServerProcess {
-  server.command = [command, ...server.command.slice(1, server.command.indexOf('--data') + 2), ...flags]
+function use(server: Host, command: string, ...flags: string[]): Host {
+  server.command = command
+  server.args = [...server.args.slice(0, server.args.indexOf('--config') + 2), ...flags]
   return server
 }
 
-async function restart(server: ServerProcess, command: string, ...flags: string[]): Promise<void> {
+async function restart(server: Host, command: string, ...flags: string[]): Promise<void> {
   await server.kill()
   await use(server, command, ...flags).start()
   await cluster.whole()
 }
 
-async function wipe(server: ServerProcess, command: string): Promise<void> {
+async function wipe(server: Host, command: string): Promise<void> {
   await makeMembers(cluster, (server === r1 ? r2 : r1).id)
   await server.kill()
   rmSync(server.dataDir, { recursive: true })
@@ -65,7 +66,7 @@ async function wipe(server: ServerProcess, command: string): Promise<void> {
 }
 
 /** Overwrites a few bytes in every megabyte of the value files. */
-function damage({ dataDir }: ServerProcess): void {
+function damage({ dataDir }: Host): void {
   for (const path of readdirSync(join(dataDir, 'values')).map((name) => join(dataDir, 'values', name))) {
     const fd = openSync(path, 'r+')
     for (let at = statSync(path).size - 100; at > 100_000; at -= 1_000_000) writeSync(fd, 'damage', at)

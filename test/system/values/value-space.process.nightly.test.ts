@@ -1,6 +1,6 @@
 // The space of the value files of a real server, through overwrites and kills (V4).
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../kit/cluster.mjs'
+import { Cluster } from '../../kit/cluster.ts'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
 import { countOf, mibOf, upTo, ValueModel } from '../support/large-values.ts'

@@ -1,61 +1,65 @@
-// A cluster of separately started servers: config servers on several loopback addresses, replicas and spares.
+// A cluster of real processes, with a temporary directory. `Cluster.start` runs config servers on several loopback
+// addresses, replicas and spares. `new Cluster()` is empty, for a test that adds its own servers or hosts.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { connectAdmin } from '@coppice/clerk'
-import { connect } from '@coppice/vkv'
+import { type AdminClient, connectAdmin } from '@coppice/clerk'
+import { connect, type Db, type DbOptions } from '@coppice/vkv'
 import { COMMAND } from './command.mjs'
+import { Host, type HostOptions } from './host.ts'
 import { freeAddress } from './ports.mjs'
-import { ServerProcess } from './server-process.mjs'
 import { until } from './wait.mjs'
 
 const CLIENT = { connect, connectAdmin }
 
-/**
- * @typedef {object} Placement
- * @property {string} [parent] The directory below which the data is stored.
- * @property {boolean} [detached] Gives each server a session of its own, and so its own share of the CPU.
- * @property {(outer: string, inner: string, pid: number) => Promise<void>} [forward] Puts a proxy before each server.
- */
-/**
- * @typedef {object} ClusterOptions
- * @property {number} [configServers]
- * @property {number} [replicas] The number of replicas, including spares.
- * @property {number} [wanted]
- * @property {string} [command] The coppice command of all servers, such as that of an earlier release.
- * @property {typeof CLIENT} [client] The client library, if the servers are too old for today's.
- * @property {readonly string[]} [replicaFlags] Further flags for every replica.
- * @property {Readonly<Record<string, string>>} [scripts] By id, scripts that take the options of `coppice server replica`.
- */
+export interface Placement {
+  /** The directory below which the data is stored. */
+  parent?: string | undefined
+  /** Gives each server a session of its own, and so its own share of the CPU. */
+  detached?: boolean | undefined
+  /** Puts a proxy before each server. */
+  forward?: ((outer: string, inner: string, pid: number) => Promise<void>) | undefined
+}
+
+export interface ClusterOptions extends Placement {
+  configServers?: number | undefined
+  /** The number of replicas, including spares. */
+  replicas?: number | undefined
+  wanted?: number | undefined
+  /** The coppice command of all servers, such as that of an earlier release. */
+  command?: string | undefined
+  /** The client library, if the servers are too old for today's. */
+  client?: typeof CLIENT | undefined
+  /** Further flags for every replica. */
+  replicaFlags?: readonly string[] | undefined
+  /** By id, scripts that take the options of `coppice server replica`. */
+  scripts?: Readonly<Record<string, string>> | undefined
+}
+
+type Liveness = { groups: Record<string, { members: string[]; up: string[]; eligible: string[] }> }
 
 export class Cluster {
-  /** @type {ServerProcess[]} */
-  configServers = []
-  /** @type {ServerProcess[]} */
-  replicas = []
-  #command
-  #client
-  #scripts
-  #replicaFlags
-  #dbs = []
-  /** @type {import('@coppice/clerk').AdminClient | undefined} */
-  #adminClient
+  readonly dir: string
+  readonly wanted: number
+  configServers: Host[] = []
+  replicas: Host[] = []
+  readonly #options: ClusterOptions
+  readonly #hosts: Host[] = []
+  readonly #dbs: Db[] = []
+  #command: string
+  #client: typeof CLIENT
+  #adminClient: AdminClient | undefined
 
-  /** @param {ClusterOptions & Placement} options */
-  constructor(options) {
+  constructor(options: ClusterOptions = {}) {
     this.dir = mkdtempSync(join(options.parent ?? tmpdir(), 'coppice-process-'))
+    this.wanted = options.wanted ?? 3
+    this.#options = options
     this.#command = options.command ?? COMMAND
     this.#client = options.client ?? CLIENT
-    this.#replicaFlags = options.replicaFlags ?? []
-    this.wanted = options.wanted ?? 3
-    this.#scripts = options.scripts ?? {}
   }
 
-  /**
-   * Resolves once the group runs with `wanted` members, and every spare has registered.
-   * @param {ClusterOptions & Placement} [options]
-   */
-  static async start(options = {}) {
+  /** Resolves once the group runs with `wanted` members, and every spare has registered. */
+  static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options)
     try {
       await cluster.#addConfigServers(options.configServers ?? 3)
@@ -80,17 +84,14 @@ export class Cluster {
     return (this.#adminClient ??= this.#client.connectAdmin(this.addresses, { timeout: '30s' }))
   }
 
-  /**
-   * Opens a connection that is closed with the cluster.
-   * @param {import('@coppice/vkv').DbOptions} [options]
-   */
-  async connect(options = {}) {
+  /** Opens a connection that is closed with the cluster. */
+  async connect(options: DbOptions = {}) {
     const db = await this.#client.connect(this.addresses, { timeout: '60s', ...options })
     this.#dbs.push(db)
     return db
   }
 
-  byId(id) {
+  byId(id: string) {
     const found = this.processes.find((process) => process.id === id)
     if (found === undefined) throw new Error(`no server ${id}`)
     return found
@@ -103,7 +104,7 @@ export class Cluster {
     return (await this.view()).state.members.map((id) => this.byId(id))
   }
   async primary() {
-    return this.byId((await this.view()).state.members[0])
+    return this.byId((await this.view()).state.members[0]!)
   }
   /** The config server that leads; waits for an election. */
   leader() {
@@ -117,11 +118,8 @@ export class Cluster {
     })
   }
 
-  /**
-   * Waits until `wanted` members (or exactly `ids`) are running and serve the newest epoch. Resolves with the epoch.
-   * @param {readonly string[]} [ids]
-   */
-  whole(ids) {
+  /** Waits until `wanted` members (or exactly `ids`) are running and serve the newest epoch. Resolves with the epoch. */
+  whole(ids?: readonly string[]) {
     return until(`group of ${ids?.join(', ') ?? this.wanted}`, async () => {
       const { epoch, members } = (await this.view()).state
       if (ids === undefined ? members.length !== this.wanted : members.join() !== ids.join()) return undefined
@@ -138,7 +136,7 @@ export class Cluster {
     return until('group with all its members and spares', async () => {
       const { group, epoch, members } = (await this.view()).state
       const response = await fetch(`http://${(await this.leader()).address}/liveness`)
-      const seen = (await response.json()).groups[group]
+      const seen = ((await response.json()) as Liveness).groups[group]
       if (seen === undefined || members.length !== this.wanted || seen.members.join() !== members.join())
         return undefined
       const spares = this.replicas.filter(({ id, isRunning }) => isRunning && !members.includes(id)).map(({ id }) => id)
@@ -148,7 +146,7 @@ export class Cluster {
   }
 
   /** The members of an epoch, which a failover may have ended since. */
-  membersIn(epoch) {
+  membersIn(epoch: number) {
     return until(`epoch ${epoch}`, async () => {
       const { history } = (await this.view()).state
       return history.find((each) => each.epoch === epoch)?.members
@@ -162,64 +160,48 @@ export class Cluster {
     })
   }
 
-  async #roleOf(replica, epoch) {
+  async #roleOf(replica: Host, epoch: number) {
     if (!replica.isRunning) return undefined
     const status = await this.admin.status(replica.address, 'replica', { timeout: 1_000 })
     return status.epoch === epoch ? status.role : undefined
   }
 
-  async #addConfigServers(count) {
+  async #addConfigServers(count: number) {
     // Linux has many loopback addresses, which stand for separate hosts.
-    const host = (i) => (process.platform === 'linux' ? `127.0.0.${i}` : '127.0.0.1')
+    const host = (i: number) => (process.platform === 'linux' ? `127.0.0.${i}` : '127.0.0.1')
     const peers = []
     for (let i = 1; i <= count; i++) peers.push({ id: `c${i}`, address: await freeAddress(host(i)) })
-    const named = peers.map(({ id, address }) => `${id}=${address}`).join(',')
-    for (const { id, address } of peers) {
-      const dataDir = join(this.dir, id)
-      const args = [
-        '--id',
-        id,
-        '--listen',
-        address,
-        '--peers',
-        named,
-        '--data',
-        dataDir,
-        '--wanted',
-        String(this.wanted),
-      ]
-      this.configServers.push(
-        new ServerProcess({ id, kind: 'config', address, dataDir }, [this.#command, 'server', 'configsvc', ...args]),
-      )
-    }
+    for (const { id, address } of peers)
+      this.addServer(id, address, ['--peers', named(peers), '--wanted', String(this.wanted)])
+  }
+
+  /** Adds a host without starting it. It is removed with the cluster. */
+  addHost(options?: HostOptions): Host {
+    const host = new Host(options)
+    this.#hosts.push(host)
+    return host
+  }
+
+  /** Adds a server without starting it. See `Host.server`. */
+  addServer(id: string, address: string, flags: readonly string[], options?: HostOptions): Host {
+    const server = Host.server(this.dir, id, address, flags, { command: this.#command, ...options })
+    ;(server.kind === 'config' ? this.configServers : this.replicas).push(server)
+    return server
   }
 
   /** Starts a config server that waits to be added to the cluster. It is given only the `running` addresses. */
-  async joinConfigServer(id, running) {
-    const address = await freeAddress()
-    const dataDir = join(this.dir, id)
-    const args = ['--id', id, '--listen', address, '--join', running.join(','), '--data', dataDir]
-    const server = new ServerProcess({ id, kind: 'config', address, dataDir }, [
-      this.#command,
-      'server',
-      'configsvc',
-      ...args,
-    ])
-    this.configServers.push(server)
+  async joinConfigServer(id: string, running: readonly string[]) {
+    const server = this.addServer(id, await freeAddress(), ['--join', running.join()])
     await server.start()
     return server
   }
 
   /** Adds a replica without starting it. `config` is the value of its flag --config. */
-  async addReplica(id, config = this.configServers.map((server) => `${server.id}=${server.address}`).join(',')) {
+  async addReplica(id: string, config = named(this.configServers)) {
+    const { replicaFlags = [], scripts = {} } = this.#options
     const address = await freeAddress()
-    const dataDir = join(this.dir, id)
-    const args = ['--id', id, '--listen', address, '--advertise', address, '--config', config, '--data', dataDir]
-    args.push(...this.#replicaFlags)
-    const script = this.#scripts[id]
-    const command = script === undefined ? [this.#command, 'server', 'replica', ...args] : [script, ...args]
-    const replica = new ServerProcess({ id, kind: 'replica', address, dataDir }, command)
-    this.replicas.push(replica)
+    const replica = this.addServer(id, address, ['--advertise', address, '--config', config, ...replicaFlags])
+    if (scripts[id] !== undefined) runScript(replica, scripts[id])
     return replica
   }
 
@@ -227,7 +209,7 @@ export class Cluster {
    * A new cluster at the old addresses: nothing is left on the disks but what `fill` puts there, for the
    * replica that starts before the others.
    */
-  async beginAnew(first, fill) {
+  async beginAnew(first: Host, fill: () => unknown) {
     await Promise.all(this.processes.map((process) => process.kill()))
     for (const { dataDir } of this.processes) rmSync(dataDir, { recursive: true, force: true })
     await fill()
@@ -240,28 +222,29 @@ export class Cluster {
   }
 
   /** Stops a server with SIGTERM, and starts it again with another coppice command. */
-  async upgrade(id, command) {
+  async upgrade(id: string, command: string) {
     const server = this.byId(id)
     await server.stop()
-    server.command[0] = command
+    server.command = command
     await server.start()
   }
 
   /**
    * Closes the clients, kills all servers, and starts them with today's command. This upgrades a cluster of any release.
-   * @param {readonly ServerProcess[]} [started] The servers that are started. Default: all.
+   * `started` are the servers that are started.
    */
-  async restartAll(started = this.processes) {
+  async restartAll(started: readonly Host[] = this.processes) {
     await this.#closeAndKill()
-    for (const { command } of this.processes) if (command[0] === this.#command) command[0] = COMMAND
+    for (const server of this.processes) if (server.command === this.#command) server.command = COMMAND
     this.#command = COMMAND
     this.#client = CLIENT
     await Promise.all(started.map((process) => process.start()))
   }
 
-  /** Kills all servers, and removes their data. */
+  /** Ends all servers and hosts, and removes their data. */
   async stop() {
     await this.#closeAndKill()
+    await Promise.all(this.#hosts.map((host) => host.remove()))
     rmSync(this.dir, { recursive: true, force: true })
   }
 
@@ -273,11 +256,20 @@ export class Cluster {
   }
 }
 
+const named = (servers: readonly Pick<Host, 'id' | 'address'>[]) =>
+  servers.map(({ id, address }) => `${id}=${address}`).join()
+
+/** Makes a replica run a script that takes the options of `coppice server replica`. */
+export function runScript(replica: Host, script: string): void {
+  replica.command = script
+  replica.args.splice(0, 2)
+}
+
 /** With `forward`, the server listens elsewhere, and the proxy takes its address. */
-async function startPlaced(server, { forward, detached = false }) {
+async function startPlaced(server: Host, { forward, detached = false }: Placement) {
   server.detached = detached
-  if (forward === undefined) return server.start()
+  if (forward === undefined) return void (await server.start())
   const inner = await freeAddress()
-  server.command.push('--listen', inner, '--advertise', server.address)
+  server.args.push('--listen', inner, '--advertise', server.address)
   await Promise.all([server.start(), forward(server.address, inner, server.pid)])
 }
