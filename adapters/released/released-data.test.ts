@@ -1,4 +1,4 @@
-// Data that the adapters of release 7b201c16 stored must stay readable. The JSON file holds every key that they wrote
+// Data that the adapters of earlier releases stored must stay readable. Each JSON file holds every key that they wrote
 // in a short session, with the bytes of each value as Latin-1.
 import { readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
@@ -22,10 +22,24 @@ import { afterAll, describe, expect, test } from 'vitest'
 const cluster = await startEmbedded()
 afterAll(() => cluster.close())
 const db = await cluster.connect()
-const data = JSON.parse(readFileSync(new URL('data-of-7b201c16.json', import.meta.url), 'utf8'))
-await db.kv.putMany(Object.entries(data).map(([key, value]) => ({ key, value: Buffer.from(value, 'latin1') })))
+for (const commit of ['7b201c16', '0a5344e9']) {
+  const data = JSON.parse(readFileSync(new URL(`data-of-${commit}.json`, import.meta.url), 'utf8'))
+  await db.kv.putMany(Object.entries(data).map(([key, value]) => ({ key, value: Buffer.from(value, 'latin1') })))
+}
 
-describe('data of the last release', () => {
+/** Resumes a thread that waits at its interrupt. */
+async function expectResumes(thread) {
+  const State = Annotation.Root({ log: Annotation({ reducer: (a, b) => [...a, ...b], default: () => [] }) })
+  const graph = new StateGraph(State)
+    .addNode('ask', () => ({ log: [interrupt('pay?')] }))
+    .addEdge(START, 'ask')
+    .compile({ checkpointer: new CoppiceSaver(db) })
+  const config = { configurable: { thread_id: thread } }
+  expect((await graph.getState(config)).tasks[0].interrupts).toMatchObject([{ value: 'pay?' }])
+  expect((await graph.invoke(new Command({ resume: 'yes' }), config)).log).toEqual(['order', 'yes'])
+}
+
+describe('data of 0.2.0', () => {
   test('keyv', async () => {
     const on = (Version, options = {}) => new Version({ store: new KeyvCoppice(db), ...options })
     for (const Version of [Keyv, Keyv6])
@@ -72,14 +86,14 @@ describe('data of the last release', () => {
     expect(await db.kv.count({ prefix: 'agenda/due/' })).toBe(0)
   })
 
-  test('langgraph', async () => {
-    const State = Annotation.Root({ log: Annotation({ reducer: (a, b) => [...a, ...b], default: () => [] }) })
-    const graph = new StateGraph(State)
-      .addNode('ask', () => ({ log: [interrupt('pay?')] }))
-      .addEdge(START, 'ask')
-      .compile({ checkpointer: new CoppiceSaver(db) })
-    const config = { configurable: { thread_id: 'order 7' } }
-    expect((await graph.getState(config)).tasks[0].interrupts).toMatchObject([{ value: 'pay?' }])
-    expect((await graph.invoke(new Command({ resume: 'yes' }), config)).log).toEqual(['order', 'yes'])
+  test('langgraph', () => expectResumes('order 7'))
+})
+
+describe('data of 0.11.0', () => {
+  test("langgraph, whose next run takes over the thread's writer key", async () => {
+    const stored = await db.kv.get('langgraph/order-8/writer')
+    expect(stored).toBeDefined()
+    await expectResumes('order-8')
+    expect(await db.kv.get('langgraph/order-8/writer')).toSatisfy((writer) => writer !== undefined && writer !== stored)
   })
 })

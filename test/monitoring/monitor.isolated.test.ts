@@ -107,7 +107,7 @@ test('a server that has skipped a release says so in its log and in /readyz', as
   const log: string[] = []
   const logger = createLogger({ id: 'skipped', role: 'config', level: 'warn', write: (line) => log.push(line) })
   const address = await server('skipped', { peers, logger })
-  const remedy = /c[23] runs a release of Coppice before 0.10.0, and a rolling upgrade cannot skip a release: upgrade/
+  const remedy = /c[23] runs a release of Coppice before 0.11.0, and a rolling upgrade cannot skip a release: upgrade/
   for (const path of ['/readyz', '/readyz?all'])
     await expect
       .poll(() => get(address, path), { timeout: 20_000 })

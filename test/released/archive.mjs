@@ -1,7 +1,7 @@
 // Directories as one file, which needs nothing but Node to be read: gzip of JSON, paths to texts or to
 // bytes in base64, which may be compressed.
 import { isUtf8 } from 'node:buffer'
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gunzipSync, gzipSync } from 'node:zlib'
@@ -19,6 +19,7 @@ export const COMMITS = {
   '0.8.0': 'b2b1cec4',
   '0.9.0': '253fab4a',
   '0.10.0': '0c2a24d7',
+  '0.11.0': '0a5344e9',
 }
 
 /** The released versions, oldest first. Each has a directory here. */
@@ -50,10 +51,12 @@ function contentOf(file) {
 const read = (archive) => JSON.parse(gunzipSync(readFileSync(archive)).toString())
 
 export function unpack(archive, into) {
-  for (const [path, content] of Object.entries(read(archive))) {
-    mkdirSync(dirname(join(into, path)), { recursive: true })
-    writeFileSync(join(into, path), bytesOf(content))
-  }
+  for (const [path, content] of Object.entries(read(archive))) writeFile(join(into, path), bytesOf(content))
+}
+
+function writeFile(path, content) {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, content)
 }
 
 function bytesOf(content) {
@@ -61,23 +64,42 @@ function bytesOf(content) {
   return 'gzip' in content ? gunzipSync(Buffer.from(content.gzip, 'base64')) : Buffer.from(content.base64, 'base64')
 }
 
-/** Installs a release's packages in `project`, with this repository's libraries. Returns its node_modules. */
-export function unpackPackages(project, release) {
+/**
+ * Installs a release in `project`, with the libraries in `libraries`. Returns its node_modules. There, `@coppice/NAME` is
+ * the release's workspace, and `@coppice/cli/bin/coppice.js` its command. From 0.11.0 on, `coppice` is its package.
+ */
+export function unpackPackages(project, release, libraries = join(here, '../../node_modules')) {
   const installed = join(project, 'node_modules')
-  unpack(join(dirOf(release), 'packages.json.gz'), join(installed, '@coppice'))
-  for (const name of readdirSync(join(installed, '@coppice'))) {
-    // Tests run this repository's sources by that condition; there are none here.
-    const manifest = join(installed, '@coppice', name, 'package.json')
+  const bundle = join(dirOf(release), 'bundle.json.gz')
+  if (existsSync(bundle)) unpackBundle(bundle, installed)
+  else unpackWorkspaces(join(dirOf(release), 'packages.json.gz'), join(installed, '@coppice'))
+  for (const name of readdirSync(libraries))
+    if (!/^(\.|@?coppice$)/.test(name)) symlinkSync(join(libraries, name), join(installed, name), 'junction')
+  return installed
+}
+
+function unpackWorkspaces(archive, scope) {
+  unpack(archive, scope)
+  for (const name of readdirSync(scope)) {
+    // These manifests name their sources under that condition; there are none here.
+    const manifest = join(scope, name, 'package.json')
     writeFileSync(manifest, readFileSync(manifest, 'utf8').replaceAll('coppice-source', 'no-source'))
   }
-  const modules = join(here, '../../node_modules')
-  for (const name of readdirSync(modules)) {
-    // The package `coppice` of a clone forwards to `@coppice/*`. Through a link, it would find today's packages.
-    if (name === 'coppice') cpSync(join(modules, name), join(installed, name), { recursive: true })
-    else if (name !== '@coppice' && !name.startsWith('.'))
-      symlinkSync(join(modules, name), join(installed, name), 'junction')
+}
+
+/** Also gives the bundle's entry points the names and paths of the workspaces, so that one test can run every release. */
+function unpackBundle(archive, installed) {
+  unpack(archive, join(installed, 'coppice'))
+  const write = (path, text) => writeFile(join(installed, '@coppice', path), text)
+  for (const entry of Object.keys(JSON.parse(readFileSync(join(installed, 'coppice/package.json'), 'utf8')).exports)) {
+    if (entry.endsWith('.json')) continue
+    const [, name = 'vkv', file = 'index'] = entry.split('/')
+    const exports = { '.': './dist/index.js', './*': './dist/*.js' }
+    write(`${name}/package.json`, JSON.stringify({ name: `@coppice/${name}`, type: 'module', exports }))
+    write(`${name}/dist/${file}.js`, `export * from 'coppice${entry.slice(1)}'\n`)
   }
-  return installed
+  for (const path of ['cli/bin/coppice.js', 'cli/dist/main.js'])
+    write(path, "import '../../../coppice/bin/coppice.js'\n")
 }
 
 /** Unpacks a release's `examples`, the pages of its `manual` that have programs, or the `data` that it wrote. */

@@ -1,8 +1,8 @@
 // Makes the files that the tests need of a released commit: `node test/released/make.mjs VERSION CLONE`. CLONE is a
-// new clone at that commit, in which `npm run setup` has run, and gets some more files. The directory
+// new clone at that commit, in which `npm ci` and `npm run build` have run. The directory
 // test/released/VERSION must hold a write-data.mjs. A release's files are made once and never changed.
 //
-//   packages.json.gz   its packages as they were built, without declarations and source maps
+//   bundle.json.gz     its package, without the declarations and the copy in CommonJS
 //   examples.json.gz   its directory examples/
 //   manual.json.gz     those of its READMEs and pages of docs/ that have programs
 //   data.json.gz       a small data directory that its programs wrote (write-data.mjs)
@@ -11,10 +11,11 @@
 // The archives are JSON, because a bare machine has zlib and may have no tar.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { COMMITS, pack } from './archive.mjs'
+import { COMMITS, pack, unpackPackages } from './archive.mjs'
 import { commandsOf, documentedIn, missingFrom } from './surface.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -35,10 +36,12 @@ try {
     /^(?!docs\/api\/).*\.md$/.test(path) && /^```(ts|js|cjs)$/m.test(readFileSync(join(sources, path), 'utf8'))
   pack(sources, { test: hasProgram }, join(target, 'manual.json.gz'))
 
-  const wanted = /^[a-z-]+\/((bin\/)?package\.json|README\.md|bin\/[a-z]+\.js|dist\/.*\.js|page\/.*)$/
-  pack(join(built, 'packages'), wanted, join(target, 'packages.json.gz'))
+  const unwanted = /\.d\.c?ts$|^dist\/(types\/|chunks\/.*\.cjs$|.*\/bundle\/cache\/)/
+  const isWanted = (path) => /^(package\.json$|bin\/|dist\/)/.test(path) && !unwanted.test(path)
+  pack(built, { test: isWanted }, join(target, 'bundle.json.gz'))
 
-  const { buildProgram, EXIT } = await import(pathToFileURL(join(built, 'packages/cli/dist/index.js')).href)
+  const cli = createRequire(join(built, 'package.json')).resolve('@coppice/cli')
+  const { buildProgram, EXIT } = await import(pathToFileURL(cli).href)
   const documented = documentedIn(join(built, 'docs/api'))
   // The reference lists classes that are exported as types only, and members that are not public.
   const untrue = new Set(missingFrom(built, documented))
@@ -47,8 +50,10 @@ try {
   writeFileSync(join(target, 'surface.json'), `${JSON.stringify(surface, undefined, 1)}\n`)
 
   const data = join(scratch, 'data')
-  cpSync(target, join(built, 'writer'), { recursive: true })
-  execFileSync(process.execPath, ['writer/write-data.mjs', data], { cwd: built, stdio: 'inherit' })
+  const project = join(scratch, 'project')
+  unpackPackages(project, version, join(built, 'node_modules'))
+  cpSync(target, join(project, 'writer'), { recursive: true })
+  execFileSync(process.execPath, ['writer/write-data.mjs', data], { cwd: project, stdio: 'inherit' })
   // A server recreates its ballast, whose random bytes do not compress.
   pack(data, /^(?!.*(lock|log\/reserve)$)/, join(target, 'data.json.gz'))
 } finally {

@@ -11,20 +11,7 @@ export interface UpgradeStep {
   readonly replace: string
 }
 
-export const UPGRADE_STEPS: readonly UpgradeStep[] = [
-  {
-    program: 'packages/lookout/README.md:5',
-    step: '`coppice/lookout`',
-    find: "import { sendJson } from 'coppice/lookout'",
-    replace: "import * as lookout from 'coppice/monitoring'",
-  },
-  {
-    program: 'packages/lookout/README.md:5',
-    step: '`@internal`',
-    find: 'sendJson === monitoring.sendJson',
-    replace: 'lookout === monitoring',
-  },
-]
+export const UPGRADE_STEPS: readonly UpgradeStep[] = []
 
 /** Returns the code of a program after its upgrade steps. */
 export function upgraded(program: string, code: string): string {

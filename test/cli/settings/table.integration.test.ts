@@ -103,8 +103,8 @@ test('a host keeps its flags until they are replaced or unset', async () => {
     tlsMinVersion: '1.2',
   }
   const others = '--bind 127.0.0.1 --no-adopt-groups --backup-to copies --history 0 --clock-error 50ms --zone east'
-  const first = await start(`init ${lists} ${others} --tls-min-version 1.2 --hold-version 0.10.0`)
-  expect(first).toMatchObject({ ...kept, holdVersion: '0.10.0' })
+  const first = await start(`init ${lists} ${others} --tls-min-version 1.2 --hold-version 0.11.0`)
+  expect(first).toMatchObject({ ...kept, holdVersion: '0.11.0' })
   expect(await start('run')).toMatchObject({ ...kept, holdVersion: undefined })
   const changed = {
     ...kept,
@@ -148,7 +148,7 @@ test.each([
   ['init --bind 127.0.0.1:7101', 'without a port'],
   ['init --mergeables nowhere.mjs', 'does not exist'],
   ['init --backup-encrypt-to nonsense', 'age'],
-  ['init --hold-version 0.9.0', 'must be 0.10.0'],
+  ['init --hold-version 0.10.0', 'must be 0.11.0'],
   ['run --unset log-level', 'A host stores only bind, '],
 ])('"%s" is refused before anything is stored', async (line, message) => {
   await expect(start(line)).rejects.toThrow(message)

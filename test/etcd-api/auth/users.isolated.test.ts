@@ -320,7 +320,7 @@ test('a replica serves more than 1,024 tokens, and opens no connection to check 
 }, 200_000)
 
 test('a cluster that is held at the previous release has users', async () => {
-  const held = await startSecured({ holdVersion: '0.10.0' })
+  const held = await startSecured({ holdVersion: '0.11.0' })
   onTestFinished(held.close)
   const client = jsonClient(held.addresses[0], { tls: held.tls })
   onTestFinished(client.close)

@@ -112,7 +112,7 @@ test('the first host forms a cluster, and the others join it', () => {
   const settings = {
     dataDir: '/data',
     logLevel: 'info',
-    configOptions: { holdVersion: '0.10.0' },
+    configOptions: { holdVersion: '0.11.0' },
     configFlags: ['--log-level', 'info'],
     replicaFlags: ['--zone', 'east'],
   } as const
@@ -122,7 +122,7 @@ test('the first host forms a cluster, and the others join it', () => {
     listen: `10.0.0.${n}:7101`,
     advertise: `10.0.0.${n}:7101`,
     dataDir: `/data/c${n}`,
-    holdVersion: '0.10.0',
+    holdVersion: '0.11.0',
   })
   expect(configServerOptions(machine(1), settings)).toEqual({ ...own(1), peers, wanted: 1 })
   expect(configServerOptions(machine(2), settings)).toEqual({ ...own(2), join: peers })

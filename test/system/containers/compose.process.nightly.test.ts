@@ -1,7 +1,7 @@
 // The services of deploy/compose.yaml, in the image of deploy/Containerfile. Each runs the file's own entry point on its
 // volumes, in a network namespace of its own.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
@@ -154,11 +154,10 @@ describe.skipIf(!canBuildImages)('the hosts of compose.yaml', () => {
 
   test("continue with the data of the last release's image", SLOW, async () => {
     const context = join(store.dir, 'released')
-    const packages = join(unpackPackages(join(store.dir, 'packages'), RELEASES.at(-1)!), '@coppice')
+    const installed = unpackPackages(join(store.dir, 'packages'), RELEASES.at(-1)!)
     cpSync(join(REPOSITORY, 'deploy'), join(context, 'deploy'), { recursive: true })
     mkdirSync(join(context, 'tarballs'))
-    for (const name of readdirSync(packages))
-      execFileSync('tar', ['-czf', join(context, 'tarballs', `${name}.tgz`), '-C', packages, name])
+    execFileSync('tar', ['-czf', join(context, 'tarballs/coppice.tgz'), '-C', installed, 'coppice'])
     await store.build('released', context, 'tarballs')
     await upWithNewVolumes('released')
     expect(await coppice('one', '--version')).toBe(`${RELEASES.at(-1)}\n`)

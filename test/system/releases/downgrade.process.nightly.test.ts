@@ -72,6 +72,8 @@ test('a hold admits what the previous release can do, and that release opens the
     expect(await db.kv.json().condPut('json', { b: 2, a: 1 }, 'swapped')).toMatchObject({ ok: true })
     await db.quotas.set('logs/', '1MiB')
     await db.kv.put('logs/1', 'line', { ttl: '1h', idempotencyKey: 'line-1' })
+    await db.kv.txn().increment('steps', 2).enqueue(db.queue('mail'), 'welcome', { id: 'ada' }).commit()
+    await db.kv.expire('steps', '1h')
     await (await db.lock('held')).release()
     await (await db.semaphore('exporters', { limit: 2 }).acquire()).release()
     expect((await etcd('lease/grant', { ID: 7, TTL: 3_600 })).status).toBe(200)
@@ -88,6 +90,8 @@ test('a hold admits what the previous release can do, and that release opens the
     const keys = ['first', 'visits', 'merged', 'json', 'logs/1', 'etcd']
     expect(await db.kv.getMany(keys)).toEqual(['before the upgrade', '1', '5', '"swapped"', 'line', '1'])
     expect(await db.quotas.list()).toMatchObject([{ prefix: 'logs/', limit: 2 ** 20 }])
+    expect(await db.kv.getEntry('steps')).toMatchObject({ value: '2', ttlMs: expect.any(Number) })
+    expect(await db.queue('mail').get('ada')).toMatchObject({ state: 'ready', data: 'welcome' })
     await withShop(async (calls) => expect([await order(calls), await calls.sell()]).toEqual([ordered, 3]))
   })
 })
@@ -97,7 +101,7 @@ test('without the hold, the group switches, and the previous release refuses its
     await db.kv.put('late', 'after the switch')
     await until('the switch', async () => (await status()).includes('downgrade: not possible'))
   })
-  await expect(serving(PREVIOUS, [], async () => undefined)).rejects.toThrow(/vkv\/13/)
+  await expect(serving(PREVIOUS, [], async () => undefined)).rejects.toThrow(/vkv\/14/)
   await serving('current', [], async (db) => expect(await db.kv.get('late')).toBe('after the switch'))
 })
 

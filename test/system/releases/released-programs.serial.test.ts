@@ -52,7 +52,7 @@ test("its client programs run unchanged with its packages on today's servers", S
 })
 
 test("beside the packages of the previous release, the name coppice imports that release's code", async () => {
-  const program = "import('coppice/runtime/server').then(({ VERSION }) => console.log(VERSION))"
+  const program = "console.log(require('coppice/package.json').version)"
   expect(await runNode(['-e', program], { cwd: projects.previous })).toEqual({ code: 0, out: `${PREVIOUS}\n`, err: '' })
 })
 

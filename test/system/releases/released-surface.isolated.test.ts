@@ -14,16 +14,9 @@ interface Surface {
 }
 
 /** The commands and flags that the changelog tells users to replace. */
-const REMOVED_FROM_COMMAND = ['coppice alerts --no-deprecated', 'coppice restored', 'coppice secure --close']
+const REMOVED_FROM_COMMAND: string[] = []
 /** The same for exports and members. */
-const REMOVED_FROM_API = [
-  "@coppice/mergeable member CopyPorts['warn']",
-  "@coppice/monitoring member BackupStatus['hasNoUnit']",
-  "@coppice/replica member Supervision['neededLogFormat']",
-  "@coppice/replica member VersioningCapability['versionsFor']",
-  "@coppice/replica member VersioningCapability['legacyRejection']",
-  "@coppice/sim member Plan['oldRelease']",
-]
+const REMOVED_FROM_API: string[] = []
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const surface: Surface = JSON.parse(readFileSync(join(root, 'test/released', RELEASES.at(-1)!, 'surface.json'), 'utf8'))

@@ -3,11 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Cluster, type ClusterOptions } from '../../kit/cluster.ts'
 import { COMMAND, runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { RELEASES } from '../../released/archive.mjs'
+import { makeMembers } from '../support/large-values.ts'
 import { install, PREVIOUS } from '../support/released-packages.ts'
 
 const SLOW = { timeout: 300_000 }
@@ -23,29 +24,40 @@ async function startRelease(release: string, options: ClusterOptions) {
 
 const failure = (code: string, remedy: string) => ({ code, message: expect.stringContaining(remedy) })
 
-test('a call of this release fails with the remedy until the servers are upgraded and not held', SLOW, async () => {
-  const { cluster } = await startRelease(PREVIOUS, { configServers: 1, replicas: 1, wanted: 1 })
-  const db = await connect(cluster.addresses, { timeout: '120s' })
-  onTestFinished(() => db.close())
-  const count = () => db.kv.txn().increment('count', 1).commit()
-  // The previous release switches to the format of this call only when it arrives.
-  await db.kv.increment('count', 1)
-  await expect(count()).rejects.toMatchObject(failure('INVALID_ARGUMENT', 'upgrade the servers first'))
+test(
+  'while a member is still held at 0.10.0, the group serves, and newer calls wait for its upgrade',
+  SLOW,
+  async () => {
+    const replicaFlags = ['--hold-version', '0.10.0']
+    const { cluster } = await startRelease(PREVIOUS, { configServers: 1, replicas: 2, wanted: 2, replicaFlags })
+    const db = await connect(cluster.addresses, { timeout: '120s' })
+    onTestFinished(() => db.close())
+    const count = (timeout = '120s') => db.kv.txn().increment('count', 1).commit({ timeout })
+    await db.kv.increment('count', 1)
+    await expect(count()).rejects.toMatchObject(failure('INVALID_ARGUMENT', 'without --hold-version'))
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    const worker = db.queue('mail').work(() => undefined)
+    await expect.poll(() => warn.mock.calls.join(), { timeout: 60_000 }).toMatch(/work "mail" will try again: .*hold/)
 
-  const replica = cluster.byId('r1')
-  const flags = replica.args
-  const restart = async (...more: string[]): Promise<void> => {
-    await replica.kill()
-    replica.command = COMMAND
-    replica.args = [...flags, ...more]
-    await replica.start()
-  }
-  await restart('--hold-version', PREVIOUS)
-  await expect(count()).rejects.toMatchObject(failure('INVALID_ARGUMENT', 'without --hold-version'))
-  await restart()
-  await count()
-  expect(await db.kv.get('count')).toBe('2')
-})
+    async function upgrade(id: string): Promise<void> {
+      const replica = cluster.byId(id)
+      replica.args = replica.args.filter((arg) => !replicaFlags.includes(arg))
+      await cluster.upgrade(id, COMMAND)
+      await makeMembers(cluster, 'r1', 'r2')
+    }
+    await upgrade('r1')
+    expect((await cluster.primary()).id).toBe('r1')
+    await db.kv.increment('count', 1)
+    await db.quotas.set('logs/', '1MiB')
+    await expect(count('5s')).rejects.toMatchObject(failure('TIMEOUT', 'needs vkv/13'))
+    await upgrade('r2')
+    await count()
+    expect(await db.kv.get('count')).toBe('3')
+    await db.queue('mail').enqueue(1)
+    await worker.idle()
+  },
+)
 
 test('a server that has skipped a release says so, and a recovery with it fences the old cluster', SLOW, async () => {
   const { cluster, client } = await startRelease(RELEASES.at(-2)!, { replicas: 3 })

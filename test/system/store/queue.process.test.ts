@@ -1,10 +1,9 @@
 // Queues on real servers: their promise through faults, and coppice queue with the metrics.
 import { connect } from '@coppice/vkv'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { Host } from '../../kit/host.ts'
-import { until } from '../../kit/index.mjs'
 import { expectExactBalance } from '../support/queue-load.ts'
 
 const ONE_SERVER = ['--replicas', '1', '--config-servers', '1', '--spares', '0']
@@ -63,21 +62,4 @@ test('a backup has the jobs, with the payloads that are in the value files', { t
     .work(({ data }) => matches.push(data === payloads[matches.length]))
     .idle()
   expect(matches).toEqual(payloads.map(() => true))
-})
-
-test('under a hold at the last release, producers get an error that names the hold, and workers wait for its end', async () => {
-  const dev = Host.dev()
-  onTestFinished(() => dev.remove())
-  await dev.start(ONE_SERVER, { env: { COPPICE_HOLD_VERSION: '0.10.0' } })
-  await using db = await connect(dev.url, { timeout: '2m' })
-  const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('hold') as string }
-  await expect(db.queue('mail').enqueue(1)).rejects.toMatchObject(refusal)
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  const worker = db.queue('mail').work(() => undefined)
-  await expect.poll(() => warn.mock.calls.join(), { timeout: 60_000 }).toMatch(/work "mail" will try again: .*hold/)
-  await dev.stop()
-  await dev.start(ONE_SERVER)
-  await until('a job', () => db.queue('mail').enqueue(1))
-  await worker.idle()
 })

@@ -14,7 +14,7 @@ import {
 } from 'node:fs'
 import { request, type RequestOptions } from 'node:https'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { fileURLToPath } from 'node:url'
@@ -38,10 +38,8 @@ import { PREVIOUS } from './released-packages.ts'
 import { layoutOf, succeeds } from './sized-cluster.ts'
 
 const inRepository = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
-const COMMON = ['/', '/livez', '/readyz', '/status', '/figures', '/metrics', '/process', '/events', '/history']
+const COMMON = ['/', '/livez', '/readyz', '/status', '/stats', '/metrics', '/process', '/events', '/history']
 const ROUTES = { config: COMMON, replica: [...COMMON, '/locks', '/sessions', '/groups', '/backup', '/version'] }
-/** The changelog names the metrics that replace these. */
-const REMOVED_METRICS = ['coppice_room gauge', 'coppice_holds gauge']
 const ETCD_ROUTES = `kv/range kv/put kv/deleterange kv/txn kv/compaction watch lease/grant lease/keepalive lease/revoke
   lease/timetolive lease/leases kv/lease/revoke kv/lease/timetolive kv/lease/leases lock/lock lock/unlock
   election/campaign election/proclaim election/leader election/observe election/resign cluster/member/list
@@ -71,6 +69,33 @@ async function startServers(dir: string, ids: readonly string[], standby?: strin
     await server.start()
   }
   return config
+}
+
+interface StoredJob {
+  readonly id: string
+  readonly state: string
+  readonly data: unknown
+  readonly attempt: number
+  readonly error?: string
+}
+
+/** The fields of a job that do not change with the time. */
+const lastingPartOf = ({ id, state, data, attempt, error }: StoredJob) => ({
+  id,
+  state,
+  data,
+  attempt,
+  ...(error && { error }),
+})
+
+/** A job that was running loses its attempt when its worker's session ends. A restore changes no other job. */
+async function expectRestoredJobs(db: Db, queues: Record<string, StoredJob[]>): Promise<void> {
+  for await (const { id } of db.sessions()) await db.revokeSession(id)
+  for (const [name, jobs] of Object.entries(queues))
+    for (const job of jobs) {
+      const expected = job.state === 'running' ? { data: job.data, state: 'ready', attempt: 1 } : lastingPartOf(job)
+      await expect.poll(() => db.queue(name).get(job.id), { timeout: 60_000 }).toMatchObject(expected)
+    }
 }
 
 /** Defines the tests of a release's data. */
@@ -206,7 +231,7 @@ export function testDataOf(release: string): void {
       for (const path of ROUTES[role]) expect((await ask(addresses[role], path)).status, path).toBe(200)
       const { body } = await ask(addresses[role], '/metrics')
       const missing = facts.metrics[role].filter((metric: string) => !body.includes(`# TYPE ${metric}\n`))
-      expect(missing.filter((metric: string) => !REMOVED_METRICS.includes(metric))).toEqual([])
+      expect(missing).toEqual([])
     })
 
     test("every route of etcd's API is still there", async () => {
@@ -221,7 +246,7 @@ export function testDataOf(release: string): void {
   test('the backup file is verified and restored', async () => {
     const file = join(scratch, 'main.backup')
     expect(await runCommand(['backup', 'verify', file])).toMatchObject({ code: 0 })
-    const dev = Host.dev(join(scratch, 'restored'))
+    const dev = Host.dev(join(scratch, 'restored-main'))
     try {
       await dev.start(['--restore', file, '--config-servers', '1', '--replicas', '1', '--spares', '0'])
       expect((await dev.coppice(['kv', 'get', 'plan'])).out.trim()).toBe('final')
@@ -278,10 +303,8 @@ export function testDataOf(release: string): void {
   if (release === '0.3.0') return
 
   // Only the writer of 0.4.0 reaches vkv/8, by a patch. A release needs 100,000 abandoned locks for that.
-  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7], '0.6.0': [9, 8], '0.7.0': [10, 8] }[release] ?? [
-    release === '0.10.0' ? 12 : 11,
-    8,
-  ]
+  const vkv = { '0.4.0': 8, '0.5.0': 7, '0.6.0': 9, '0.7.0': 10, '0.8.0': 11, '0.9.0': 11, '0.10.0': 12 }[release] ?? 13
+  const log = { '0.4.0': 6, '0.5.0': 7 }[release] ?? 8
 
   test(`a state machine in log ${log} keeps its logged commands and its idempotency keys`, async () => {
     expect(facts.formats).toEqual(expect.arrayContaining([expect.stringMatching(`^vkv/${vkv}`), `shop/3 log/${log}`]))
@@ -424,7 +447,8 @@ export function testDataOf(release: string): void {
     const dir = join(scratch, 'values')
     const forms = readdirSync(join(dir, 'r1/values')).map((name) => name.replaceAll(/\d+/g, 'N'))
     expect(new Set(forms)).toEqual(new Set(['N.values', 'N-N.values']))
-    expect(facts.formats).toContain('store/4')
+    // From vkv/13 on, the status does not list the store's format.
+    if (vkv < 13) expect(facts.formats).toContain('store/4')
     // Later archives leave out this file, whose random bytes do not compress.
     if (release === '0.8.0') expect(readdirSync(join(dir, 'r1/log'))).toContain('reserve')
     shortenOutage(join(dir, 'r1'))
@@ -494,7 +518,7 @@ export function testDataOf(release: string): void {
 
   test('a host that has joined as a standby still knows until when its copy is complete', async () => {
     // The release's own command reports this index.
-    const index = release === '0.9.0' ? 10 : 8
+    const index = { '0.9.0': 10, '0.10.0': 8 }[release] ?? 9
     const planned = await runCommand(['recover', '--dry-run', '-o', 'json', '--data', join(scratch, 'sites/far')])
     expect(JSON.parse(planned.out), planned.err).toMatchObject({
       groups: [{ group: 'main', standing: 'standby', completeUntil: expect.stringMatching(/^\d{4}-/), index }],
@@ -512,20 +536,22 @@ export function testDataOf(release: string): void {
     expect(readFileSync(join(scratch, 'main.backup')).toString('latin1', 0, 17)).toBe('coppice backup 3\n')
   })
 
-  test('a group that has never switched its format keeps its state, and switches to the newest', async () => {
-    const { formats, draft, paid, token } = facts.firstFormat
-    expect(formats).toContain('vkv/3')
-    const dir = join(scratch, 'first-format')
-    for (const id of ['r1', 'r2', 'r3']) shortenOutage(join(dir, id))
-    await using client = await connect([await startServers(dir, ['c1', 'r1', 'r2', 'r3'])], { timeout: '60s' })
-    expect(await client.kv.getMany(['plan', 'lasting', 'bound'])).toEqual(['final', 'ten years', 'to a session'])
-    expect(await client.kv.get('plan', { at: draft })).toBe('draft')
-    expect(await client.kv.put('order/7', 'paid', { idempotencyKey: 'payment-7' })).toMatchObject({ version: paid })
-    await expect(client.lock('orders', { wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
-    await using other = await client.lock('others')
-    expect(other.token).toBeGreaterThan(token)
-    await client.quotas.set('order/', '1MiB')
-  })
+  // Later releases switch a group before its first write.
+  if (release === '0.10.0')
+    test('a group that has never switched its format keeps its state, and switches to the newest', async () => {
+      const { formats, draft, paid, token } = facts.firstFormat
+      expect(formats).toContain('vkv/3')
+      const dir = join(scratch, 'first-format')
+      for (const id of ['r1', 'r2', 'r3']) shortenOutage(join(dir, id))
+      await using client = await connect([await startServers(dir, ['c1', 'r1', 'r2', 'r3'])], { timeout: '60s' })
+      expect(await client.kv.getMany(['plan', 'lasting', 'bound'])).toEqual(['final', 'ten years', 'to a session'])
+      expect(await client.kv.get('plan', { at: draft })).toBe('draft')
+      expect(await client.kv.put('order/7', 'paid', { idempotencyKey: 'payment-7' })).toMatchObject({ version: paid })
+      await expect(client.lock('orders', { wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+      await using other = await client.lock('others')
+      expect(other.token).toBeGreaterThan(token)
+      await client.quotas.set('order/', '1MiB')
+    })
 
   test('a demoted host stays a standby, and follows the host that has taken its place', async () => {
     const [home, far] = [new Host(), new Host()]
@@ -543,5 +569,115 @@ export function testDataOf(release: string): void {
       120_000,
     )
     expect(await layoutOf(far)).toMatchObject({ voters: 'c2', main: 'r2' })
+  })
+
+  if (release === '0.10.0') return
+
+  test.each(['snapshot/mail', 'log/mail'])('the jobs of %s keep their states, and can be worked off', async (name) => {
+    const dir = join(scratch, `queues-of-${dirname(name)}`)
+    cpSync(join(scratch, 'queues'), dir, { recursive: true })
+    shortenOutage(join(dir, 'r1'))
+    await using client = await connect([await startServers(dir, ['c1', 'r1'])], { timeout: '60s' })
+    const queue = client.queue(name)
+    const stored: StoredJob[] = facts.queues[name]
+    expect(stored.map(({ state }) => state)).toEqual([
+      'ready',
+      'ready',
+      'ready',
+      'delayed',
+      'delayed',
+      'running',
+      'dead',
+    ])
+    for (const job of stored) expect(await queue.get(job.id)).toMatchObject(lastingPartOf(job))
+    await queue.enqueue(
+      { id: 'completed' },
+      { id: 'completed', idempotencyKey: name, idempotencyTtl: 9 * 365 * 86_400_000 },
+    )
+    expect(await client.kv.get(name)).toBe('completed')
+    expect(await queue.counts()).toMatchObject({ ready: 3, delayed: 2, running: 1, dead: 1 })
+
+    await queue.retry('dead')
+    // The end of the worker's session ends its attempt.
+    for await (const { id } of client.sessions()) await client.revokeSession(id)
+    const attempts: [string, number][] = []
+    const worker = queue.work(({ id, attempt }) => void attempts.push([id, attempt]))
+    await until('five jobs', () => attempts.length === 5)
+    await worker.close()
+    expect(attempts).toEqual([
+      ['ready', 1],
+      ['large', 1],
+      [stored[2]!.id, 1],
+      ['dead', 1],
+      ['running', 2],
+    ])
+    expect(await queue.counts()).toMatchObject({ ready: 0, delayed: 2, running: 0, dead: 0 })
+  })
+
+  test('the jobs in a backup file are restored', async () => {
+    const dev = Host.dev(join(scratch, 'restored-queues'))
+    onTestFinished(() => dev.remove())
+    await dev.start([
+      '--restore',
+      join(scratch, 'queues.backup'),
+      '--config-servers',
+      '1',
+      '--replicas',
+      '1',
+      '--spares',
+      '0',
+    ])
+    await using client = await connect(dev.url, { timeout: '60s' })
+    await expectRestoredJobs(client, facts.queues)
+  })
+
+  test('a restored cluster keeps its jobs, and its versions and fencing tokens go on above 2^50', async () => {
+    const { url, token, version, fencingToken, jobId } = facts.restored
+    expect(version).toBeGreaterThan(2 ** 50)
+    const restored = new Host()
+    onTestFinished(() => restored.remove())
+    cpSync(join(scratch, 'restored'), restored.dataDir, { recursive: true })
+    const listen = await freeAddress()
+    await restored.start(['run', '--listen', listen])
+    const connecting = () => connect(url.replace('127.0.0.1:7401', listen), { token, timeout: '60s' })
+    await using client = await until('connection', connecting, 120_000)
+    expect(await client.kv.getEntry('restored')).toMatchObject({ value: 'written after the restore', version })
+    expect((await client.kv.put('restored', 'later')).version).toBeGreaterThan(version)
+    expect(await client.kv.get('restored', { at: version })).toBe('written after the restore')
+    expect(await client.withLock('orders', (lock) => lock.token)).toBeGreaterThan(fencingToken)
+    expect(await client.queue('restored').get(jobId)).toMatchObject({ data: 'enqueued after the restore' })
+    await expectRestoredJobs(client, facts.queues)
+  })
+
+  test('logged increments of a transaction and a removed ttl keep their effects', async () => {
+    expect(await db.kv.get('visits')).toBe('5')
+    const { value, ttlMs } = (await db.kv.getEntry('expiring'))!
+    expect([value, ttlMs]).toEqual(['kept', undefined])
+  })
+
+  test('a state machine refuses another input under a stored idempotency key', async () => {
+    const calls = (await open('shop')).machine(thirdShop)
+    await expect(calls.refund('map', { idempotencyKey: 'refund-1' })).rejects.toMatchObject({
+      code: 'IDEMPOTENCY_CONFLICT',
+    })
+  })
+
+  test('a workspace that was never closed sends the edits in its log once', async () => {
+    const dir = join(scratch, 'copies-open')
+    expect(readdirSync(dir).filter((name) => name.endsWith('.json'))).toEqual([expect.stringMatching(/^journal-/)])
+    const workspace = await openWorkspace(db, { dir })
+    const tally = await workspace.open('tally', counter())
+    expect([tally.view, await db.kv.get('tally')]).toEqual([10, '5'])
+    expect(await tally.sync()).toMatchObject({ merged: 10 })
+    await workspace.close()
+  })
+
+  test('an export in JSON lines is imported with its bytes, its ttl and its mergeable type', async () => {
+    await succeeds(host, '--group', 'orders', 'kv', 'import', join(scratch, 'keys.jsonl'))
+    const { kv } = await open('orders')
+    expect(await kv.get('exported/text')).toBe('paid')
+    expect([...(await kv.bytes.get('exported/bytes'))!]).toEqual([255, 0])
+    expect((await kv.getEntry('exported/lasting'))!.ttlMs).toBeGreaterThan(3_649 * 86_400_000)
+    expect(await kv.getMergeable('exported/total')).toMatchObject({ type: 'counter', value: '5' })
   })
 }

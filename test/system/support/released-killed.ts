@@ -15,12 +15,14 @@ import { Cluster } from '../../kit/cluster.ts'
 import { runCommand, runNode } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
+import { RELEASES } from '../../released/archive.mjs'
 import { REPOSITORY } from './foreign-project.ts'
 import { install } from './released-packages.ts'
 
 /** The kinds of writes in released-load.mjs. */
 const OF_ALL = ['keys', 'condition', 'large', 'transaction', 'session', 'idempotent', 'lock']
 const AFTER_THE_FIRST = ['increment', 'merge', 'etcd', 'machine']
+const FROM_0_11 = ['job', 'step']
 const WRITES_OF_EACH_KIND = 30
 
 /** The time limit of a test that calls `expectKilledClusterOpens`. */
@@ -73,6 +75,12 @@ async function appliedOf(kind: string, db: Db, cluster: Cluster): Promise<number
       expect(atob(value)).toBe(version)
       return Number(version)
     }
+    case 'job': {
+      // Each job is waiting, running or completed, and a completion has counted it.
+      const { ready, delayed, running, dead } = await db.queue('jobs').counts()
+      expect(dead).toBe(0)
+      return ready + delayed + running + Number((await db.kv.get('completed')) ?? 0)
+    }
     case 'machine':
       return (await (await cluster.connect({ group: 'shop' })).machine(shop).state()).sold
     default:
@@ -91,7 +99,7 @@ export async function expectKilledClusterOpens(release: string): Promise<void> {
   const hasGroups = release !== '0.1.0'
   const [kinds, groups] = hasGroups
     ? [
-        [...OF_ALL, ...AFTER_THE_FIRST],
+        [...OF_ALL, ...AFTER_THE_FIRST, ...(RELEASES.indexOf(release) >= RELEASES.indexOf('0.11.0') ? FROM_0_11 : [])],
         ['main', 'shop'],
       ]
     : [OF_ALL, ['main']]

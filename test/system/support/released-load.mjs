@@ -31,7 +31,14 @@ const WRITES = {
     if (!response.ok) throw new Error(await response.text())
   },
   machine: () => shop.sell(),
+  job: (n) => db.queue('jobs').enqueue(n),
+  async step() {
+    await db.kv.txn().increment('step', 1).commit()
+    await db.kv.expire('step', '1h')
+  },
 }
+
+if (kinds.includes('job')) db.queue('jobs').work((job) => job.complete(db.kv.txn().increment('completed', 1)))
 
 async function repeat(kind) {
   for (let n = 1; ; n++) {

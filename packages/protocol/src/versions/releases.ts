@@ -1,10 +1,10 @@
 // The previous release, from which a cluster can be upgraded server by server, and to which it can be downgraded.
 
 /** The version number of this release. */
-export const THIS_RELEASE = '0.11.0'
+export const THIS_RELEASE = '0.12.0'
 
 /** The previous release, with the newest key-value store (vkv/N) and log format (log/N) that it reads. */
-export const PREVIOUS = { release: '0.10.0', vkv: 12, log: 8 } as const
+export const PREVIOUS = { release: '0.11.0', vkv: 13, log: 8 } as const
 
 /** The version number of this release of Coppice, or of the previous one. */
 export type Release = typeof THIS_RELEASE | typeof PREVIOUS.release

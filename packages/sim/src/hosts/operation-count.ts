@@ -8,7 +8,7 @@ import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 export const COUNT_BYTES = 8
 const FIRST = 'vkv/3'
 /** The digests of the version before any switch, of the previous release's newest one, and of today's. */
-export const VERSIONS: readonly string[] = [FIRST, 'vkv/12 counting', 'vkv/13 counting']
+export const VERSIONS: readonly string[] = [FIRST, 'vkv/13 counting', 'vkv/14 counting']
 
 /** Given the name of a simulated version, returns the version of the underlying key-value store. */
 export function versionBelow(version: string): string {

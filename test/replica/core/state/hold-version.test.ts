@@ -13,28 +13,28 @@ const downgradeAt = (format: string) => downgradeOf([{ id: 'r1', groups: [{ grou
 test('a held replica offers exactly the formats from which status allows a downgrade', () => {
   const held = versionsOf(PREVIOUS.release)
   expect(held.offered).toEqual(held.names.filter((name) => downgradeAt(name).possibleTo.length > 0))
-  expect([held.offered.at(-1), held.next]).toEqual(['vkv/12 log/4', 'vkv/12 log/4'])
+  expect([held.offered.at(-1), held.next]).toEqual(['vkv/13 log/4', 'vkv/13 log/4'])
 })
 
 test('a hold has no effect on a group that has passed the held release', () => {
   const held = versionsOf(PREVIOUS.release)
-  held.use('vkv/13')
-  expect([held.next, held.heldBack([])]).toEqual(['vkv/13 log/4', undefined])
+  held.use('vkv/14')
+  expect([held.next, held.heldBack([])]).toEqual(['vkv/14 log/4', undefined])
 })
 
 test('a hold at this release withholds no format', () => {
   expect(versionsOf(THIS_RELEASE).offered).toEqual(versionsOf().offered)
 })
 
-test.each(['0.9.0', '0.1.0', '0.12.0', '0.10', ''])('a hold at %j is refused', (hold) => {
-  expect(holdProblem(hold)).toContain('must be 0.10.0')
+test.each(['0.10.0', '0.1.0', '0.13.0', '0.11', ''])('a hold at %j is refused', (hold) => {
+  expect(holdProblem(hold)).toContain('must be 0.11.0')
 })
 
 test.each([
   ['vkv/3', true],
-  ['vkv/12 own/1 0badcafe log/4', true],
+  ['vkv/13 own/1 0badcafe log/4', true],
   ['shop/14 log/8', true],
-  ['vkv/13 log/4', false],
+  ['vkv/14 log/4', false],
   ['shop/2 log/9', false],
 ])('whether the previous release reads %s is %s', (name, reads) => expect(previousReads(name)).toBe(reads))
 
@@ -47,9 +47,9 @@ test('status judges a downgrade by the newest format of any group, and claims no
     ]
     return describeDowngrade(downgradeOf(answers, groups))
   }
-  for (const format of ['vkv/12 log/4', 'store/4'])
-    expect(line(format)).toBe('downgrade: possible to 0.10.0; held at 0.10.0 by r1')
-  expect(line('vkv/13')).toBe('downgrade: not possible, because 0.10.0 cannot read vkv/13 (group shop)')
+  for (const format of ['vkv/13 log/4', 'store/4'])
+    expect(line(format)).toBe('downgrade: possible to 0.11.0; held at 0.11.0 by r1')
+  expect(line('vkv/14')).toBe('downgrade: not possible, because 0.11.0 cannot read vkv/14 (group shop)')
   expect(line('vkv/3', ['main', 'shop', 'mail'])).toMatch(/^downgrade: unknown.* mail$/)
 })
 

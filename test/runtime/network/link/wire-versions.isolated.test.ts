@@ -16,9 +16,9 @@ test.each([OLDEST_PROTOCOL, NEWEST_PROTOCOL + 5])('a client of wire version %i i
 })
 
 test.each([
-  [{ speaks: undefined }, 'upgrade its package to 0.10.0 or later'],
-  [{ speaks: OLDEST_PROTOCOL - 1 }, 'upgrade its package to 0.10.0 or later'],
-  [{ speaks: OLDEST_PROTOCOL - 1, role: 'replica', id: 'r2' }, 'upgrade all servers to 0.10.0 first, or stop them all'],
+  [{ speaks: undefined }, 'upgrade its package to 0.11.0 or later'],
+  [{ speaks: OLDEST_PROTOCOL - 1 }, 'upgrade its package to 0.11.0 or later'],
+  [{ speaks: OLDEST_PROTOCOL - 1, role: 'replica', id: 'r2' }, 'upgrade all servers to 0.11.0 first, or stop them all'],
 ])('the handshake %j is refused with the remedy', async (hello, remedy) => {
   const raw = new RawClient((await startReplicaWire('r1')).address)
   await raw.hello(hello)

@@ -31,7 +31,7 @@ export function addRestore(program: Command): void {
       countOption(0),
     )
     .option('--machine <file>', "the module of the first group's state machine (default: the code in the file)")
-    .option('--hold-version <release>', 'create a store that this release can open, which is 0.10.0')
+    .option('--hold-version <release>', 'create a store that this release can open, which is 0.11.0')
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--cluster <id>', 'the history to take from a directory of backups that holds several')
     .addHelpText(

@@ -59,4 +59,4 @@ export const SINCE_QUEUES = 13
 export const SINCE_ITEM_DELTAS = 13
 
 /** The newest version that this program has. */
-export const NEWEST_VERSION = 13
+export const NEWEST_VERSION = 14

@@ -14,13 +14,13 @@ const switches = (c: Cluster) => c.events.filter(({ name }) => name === 'version
 
 /** Counter 9 stands for an operation of the newest format. */
 class Store extends CounterMachine {
-  readonly versions = ['vkv/3', 'vkv/12', 'vkv/13']
+  readonly versions = ['vkv/3', 'vkv/13', 'vkv/14']
   override digest = 'vkv/3'
   use(version: string): void {
     this.digest = version
   }
   needsNewer(buffer: Uint8Array, start: number): boolean {
-    return buffer[start] === 9 && this.digest !== 'vkv/13'
+    return buffer[start] === 9 && this.digest !== 'vkv/14'
   }
   override validateOperation(buffer: Uint8Array, start: number): string | undefined {
     return this.needsNewer(buffer, start) ? 'not yet' : undefined
@@ -36,9 +36,9 @@ function refusalOfNewest({ c, clerk }: Setup) {
 }
 
 test.each([
-  [[], 'vkv/13 log/4'],
-  [['a', 'b', 'c'], 'vkv/12 log/4'],
-  [['c'], 'vkv/12 log/4'],
+  [[], 'vkv/14 log/4'],
+  [['a', 'b', 'c'], 'vkv/13 log/4'],
+  [['c'], 'vkv/13 log/4'],
 ])('with a hold at %j, the first entry of a key-value group switches it to %s', (held, version) => {
   const { c } = startCluster({ makeMachine: () => new KvMachine(nodeBytes) as never, digest: 'vkv/3', held })
   c.run(3_000)
@@ -67,8 +67,8 @@ test.each([
 })
 
 test.each([
-  ['the primary', ['a'], /vkv\/13, which 0.10.0 cannot read, and the cluster is held.*without --hold-version/],
-  ['other members', ['b', 'c'], /vkv\/13, which 0.10.0 cannot read. Upgrade [bc], [bc] to 0.11.0.*--hold-version/],
+  ['the primary', ['a'], /vkv\/14, which 0.11.0 cannot read, and the cluster is held.*without --hold-version/],
+  ['other members', ['b', 'c'], /vkv\/14, which 0.11.0 cannot read. Upgrade [bc], [bc] to 0.12.0.*--hold-version/],
 ])('an operation that the hold of %s rules out fails at once, and names the remedy', (_, held, remedy) => {
   const s = startStore(held)
   addAll(s, [1])

@@ -120,6 +120,8 @@ test('each added custom type exists in all versions', () => {
     'vkv/12 own/1',
     'vkv/13',
     'vkv/13 own/1',
+    'vkv/14',
+    'vkv/14 own/1',
   ])
 })
 

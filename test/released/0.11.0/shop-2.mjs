@@ -1,0 +1,20 @@
+// The second version, which adds a counter.
+import { command, defineMachine, query } from '@coppice/machine'
+import * as z from 'zod'
+
+export const shop = defineMachine({
+  name: 'shop',
+  version: 2,
+  initial: () => ({ orders: new Map(), ticks: 0, sold: 0 }),
+  commands: {
+    order: command(z.object({ item: z.string() }), (state, { item }, context) => {
+      state.orders.set(item, { id: context.id(), lot: context.random(), at: new Date(context.now) })
+      context.emit('mail', { item })
+      return state.orders.get(item)
+    }),
+    sell: command((state) => ++state.sold),
+    tick: command((state) => void state.ticks++),
+  },
+  queries: { state: query((state) => state) },
+  upgrade: { 2: (old) => ({ ...old, sold: 0 }) },
+})
