@@ -113,7 +113,7 @@ export class UniqueIndex {
       await update((shapes) => shapes.map((shape) => (isThis(shape) ? { fields, isComplete: true } : shape)))
       await this.reload(name)
     } else {
-      // During a rolling upgrade, earlier releases of the backend add and remove jobs without updating the index.
+      // A stored index is wrong if the backend of 0.2.0 has added or removed jobs since its shape was last used.
       // Detect that by comparing the number of index entries with the number of jobs.
       const counts = await Promise.all([prefix, this.#keys.name(name)].map((each) => this.#kv.count({ prefix: each })))
       if (counts[0] !== counts[1]) await this.#rebuild(name, fields)

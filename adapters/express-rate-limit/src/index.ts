@@ -1,5 +1,5 @@
 // @coppice/express-rate-limit: a store that counts the hits of all processes together, and each hit exactly once.
-import { CoppiceError, openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
+import { openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
 import { hasExpired, requireLibrary, storedKey, storedTtl } from '@coppice/vkv/adapter'
 import type { ClientRateLimitInfo, Options, Store } from 'express-rate-limit'
 
@@ -46,14 +46,7 @@ export class CoppiceStore implements Store {
   /** Takes a hit back, unless its window has expired. */
   async decrement(key: string): Promise<void> {
     const stored = storedKey(key, this.prefix)
-    try {
-      await this.#kv.txn().if(stored, { exists: true, valueNot: '0' }).increment(stored, -1).commit()
-    } catch (error) {
-      if (!(error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT')) throw error
-      // Upgrade from 0.10.0: the transactions of vkv/12 cannot increment. A hit that was not there is put back.
-      const ttl = storedTtl(Math.max(1, this.#windowMs))
-      if ((await this.#kv.increment(stored, -1, { ttl })).value < 0) await this.#kv.increment(stored, 1, { ttl })
-    }
+    await this.#kv.txn().if(stored, { exists: true, valueNot: '0' }).increment(stored, -1).commit()
   }
 
   async resetKey(key: string): Promise<void> {

@@ -26,7 +26,6 @@ import {
   type Exchange,
   type Route,
   type ObservedServer,
-  type Call,
 } from '@coppice/runtime/server'
 import { itself, configurationOf } from './ask-itself.ts'
 import { actorOf } from './audit/audit-entry.ts'
@@ -156,17 +155,13 @@ class Monitor implements ServerMonitor {
     const server = this.#server
     const memory = this.#memory
     const statsFor = (who: CallerCredentials): ServerStats => shownTo(who, server, this.#stats())
-    const stats = ({ who }: Call): ServerStats => statsFor(who)
-    const summary = summaryRoute(server, memory)
     const additional = (): Monitor[] => [...this.#additionalGroups]
     const hosted = (): ObservedServer[] => [server, ...additional().map((each) => each.#server)]
     const own = routesOf({
       '/formats': formatsRoute(hosted),
       '/status': statusRoute(server),
-      '/stats': stats,
-      '/figures': stats,
-      '/summary': summary,
-      '/glimpse': summary,
+      '/stats': ({ who }) => statsFor(who),
+      '/summary': summaryRoute(server, memory),
       '/metrics': metricsRoute(
         statsFor,
         (who) => additional().map((each) => shownTo(who, server, each.#stats())),

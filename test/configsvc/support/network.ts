@@ -58,7 +58,7 @@ export interface NetworkOptions {
 }
 
 /** The measurements of a replica that has no delays. */
-export const PROMPT = { lateMs: 1, meanLateMs: 0, writeMs: 1, stallMs: 0, syncMs: 1, jitterMs: 1, overloaded: false }
+export const PROMPT = { lateMs: 1, writeMs: 1, stallMs: 0, syncMs: 1, jitterMs: 1, overloaded: false }
 
 const MESSAGE_MS = 1
 const FSYNC_MS = 1

@@ -4,8 +4,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { counter, openWorkspace, record, set, text } from '@coppice/mergeable'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import { encodeMerge } from '../../../packages/vkv/src/core/wire/operations/merge-operations.ts'
-import { bytes } from '../../vkv/support/machine-help.ts'
 import { DirectStore } from '../support/direct-store.ts'
 
 type Log = readonly (readonly [operation: string, reply: string])[]
@@ -41,28 +39,6 @@ test('the same entries follow the new rules under the new version', () => {
     '["taste","pour","bake","cool","mix"]',
   ])
   expect([before!.text('k3'), after!.text('k3')]).toEqual(['"pay 12.99 👩‍👩‍👦"', '"pay 12.50 👩‍👩‍👧"'])
-})
-
-test('new features do not enter the log before the new version', () => {
-  const { driven } = new DirectStore('vkv/6')
-  const edit = {
-    key: bytes('k'),
-    type: bytes('text'),
-    typeVersion: 1,
-    rule: bytes(''),
-    lca: { version: 0 },
-    incoming: { value: bytes('""') },
-  }
-  const long = new Uint8Array(2 ** 20 + 1)
-  for (const more of [
-    { type: bytes('map<sharedText>') },
-    { incoming: { patch: bytes('""') } },
-    { incoming: { value: long } },
-  ]) {
-    const operation = encodeMerge([{ ...edit, ...more }])
-    expect(() => driven.apply(operation)).toThrow('needs vkv/7')
-    expect(driven.machine.needsNewer(operation, 0, operation.length)).toBe(true)
-  }
 })
 
 function releasedDirectory() {

@@ -28,7 +28,7 @@ async function ask(cluster: EmbeddedCluster, id: string, path: string): Promise<
 }
 
 async function statsOf(cluster: EmbeddedCluster, id: string): Promise<ServerStats> {
-  return (await (await ask(cluster, id, '/figures')).json()) as ServerStats
+  return (await (await ask(cluster, id, '/stats')).json()) as ServerStats
 }
 
 test('a replica counts calls by operation and outcome', async () => {

@@ -43,3 +43,11 @@ it('a link uses the lower version, which is 3 if the peer names none', () => {
   expect(commonVersion(5, 4)).toBe(4)
   expect(commonVersion(4, undefined)).toBe(3)
 })
+
+it('a report to 0.11.0 gets the field that it requires, and one from 0.11.0 passes as it is', () => {
+  const report = { kind: 'report', timing: { lateMs: 1 } } as Message
+  const older = asKnownBy(report, 16)!
+  expect(older).toEqual({ kind: 'report', timing: { lateMs: 1, meanLateMs: 0 } })
+  expect(asKnownBy(older, 16)).toBe(older)
+  expect(asKnownBy(report, 17)).toBe(report)
+})

@@ -81,7 +81,7 @@ export const LOAD_SCENARIOS: readonly Scenario[] = [
     const writer = new SteadyWriter(s, 250)
     const sick = s.members[1]!
     s.onMessage((from, _to, m) => {
-      if (from === sick.id && m.kind === 'report') Object.assign(m.timing!, { load: ['link'], busy: true })
+      if (from === sick.id && m.kind === 'report') Object.assign(m.timing!, { load: ['link'] })
     })
     slowLink(s, sick)
     await s.sleep(20_000)

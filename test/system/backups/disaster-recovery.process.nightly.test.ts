@@ -83,7 +83,7 @@ function untilWhole(ip: string): Promise<unknown> {
     const admin = await adminOf(dataDir, readMachine(dataDir)!)
     const { leader, state } = await admin.getGroup().finally(() => admin.close())
     const at = state.configServers.find(({ id }) => id === leader)!.address
-    const metrics = JSON.parse(await pageOf([...addresses].find(([, address]) => address === at)![0], '/figures'))
+    const metrics = JSON.parse(await pageOf([...addresses].find(([, address]) => address === at)![0], '/stats'))
     const groups: { serving: number; hasPrimary: number }[] = Object.values(metrics.config.groups)
     const areWhole = groups.length > 0 && groups.every(({ serving, hasPrimary }) => serving === 3 && hasPrimary === 1)
     return areWhole && state.configServers.length === 3

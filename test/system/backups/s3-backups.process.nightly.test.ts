@@ -124,7 +124,7 @@ describe.skipIf(weed === undefined)('S3', () => {
     const schedule = { COPPICE_BACKUP_TO: 's3://backups/own', COPPICE_BACKUP_EVERY: '2s' }
     await own.start(ONE_REPLICA, { env: { ...env, ...schedule, COPPICE_BACKUP_ENCRYPT_TO: recipient } })
     const status = async () => {
-      const metrics = await (await fetch(`http://${own.clusterJson.replicas[0]!.address}/figures`)).json()
+      const metrics = await (await fetch(`http://${own.clusterJson.replicas[0]!.address}/stats`)).json()
       return (metrics as { backups: { failing: boolean; lastSuccessAtMs?: number } }).backups
     }
     await until('a failure', async () => (await status()).failing)

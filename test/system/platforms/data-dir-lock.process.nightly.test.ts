@@ -46,9 +46,9 @@ async function lock(release: string, name: string, dir: string, { skip }: TestCo
   return String(output).trim()
 }
 
-const processes = [
-  ['today', 'this Node'] as const,
-  [PREVIOUS, 'this Node'] as const,
+const processes: (readonly [release: string, node: string])[] = [
+  ['today', 'this Node'],
+  [PREVIOUS, 'this Node'],
   ...Object.keys(NODES).map((node) => [OLD, node] as const),
 ]
 

@@ -19,7 +19,7 @@ const WEAKEST: Record<Caller, readonly string[]> = {
     ...['/door', '/client-ca', '/succession', '/request', '/certificate', '/dial-back', '/join', '/renew'],
   ],
   reader: [
-    ...['/status', '/stats', '/figures', '/summary', '/glimpse', '/metrics', '/events', '/history', '/process'],
+    ...['/status', '/stats', '/summary', '/metrics', '/events', '/history', '/process'],
     ...['/formats', '/liveness', '/clients', '/backup/source', '/groups'],
     ...[
       '/keys',

@@ -25,8 +25,6 @@ export class WatchedMachine extends JournaledMachine implements EventClerk {
   readonly counts = { changes: 0, queries: 0, names: 0 }
   /** The number of messages with changes. */
   messages = 0
-  /** With false, the replica is of a release without views. */
-  knowsViews = true
   readonly clock = {
     now: () => 0,
     after: (_ms: number, run: () => void) => {
@@ -76,14 +74,13 @@ export class WatchedMachine extends JournaledMachine implements EventClerk {
 
   readonly watch: EventClerk['watch'] = ({ from = 1, windowBytes = 1_000_000, ...filter }, handler) => {
     const watchId = ++this.#watchId
-    const view = filter.view === undefined || this.knowsViews ? filter.view : new Uint8Array(0)
     const consumed = (size: number) => this.watches.onCredit(1, { kind: 'credit', watchId, bytes: size })
     const close = () => {
       this.#handlers.delete(watchId)
       this.watches.onUnwatch(1, { kind: 'unwatch', watchId })
     }
     this.#handlers.set(watchId, handler)
-    this.watches.onWatch(1, { kind: 'watch', ...filter, view, watchId, from, credit: windowBytes })
+    this.watches.onWatch(1, { kind: 'watch', ...filter, watchId, from, credit: windowBytes })
     return { close, consumed, requestProgress: () => consumed(0) }
   }
 

@@ -8,7 +8,6 @@ import { Code, EtcdError } from '../errors.ts'
 import { asBuffer } from '../schema/fields.ts'
 import * as pb from '../schema/kv.ts'
 import { putOf } from '../services/queue.ts'
-import { untilReady } from '../store/connections.ts'
 import { Store } from '../store/store.ts'
 import { prepareUsers } from './copy-users.ts'
 import { SourceClient } from './source.ts'
@@ -59,7 +58,7 @@ async function copy(source: SourceClient, store: Store, from: EtcdSource, target
   await checkKeys(source, sourceRevision)
   const copyUsers = await prepareUsers(source, target, from.user)
   const sourceRequiresCertificate = await source.requiresCertificate()
-  await untilReady(store, true)
+  await store.prepare(true)
   await store.write({ kind: OP_ETCD_BEGIN_IMPORT, revision: sourceRevision + REVISION_GAP })
   // The users follow the check that the group is empty, so that an import into the wrong cluster grants no access.
   const users = await copyUsers()

@@ -91,7 +91,7 @@ export class Store {
   /** Whether the group has answered a request of this caller, which shows that its token was valid. */
   isServed = false
   /** The running attempts to prepare, for reads (false) and for writes (true). */
-  readonly #preparing = new Map<boolean, Promise<string | undefined>>()
+  readonly #preparing = new Map<boolean, Promise<void>>()
   readonly #resumes: SharedReads<WatchStart>
   readonly #reader: Reader
   #stale: Store | undefined
@@ -115,37 +115,25 @@ export class Store {
     return this.#reader !== this.clerk
   }
 
-  /**
-   * Makes one attempt to prepare the group for etcd requests. Returns undefined if requests can be served, and otherwise
-   * the reason why they cannot be served yet. Only writes enable the group's etcd state (the extra metadata that the
-   * etcd API needs).
-   */
-  prepare(forWrites: boolean): Promise<string | undefined> {
+  /** Prepares the group for etcd requests. Only writes enable its etcd state (the extra metadata that the etcd API needs). */
+  prepare(forWrites: boolean): Promise<void> {
     const running =
       this.#preparing.get(forWrites) ?? this.#prepare(forWrites).finally(() => this.#preparing.delete(forWrites))
     this.#preparing.set(forWrites, running)
     return running
   }
 
-  async #prepare(forWrites: boolean): Promise<string | undefined> {
-    try {
-      const { enabled } = await this.status()
-      this.isServed = true
-      this.enabled ||= enabled
-      if (this.enabled || !forWrites) return undefined
-      // This query fails for a caller with read-only access, who must not cause a switch.
-      await this.read({ kind: QUERY_ETCD_STATUS, asWriter: true }).catch((error: unknown) => {
-        throw error instanceof CoppiceError && error.code === 'UNAUTHORIZED' ? permissionDenied(error.message) : error
-      })
-      await this.#submit({ kind: OP_ETCD_ENABLE })
-      this.enabled = true
-      return undefined
-    } catch (error) {
-      if (!(error instanceof CoppiceError)) throw error
-      // Upgrade from 0.10.0: its primary switches to vkv/7 only when an operation asks for it.
-      if (error.unsupported === true) return error.message
-      throw error
-    }
+  async #prepare(forWrites: boolean): Promise<void> {
+    const { enabled } = await this.status()
+    this.isServed = true
+    this.enabled ||= enabled
+    if (this.enabled || !forWrites) return
+    // This query fails for a caller with read-only access, who must not enable the etcd state.
+    await this.read({ kind: QUERY_ETCD_STATUS, asWriter: true }).catch((error: unknown) => {
+      throw error instanceof CoppiceError && error.code === 'UNAUTHORIZED' ? permissionDenied(error.message) : error
+    })
+    await this.#submit({ kind: OP_ETCD_ENABLE })
+    this.enabled = true
   }
 
   async status(): Promise<Status> {

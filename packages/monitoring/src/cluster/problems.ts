@@ -32,7 +32,7 @@ function inspected(
 ): InspectedServer {
   if (summary === undefined) return { ...server, zone: zone ?? null, clockAheadMs: undefined }
   const { status, checkup } = summary
-  const { nowMs = Infinity, vitals, groups, certificateEndsMs: endsMs } = checkup ?? {}
+  const { nowMs, vitals, groups, certificateEndsMs: endsMs } = checkup
   return {
     ...server,
     zone: zone ?? null,
@@ -50,7 +50,7 @@ function inspected(
 /** The viewer's token may be for this group alone, so the details stay on the other group's page. */
 function limitsOfOtherGroups({ group: shown, servers, liveness }: Polled): string[] {
   const names = servers.flatMap(({ id, summary }) =>
-    (summary?.checkup?.groups ?? []).flatMap(({ group, isNearLimit }) =>
+    (summary?.checkup.groups ?? []).flatMap(({ group, isNearLimit }) =>
       isNearLimit && group !== shown && liveness?.groups[group]?.members[0] === id ? [group] : [],
     ),
   )

@@ -14,8 +14,6 @@ export function backupRoute(server: ObservedServer, taken: () => void): Handler<
       onHistoryLost: () => response.addTrailers({ 'coppice-history': 'damaged' }),
     })
     if ('status' in backup) return sendText(response, backup.words, backup.status)
-    // Upgrade from 0.10.0: its command refuses --no-history without this header.
-    response.setHeader('coppice-history', history)
     response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' })
     // If the stream fails partway, the backup file lacks its final block, so a reader can detect the truncation.
     await pipeline(backup, response)

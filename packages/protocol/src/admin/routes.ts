@@ -30,8 +30,6 @@ export interface RouteRule {
   readonly usersNeedRoot?: boolean
   /** Default: GET, which includes HEAD. */
   readonly method?: 'GET' | 'POST'
-  /** Upgrade from 0.10.0: its command asks for the authentication mode by POST. */
-  readonly acceptsPost?: boolean
   /** Whether the response is a stream, which a HEAD request must not start. */
   readonly isStream?: boolean
   /** Whether the route is an action of the dashboard. It takes JSON, and no other web page may call it. */
@@ -77,9 +75,6 @@ export const ROUTES = {
   '/process': { ...READ, reply: server.vitals },
   '/formats': { ...READ, reply: server.formats },
   '/liveness': { ...READ, reply: liveness },
-  // Upgrade from 0.10.0: its servers and its command ask for these two paths.
-  '/figures': { ...READ, reply: server.stats },
-  '/glimpse': { ...READ, reply: server.summary },
 
   // Callers and tokens. The list of clients names users.
   '/audit': { for: 'operators', reply: security.auditEntries },
@@ -127,7 +122,7 @@ export const ROUTES = {
   '/page/do': { ...PAGE_ACTION, audit: 'dashboard.action' },
 
   // A server's authentication mode, and what it requires of the certificates of users. Its TLS handshake reveals both.
-  '/door': { ...PUBLIC, acceptsPost: true, reply: security.securityState },
+  '/door': { ...PUBLIC, reply: security.securityState },
   '/client-ca': { ...PUBLIC, reply: security.clientTrust },
 
   // The steps of `coppice secure`. The first two take effect only while the server has no certificate.

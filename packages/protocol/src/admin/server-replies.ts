@@ -169,8 +169,7 @@ export const summary = object(() => ({
   events: z.array(event),
   /** Each epoch with the time of its start, by this server's clock. */
   begun: z.array(z.tuple([figure, figure])),
-  /** Upgrade from 0.10.0: its servers do not send this. */
-  checkup: z.optional(checkup),
+  checkup,
 }))
 /** Everything that the dashboard needs from one server. */
 export type Summary = Fitting<typeof summary>
@@ -180,8 +179,6 @@ export const history = object(() => ({ columns: texts, rows: z.array(z.array(fig
 export const formats = object(() => ({
   /** The release at which this replica holds the formats, if any. */
   hold: z.optional(label<Release>()),
-  /** Upgrade from 0.10.0: without this field, its command writes backup files of format 2. */
-  backupFormat: z.optional(figure),
   /** A group that is still loading is left out. */
   groups: z.array(z.object({ group: text, format: text })),
 }))

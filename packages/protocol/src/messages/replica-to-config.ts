@@ -34,8 +34,8 @@ const ms = z.number().check(z.gte(0))
 const timing = z.strictObject({
   /** The longest delay of the process in the last ten seconds: a late timer, or a wait for a processor. */
   lateMs: ms,
-  /** Upgrade from 0.10.0: its config servers require this field, the mean of those delays in the last two seconds. */
-  meanLateMs: ms,
+  /** Upgrade from 0.11.0: its replicas send this field, and its config servers require it. Nothing reads it. */
+  meanLateMs: z.optional(ms),
   /** The mean duration of the log's writes in the last two seconds, or the age of an unfinished write if greater. */
   writeMs: ms,
   /** The typical delay of the process (see `Recent.typical`). */
@@ -50,8 +50,6 @@ const timing = z.strictObject({
   transfers: z.optional(z.array(nodeIdSchema).check(z.maxLength(MAX_PROBED))),
   /** Whether the process has stalled repeatedly (S1). */
   overloaded: z.boolean(),
-  /** Upgrade from 0.10.0: its replicas send this field, which nothing reads. */
-  busy: z.optional(z.literal(true)),
   /** From the primary: the number of records that it committed in the last ten seconds, and the longest wait for one. */
   commits: z.optional(z.strictObject({ count: index, worstMs: ms })),
   /** The member that has stopped in the midst of steady writes: the primary, or the only backup that owes it an answer. */

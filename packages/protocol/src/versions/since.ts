@@ -14,8 +14,8 @@ import { PROTOCOL_VERSION, NEWEST_PROTOCOL } from '../cluster/limits.ts'
 import type { Message } from '../messages/index.ts'
 
 /**
- * Converts a message to the previous wire version. Returns the same object if the message has no new fields, and
- * undefined if the previous version cannot express the message.
+ * Converts a message to the previous wire version. Returns undefined if that version cannot express the message, and
+ * the same object if the message already has that form; a link refuses any other message from an older peer.
  */
 type Older<M extends Message> = (message: M) => Message | undefined
 /** The additions of one wire version, by kind of message. */
@@ -25,7 +25,17 @@ export type News = { readonly [K in Message['kind']]?: Older<Extract<Message, { 
 const CLIENT_NEWS: Readonly<Record<number, News>> = {}
 
 /** The additions to the messages between servers. It is a function, so that a client's bundle can leave it out. */
-const serverNews = (): Readonly<Record<number, News>> => ({})
+const serverNews = (): Readonly<Record<number, News>> => ({
+  17: {
+    // Upgrade from 0.11.0: its config servers require this field, but do not read it.
+    report(report) {
+      const { timing } = report
+      return timing === undefined || 'meanLateMs' in timing
+        ? report
+        : { ...report, timing: { ...timing, meanLateMs: 0 } }
+    },
+  },
+})
 
 function allNews(): Readonly<Record<number, News>> {
   const all = { ...CLIENT_NEWS }

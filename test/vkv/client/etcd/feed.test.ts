@@ -44,7 +44,7 @@ test('an event has the bytes that protobufjs gives it', async () => {
   )
 })
 
-test('watchers get exactly their events, whenever they begin and pause, with any memory and at any release', async () => {
+test('watchers get exactly their events, whenever they begin and pause, with any memory', async () => {
   const filters = [
     filterOf(below('a')),
     filterOf(below('a'), { prevKv: true }),
@@ -58,7 +58,7 @@ test('watchers get exactly their events, whenever they begin and pause, with any
   )
   const step = fc.record({
     writes: fc.array(write, { maxLength: 4 }),
-    action: fc.constantFrom('watch', 'pause', 'resume', 'release', 'step', 'step', 'settle'),
+    action: fc.constantFrom('watch', 'pause', 'resume', 'step', 'step', 'settle'),
     dice: fc.nat(999),
   })
   const steps = fc.array(step, { minLength: 25, maxLength: 40 })
@@ -74,7 +74,6 @@ test('watchers get exactly their events, whenever they begin and pause, with any
     for (const { writes, action, dice } of all) {
       const revision = m.txn(...writes.map((each) => (typeof each === 'string' ? deleteBelow(each) : put(...each))))
       if (action === 'watch') watchers.push(begin(filters[dice % 4]!, Math.max(1, revision + 3 - (dice % 11))))
-      else if (action === 'release') m.knowsViews = dice % 3 > 0
       else if (action === 'step' || action === 'settle') await m[action]()
       else watchers[dice % watchers.length]!.reader.pause(action === 'pause')
     }

@@ -6,16 +6,15 @@ import { World } from '../../support/memory-clerk.ts'
 
 const REFUSED = { code: 'INVALID_ARGUMENT', outcome: 'not-applied' } as const
 
-function setUp(limit: number, version = 'vkv/12') {
+function setUp(limit: number) {
   const world = new World(1)
   const { machine } = world.driven
-  machine.use(version)
-  const group = { maySwitch: false }
+  machine.use('vkv/13')
   const join = (own = limit) => {
     const clerk = world.client()
     clerk.onSubmit = (operation) => {
       const problem = machine.validateOperation(operation, 0, operation.length)
-      return problem === undefined ? undefined : new CoppiceError(problem, { ...REFUSED, unsupported: group.maySwitch })
+      return problem === undefined ? undefined : new CoppiceError(problem, REFUSED)
     }
     const db = new Db(clerk, world.ports)
     return { clerk, db, acquire: (options?: PermitOptions) => db.semaphore('s', { limit: own }).acquire(options) }
@@ -25,7 +24,7 @@ function setUp(limit: number, version = 'vkv/12') {
     for await (const { name } of join().db.locks()) names.push(name)
     return names
   }
-  return { world, join, locks, group }
+  return { world, join, locks }
 }
 
 test('a waiting writer is not overtaken by readers that would fit', async () => {
@@ -191,16 +190,6 @@ test('all readers that wait for a writer are admitted after it, with distinct to
   const [permits] = await world.run(Promise.all([readers, writer.release()]))
   expect(new Set(permits.map(({ token }) => token)).size).toBe(200)
   await world.run(Promise.all(permits.map(({ kv }) => kv.put('k', 'v'))))
-})
-
-// Upgrade from 0.10.0: its servers switch a new group to a format with permits only when a client asks for one.
-test('the first callers of a group get their permits once it has switched', async () => {
-  const { world, join, group } = setUp(3, 'vkv/3')
-  group.maySwitch = true
-  const { acquire } = join()
-  world.after(50, () => world.driven.machine.use('vkv/12'))
-  const permits = await world.run(Promise.all([acquire({ wait: 0 }), acquire({ wait: 0 }), acquire()]))
-  expect(new Set(permits.map(({ token }) => token)).size).toBe(3)
 })
 
 test('the list of locks can show a semaphore as one entry', async () => {

@@ -2,15 +2,11 @@
 // transactions, and conditions on ranges.
 import { expect, test } from 'vitest'
 import { CoppiceError, Writer } from '@coppice/protocol'
-import { DELETE, Db, encodePut, KvMachine, textKv } from '@coppice/vkv/core'
-import {
-  encodeIncrement,
-  encodeTxn,
-  MAX_UNCHANGED_KEYS,
-  RANGE_UNCHANGED,
-  STEP_PUT_KEEPING,
-} from '@coppice/vkv/internal'
+import { DELETE, Db, KvMachine, textKv } from '@coppice/vkv/core'
+import { encodeTxn, MAX_UNCHANGED_KEYS, RANGE_UNCHANGED } from '@coppice/vkv/internal'
 import { nodeBytes } from '@coppice/runtime'
+import { encodeExpire } from '../../../../packages/vkv/src/core/wire/operations/expire.ts'
+import { STEP_INCREMENT } from '../../../../packages/vkv/src/core/wire/operations/step-cursor.ts'
 import { World } from '../../support/memory-clerk.ts'
 import { bytes } from '../../support/machine-help.ts'
 
@@ -183,41 +179,33 @@ test('a repeated transaction with a range condition has an unknown outcome once 
 test('new operations wait for the group to switch from an older version', async () => {
   const { world, clerk, kv } = setUp()
   const { machine } = world.driven
-  machine.use('vkv/5')
-  const calls = [
-    () => kv.increment('a'),
-    () => kv.put('b', '1', { ttl: 'keep' }),
-    () => kv.txn().put('b', '1', { ttl: 'keep' }).commit(),
-    () => kv.putMany(Array.from({ length: 1_025 }, (_, i) => ({ key: `k${i}`, value: '' }))),
-    () => kv.txn().unchanged({ prefix: 'r/' }, 0).put('c', '1').commit(),
-  ]
+  const calls = [() => kv.expire('a', '1m'), () => kv.txn().increment('a', 1).commit()]
   let changesAt = 0
   clerk.onSubmit = (operation) => {
-    if (world.now > changesAt) machine.use('vkv/6')
+    if (world.now > changesAt) machine.use('vkv/13')
     const problem = machine.validateOperation(operation, 0, operation.length)
     if (problem === undefined) return undefined
     expect(machine.needsNewer(operation, 0, operation.length)).toBe(true)
     return new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported: true })
   }
   for (const call of calls) {
-    machine.use('vkv/5')
+    machine.use('vkv/12')
     changesAt = world.now + 500
     const submitted = clerk.submitted
-    await world.run(call())
+    await world.run<unknown>(call())
     expect(clerk.submitted - submitted).toBeGreaterThan(1)
   }
 })
 
 test('new operations in a log of an older version change nothing', () => {
   const machine = new KvMachine(nodeBytes)
-  machine.use('vkv/5')
-  const step = { kind: STEP_PUT_KEEPING, key: bytes('a'), value: bytes('1'), session: 0 } as const
+  machine.use('vkv/12')
+  const step = { kind: STEP_INCREMENT, key: bytes('a'), by: 1, ttlMs: 0 } as const
   for (const operation of [
-    encodeIncrement(bytes('a'), 1),
-    encodePut(bytes('a'), bytes('1'), {}, { keep: true }),
+    encodeExpire(bytes('a'), 1_000, []),
     encodeTxn({ guards: [], comparisons: [], success: [step], failure: [] }),
   ]) {
-    expect(machine.validateOperation(operation, 0, operation.length)).toContain('this operation needs vkv/6')
+    expect(machine.validateOperation(operation, 0, operation.length)).toContain('this operation needs vkv/13')
     machine.apply(1, 0, operation, 0, operation.length, new Writer(), { change: () => expect.unreachable() })
     expect(machine.keys.count).toBe(0)
   }

@@ -3,7 +3,7 @@ import type { Listing } from '../api/locks-api.ts'
 import type { DeadJobEntry, QueueEntry } from '../api/queues-api.ts'
 import { byId, make, say } from '../base/dom.ts'
 import { linkTo, type Address } from '../base/links.ts'
-import { get, poller, RequestError } from '../base/requests.ts'
+import { get, poller } from '../base/requests.ts'
 import { coveredWithin, may } from '../base/rights.ts'
 import { count, duration } from '../base/text.ts'
 import { hexOf, labelOf, textOf } from '../base/value-text.ts'
@@ -37,7 +37,7 @@ const showDeadJobs = table<DeadJobEntry>('dead-jobs', ({ id }) => id, {
 const refresh = poller(byId('queue-problem'), TABLE_POLL_MS, async (current) => {
   const prefixes = may('read') ? coveredWithin('') : []
   const parts = await current(
-    Promise.all(prefixes.map((hex) => listing<QueueEntry>('page/queues', { prefix: textOf(hex) }))),
+    Promise.all(prefixes.map((hex) => get<Listing<QueueEntry>>('page/queues', { prefix: textOf(hex) }))),
   )
   const entries = parts.flatMap((part) => part.entries)
   showQueues(
@@ -45,18 +45,10 @@ const refresh = poller(byId('queue-problem'), TABLE_POLL_MS, async (current) => 
     may('read') ? 'No queue has jobs.' : 'Queues are listed only for a token with the scope read.',
   )
   const queue = chosen || entries.find(({ dead }) => dead > 0)?.name
-  const dead = queue === undefined ? NONE : await current(listing<DeadJobEntry>('page/queues/dead', { queue }))
+  const dead = queue === undefined ? NONE : await current(get<Listing<DeadJobEntry>>('page/queues/dead', { queue }))
   say(byId('dead-jobs-title'), queue === undefined ? 'Dead jobs' : `Dead jobs of ${labelOfText(queue)}`)
   showDeadJobs(dead, 'No job is dead.')
 })
-
-function listing<Entry>(path: string, query: Record<string, string>): Promise<Listing<Entry>> {
-  return get<Listing<Entry>>(path, query).catch((error: unknown) => {
-    // Upgrade from 0.10.0: its replicas have no queues.
-    if (error instanceof RequestError && error.status === 204) return NONE
-    throw error
-  })
-}
 
 export function openQueues({ subject }: Address): void {
   chosen = textOf(subject)

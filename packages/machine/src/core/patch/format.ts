@@ -1,6 +1,6 @@
 // A patch is the encoding of a `Change`, relative to the state before it. All its references are to that state.
 //
-//   patch  u8 storesBytes · value of the root · edits
+//   patch  u8 unused (0, or 1 in logs up to 0.11.0) · value of the root · edits
 //   edit   u8 kind · (u8 0 for the previous edit's container, or u8 1 · path) · key · value if it is a put
 //   path   for each step from the root: u8 1 · key; then u8 0
 //

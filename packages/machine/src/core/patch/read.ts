@@ -34,7 +34,7 @@ class PatchReader {
 
   read(): Change {
     const from = this.#from
-    // Skip `storesBytes`, which only 0.10.0 and earlier need.
+    // Skip the unused byte.
     from.u8()
     const root = this.#value(this.#root) as object
     const edits: Edit[] = []

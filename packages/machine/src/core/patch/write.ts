@@ -56,8 +56,8 @@ class PatchWriter {
   }
 
   write(): void {
-    const { root, edits, storesBytes } = this.#commit
-    this.#out.u8(storesBytes ? 1 : 0)
+    const { root, edits } = this.#commit
+    this.#out.u8(0)
     this.#value(root, this.#originOf(root)!.base)
     let previous: object | undefined
     for (const { container, kind, key, value } of edits) {

@@ -60,8 +60,6 @@ export class Commit implements Change, Settlement {
   readonly origins: Draft[] = []
   /** The estimated size of the data that the command has added. */
   addedBytes: number
-  /** Upgrade from 0.10.0: its replicas must be told if the command has stored a byte array in the application's state. */
-  storesBytes = false
   readonly #aliasRule: AliasRule
   /**
    * The new objects that this commit has copied so far. They are tracked only to detect an object that is stored twice.
@@ -242,7 +240,6 @@ export class Commit implements Change, Settlement {
     if (source instanceof Uint8Array) {
       if (!isBuffer(source)) this.#checkClass(source, Uint8Array, 0)
       this.#checkLength(source.length)
-      this.storesBytes ||= this.#keys[0] === 'state'
       return Mark.add(copyBytes(source))
     }
     return this.#copyObject(source as Record<string, unknown>)

@@ -64,12 +64,12 @@ async function serve<R extends RouteRule>(
 ): Promise<void> {
   const { request, response, asker } = exchange
   try {
-    const methods = route.acceptsPost === true ? ['GET', 'POST'] : [route.method ?? 'GET']
-    const handled = methods.includes('GET') && route.isStream !== true ? [...methods, 'HEAD'] : methods
+    const { method = 'GET' } = route
+    const handled = method === 'GET' && route.isStream !== true ? [method, 'HEAD'] : [method]
     if (!handled.includes(request.method ?? '')) {
       response.setHeader('allow', [...handled, 'OPTIONS'].join(', '))
       if (request.method === 'OPTIONS') return void response.writeHead(204).end()
-      throw new HttpError(405, `this path accepts only ${methods.join(' and ')}`)
+      throw new HttpError(405, `this path accepts only ${method}`)
     }
     if (route.for === 'servers' && !showsServerCertificate(asker))
       throw new HttpError(403, 'only servers may make this request')

@@ -47,7 +47,7 @@ export async function compile(file: string, into: string, keepNames: boolean): P
     bundle: true,
     format: 'esm',
     platform: 'node',
-    // The target is a part of the stored format: bundles are compared with stored ones, and copied to hosts of 0.10.0.
+    // The target is a part of the stored format: bundles are compared with stored ones.
     target: 'node20',
     keepNames,
     legalComments: 'none',

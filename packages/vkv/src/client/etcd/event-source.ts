@@ -1,6 +1,5 @@
 // Delivers the encoded etcd events of one filter, once and in order, from a native watch with a view. Where that watch
-// cannot continue, queries take over until they have caught up: at an unresolved change, below the floor of the changes,
-// and at a replica that knows no views.
+// cannot continue, queries take over until they have caught up: at an unresolved change, and below the floor of the changes.
 import type { ClerkLike, WatchFilter, WatchHandle } from '@coppice/clerk/core'
 import {
   CompactedError,
@@ -20,7 +19,7 @@ import { encodeEtcdRequest, QUERY_ETCD_EVENTS } from '../../core/wire/etcd/reque
 /** A source delivers about this many bytes, and then waits for `resume`. */
 const WINDOW_BYTES = 256 * 1024
 
-type Mode = 'view' | 'signal' | 'query' | 'closed'
+type Mode = 'view' | 'query' | 'closed'
 
 export type EventClerk = Pick<ClerkLike, 'clock' | 'readAnswer' | 'watch'>
 
@@ -60,7 +59,7 @@ export class EventSource {
     this.#clerk = clerk
     this.#filter = filter
     this.#sink = sink
-    this.#watch('view')
+    this.#watch()
   }
 
   /** Whether events are delivered as they are committed. */
@@ -80,8 +79,7 @@ export class EventSource {
 
   /** Asks for a call of `onAdvanced`, even if there are no events. */
   requestProgress(): void {
-    if (this.#mode === 'signal') this.#query()
-    else this.#handle?.requestProgress?.()
+    this.#handle?.requestProgress?.()
   }
 
   close(): void {
@@ -94,14 +92,12 @@ export class EventSource {
     this.#mode = mode
   }
 
-  /** At a replica that knows no views, a plain watch signals when a query is due. */
-  #watch(mode: 'view' | 'signal'): void {
-    this.#enter(mode)
-    const form = mode === 'view' ? { view: encodeEventFilter(this.#filter) } : { topicsOnly: true as const }
+  #watch(): void {
+    this.#enter('view')
     this.#handle = this.#clerk.watch(
-      { ...topicsOf(this.#filter), ...form, from: this.next, windowBytes: WINDOW_BYTES },
+      { ...topicsOf(this.#filter), view: encodeEventFilter(this.#filter), from: this.next, windowBytes: WINDOW_BYTES },
       {
-        changes: (changes, next) => (mode === 'view' ? this.#onChanges(changes, next) : this.#query()),
+        changes: (changes, next) => this.#onChanges(changes, next),
         synced: (next) => {
           this.#hasSynced = true
           this.#advance(next)
@@ -123,9 +119,8 @@ export class EventSource {
   }
 
   #onEnd(error: CoppiceError): void {
-    if (error.unsupported === true) this.#watch('signal')
     // The undo parts may reach further back than the changes. If they do not, the query tells the floor as a revision.
-    else if (error instanceof CompactedError) this.#query()
+    if (error instanceof CompactedError) this.#query()
     else this.#fail(error)
   }
 
@@ -153,7 +148,7 @@ export class EventSource {
     for (let from = 0, skip = 0, isDone = false; ;) {
       if (this.#owed > 0) await new Promise<void>((resolve) => (this.#onResume = resolve))
       if (this.#mode !== 'query') return
-      if (isDone) return this.#watch('view')
+      if (isDone) return this.#watch()
       const query = encodeEtcdRequest({ kind: QUERY_ETCD_EVENTS, events: { ...this.#filter, from, skip, to: 0 } })
       const { bytes, minIndex } = await this.#clerk.readAnswer(query)
       const { status, revision, body } = decodeEtcdReply(bytes)

@@ -9,7 +9,6 @@ import { abortCheck, Budget, type Options } from '../calls/budget.ts'
 import { checkOptions, KNOWN } from '../calls/known-options.ts'
 import type { KvPorts } from '../ports.ts'
 import { lockInfoOf, withSemaphores, type LockInfo } from './lock-info.ts'
-import { hasCode } from './wait-rules.ts'
 
 /** Options of the list of locks. */
 export interface ListLocksOptions extends Options {
@@ -47,15 +46,9 @@ export async function* listLocks(
     if (options.waiting !== true || lock.waiters === 0) yield lock
     else {
       const queue = nameBytes.get(lock) ?? queueOfSemaphore(lock, ports.text)
-      const waiting = await waitersOf(read, queue, ports.text).catch(ifUnknown)
-      yield waiting === undefined ? lock : { ...lock, waiting }
+      yield { ...lock, waiting: await waitersOf(read, queue, ports.text) }
     }
   }
-}
-
-/** Upgrade from 0.10.0: its servers do not know the query. */
-function ifUnknown(error: unknown): undefined {
-  if (!hasCode(error, 'INVALID_ARGUMENT')) throw error
 }
 
 /** The name of the lock in whose queue the waiters of a semaphore are. */

@@ -1,11 +1,13 @@
 // The state machine version that introduced each feature, as a number: 6 stands for vkv/6.
+//
+// A primary switches its group to the newest version that all members offer before it admits anything, and even a held
+// replica of the previous release offers vkv/12. Only later operations therefore need a check at their admission. The
+// earlier numbers select the rules by which old entries are replayed.
 
 /** The version of a log that has no switch. */
 export const SINCE_FIRST = 3
 export const SINCE_MERGES = 4
 export const SINCE_DELETED_RANGES = 5
-/** Increments, writes that keep a TTL, large transactions, and conditions on ranges. */
-export const SINCE_INCREMENTS = 6
 /** The operations of the etcd API, and the tables that they use. */
 export const SINCE_ETCD = 7
 /**
@@ -15,12 +17,6 @@ export const SINCE_ETCD = 7
 export const SINCE_MERGE_PATCHES = 7
 /** The store forgets the oldest abandoned locks when there are too many. */
 export const SINCE_FORGOTTEN_LOCKS = 8
-/** The store grants the permits of semaphores. */
-export const SINCE_PERMITS = 9
-/** The group stores users and roles with its tokens, and a token can get a new lifetime. */
-export const SINCE_USERS = 9
-/** Sessions whose keys stay bound to them when they are written again. */
-export const SINCE_STICKY_SESSIONS = 9
 /** An outage restarts the TTL of etcd leases. */
 export const SINCE_LEASE_GRACE = 9
 /** A write with a TTL of its own unbinds a key from a sticky session. */
@@ -33,18 +29,8 @@ export const SINCE_SHORT_GRACE = 11
 export const SINCE_SMALL_TICKS = 11
 /** Only memory limits the number of etcd leases. */
 export const SINCE_UNLIMITED_LEASES = 11
-/** An operation drops the history before an index. */
-export const SINCE_PURGE = 11
-/** A write with an idempotency key can name the operation by which its repetitions are recognized. */
-export const SINCE_KNOWN_AS = 11
-/** A condition can compare a value with a pattern. */
-export const SINCE_PATTERNS = 11
-/** A prefix can have a quota. */
-export const SINCE_QUOTAS = 12
 /** Limits count for each token, and tokens that can write no common key have separate idempotency keys. */
 export const SINCE_TOKEN_LIMITS = 12
-/** A condition can compare two JSON texts by their meaning. */
-export const SINCE_JSON = 12
 /** An operation changes the TTL of a key without sending its value. */
 export const SINCE_EXPIRE = 13
 /** A revoked or expired token keeps its prefixes when idempotency keys are compared. */

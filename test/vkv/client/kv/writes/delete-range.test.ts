@@ -1,9 +1,7 @@
 // Ranges of keys are deleted portion by portion: what was there at the beginning goes, and nothing
 // else.
 import { expect, test } from 'vitest'
-import { CoppiceError } from '@coppice/protocol'
 import { CHANGE_DELETE, Db, encodePut, KvMachine, STREAM_KEYS, textKv } from '@coppice/vkv/core'
-import { encodeDeleteRange } from '@coppice/vkv/internal'
 import { nodeBytes } from '@coppice/runtime'
 import { World } from '../../../support/memory-clerk.ts'
 import { bytes } from '../../../support/machine-help.ts'
@@ -75,24 +73,6 @@ test('deleteRange waits until a cache releases its key', async () => {
   expect(await world.run(cache.get('a'))).toBe('1')
   expect(await world.run(kv.deleteRange({ prefix: 'a' }))).toMatchObject({ deleted: 1 })
   expect(await world.run(cache.get('a'))).toBeUndefined()
-})
-
-test('deleteRange waits for the group to switch from an older version', async () => {
-  const { world, clerk, kv } = setUp()
-  const { machine } = world.driven
-  machine.use('vkv/4')
-  await world.run(kv.put('a', '1'))
-  const operation = encodeDeleteRange({ prefix: bytes('a') }, 0)
-  expect(machine.needsNewer(operation, 0, operation.length)).toBe(true)
-  clerk.onSubmit = () => {
-    if (world.now > 1_000) machine.use('vkv/5')
-    const problem = machine.validateOperation(operation, 0, operation.length)
-    return problem === undefined
-      ? undefined
-      : new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported: true })
-  }
-  expect(await world.run(kv.deleteRange({ prefix: 'a' }))).toMatchObject({ deleted: 1 })
-  expect(machine.needsNewer(operation, 0, operation.length)).toBe(false)
 })
 
 test('each added custom type exists in all versions', () => {

@@ -7,7 +7,6 @@
 import { MAX_MERGE_BYTES, MAX_MERGED_BYTES, MAX_MERGES, readU32, Writer, type Index } from '@coppice/protocol'
 import { compareBytes } from '../../table/compare-bytes.ts'
 import { guardsEnd, keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.ts'
-import { SINCE_MERGE_PATCHES, SINCE_MERGES } from '../since.ts'
 import { wholeNumber } from '../whole-number.ts'
 
 export const OP_MERGE = 70
@@ -23,7 +22,6 @@ const KNOWN_FLAGS = FLAG_LCA_VALUE | FLAG_DELTA | FLAG_IF_VERSION | FLAG_PATCH |
 
 /** The limits of vkv/4 to vkv/6 for a value and for an operation, in bytes. */
 export const LEGACY_MAX_MERGED_BYTES = 1_024 * 1_024
-const LEGACY_MAX_MERGE_BYTES = 4 * LEGACY_MAX_MERGED_BYTES
 
 /** The longest name of a type, in bytes. */
 export const MAX_TYPE_BYTES = 1_024
@@ -119,8 +117,6 @@ export class ParsedMerge {
   guards = 0
   guardsAt = 0
   edits: ParsedEdit[] = []
-  /** The oldest version of the state machine that can apply the operation. */
-  since: number = SINCE_MERGES
 
   /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
@@ -144,7 +140,6 @@ export class ParsedMerge {
     }
     if (at !== end) return `merge: ${end - at} unexpected trailing bytes`
     this.edits = edits
-    this.since = end - start > LEGACY_MAX_MERGE_BYTES || !edits.every(isLegacyEdit) ? SINCE_MERGE_PATCHES : SINCE_MERGES
     return hasDuplicateKey(b, edits) ? 'merge: a key occurs twice' : undefined
   }
 }
@@ -208,11 +203,6 @@ function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | stri
   }
   const after = textEnd(b, at, end, 'the incoming value')
   return typeof after === 'string' ? after : { ...edit, incomingStart: at + 4, incomingEnd: after }
-}
-
-function isLegacyEdit(edit: ParsedEdit): boolean {
-  const longest = Math.max(edit.lcaEnd - edit.lcaStart, edit.incomingEnd - edit.incomingStart)
-  return !edit.isPatch && !edit.migrates && edit.stamp < 0 && longest <= LEGACY_MAX_MERGED_BYTES
 }
 
 function textEnd(b: Uint8Array, at: number, end: number, what: string): number | string {

@@ -24,27 +24,8 @@ import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.ts'
 import { OP_WORK, workProblem } from '../queues/work.ts'
 import { OP_SET_QUOTA, setQuotaProblem } from '../quotas.ts'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.ts'
-import {
-  isSessionOperation,
-  OP_OPEN_STICKY_SESSION,
-  OP_OPEN_WORKER_SESSION,
-  parseSessionOperation,
-} from './session-operations.ts'
-import {
-  SINCE_DELETED_RANGES,
-  SINCE_ETCD,
-  SINCE_EXPIRE,
-  SINCE_FIRST,
-  SINCE_INCREMENTS,
-  SINCE_JSON,
-  SINCE_KNOWN_AS,
-  SINCE_PATTERNS,
-  SINCE_PERMITS,
-  SINCE_PURGE,
-  SINCE_QUEUES,
-  SINCE_QUOTAS,
-  SINCE_STICKY_SESSIONS,
-} from '../since.ts'
+import { isSessionOperation, OP_OPEN_WORKER_SESSION, parseSessionOperation } from './session-operations.ts'
+import { SINCE_EXPIRE, SINCE_FIRST, SINCE_QUEUES } from '../since.ts'
 import { KEPT_TTL } from './step-cursor.ts'
 import { AS_JSON, OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.ts'
 import { wholeNumber } from '../whole-number.ts'
@@ -191,7 +172,7 @@ export class ParsedWrite {
   ttlMs = 0
   /** The amount of an increment. */
   by = 0
-  /** The state machine version that introduced the operation (since.ts). */
+  /** The state machine version that the group needs to admit the operation (since.ts). */
   since = SINCE_FIRST
   /** The session to end, or the session to which a written key or a lock waiter is bound. It is 0 if there is none. */
   session: Index = 0
@@ -245,7 +226,6 @@ export class ParsedWrite {
         return problem
       }
       case OP_INCREMENT:
-        this.since = SINCE_INCREMENTS
         return parseIncrement(this, b, start, end)
       case OP_EXPIRE:
         this.since = SINCE_EXPIRE
@@ -313,7 +293,6 @@ export class ParsedWrite {
       this.expectedEnd = at
       this.isPattern = comparison === FLAG_PATTERN
       this.comparesJson = comparison === AS_JSON
-      if (comparison !== 0) this.since = this.isPattern ? SINCE_PATTERNS : SINCE_JSON
     }
     this.hasNext = (flags & FLAG_NEXT) !== 0
     if (this.hasNext !== (this.kind === OP_PUT) && this.kind !== OP_COND_PUT) {
@@ -333,7 +312,6 @@ export class ParsedWrite {
     if ((flags & FLAG_KEEP) !== 0) {
       if ((flags & FLAG_TTL) !== 0) return 'a write cannot both set a ttl and keep the existing one'
       this.ttlMs = KEPT_TTL
-      this.since = SINCE_INCREMENTS
     }
     if ((flags & FLAG_TTL) !== 0) {
       const ttlMs = wholeNumber(b, at, end)
@@ -369,7 +347,7 @@ export class ParsedOperation extends ParsedWrite {
     const problem = ofKnown ?? super.parseKnownAs(b, end)
     this.onceStart = onceStart
     this.onceEnd = onceEnd
-    this.since = Math.max(SINCE_KNOWN_AS, sinceOfKnown, this.since)
+    this.since = Math.max(sinceOfKnown, this.since)
     return problem
   }
 
@@ -380,23 +358,16 @@ export class ParsedOperation extends ParsedWrite {
       case OP_RELEASE:
         return this.#parseLock(b, start, end)
       case OP_ACQUIRE_PERMIT:
-        this.since = SINCE_PERMITS
         return this.#parseLock(b, start, end) ?? permitProblem(b.subarray(this.keyStart, this.keyEnd))
-      case OP_MERGE: {
-        const problem = this.merge.parse(b, start, end)
-        this.since = this.merge.since
-        return problem
-      }
+      case OP_MERGE:
+        return this.merge.parse(b, start, end)
       case OP_REVOKE_LEASES:
-        this.since = SINCE_ETCD
         this.keyStart = start
         return revokeLeasesProblem(b, start, end)
       case OP_PURGE_HISTORY:
-        this.since = SINCE_PURGE
         this.keyStart = start
         return purgeHistoryProblem(b, start, end)
       case OP_SET_QUOTA:
-        this.since = SINCE_QUOTAS
         this.keyStart = start
         this.keyEnd = end
         return setQuotaProblem(b, start, end)
@@ -405,7 +376,6 @@ export class ParsedOperation extends ParsedWrite {
         this.keyStart = start
         return workProblem(b, start, end)
       case OP_DELETE_RANGE:
-        this.since = SINCE_DELETED_RANGES
         return this.deleteRange.parse(b, start, end)
       default:
         if (isCacheOperation(this.kind)) {
@@ -414,7 +384,6 @@ export class ParsedOperation extends ParsedWrite {
           this.keyEnd = end
           return cacheOperationProblem(b, start, end)
         }
-        if (this.kind === OP_OPEN_STICKY_SESSION) this.since = SINCE_STICKY_SESSIONS
         if (this.kind === OP_OPEN_WORKER_SESSION) this.since = SINCE_QUEUES
         if (isSessionOperation(this.kind)) return parseSessionOperation(this, b, start, end)
         return isEtcdOperation(this.kind) ? this.#parseEtcd(b, start, end) : `unknown operation ${this.kind}`
@@ -424,7 +393,6 @@ export class ParsedOperation extends ParsedWrite {
   #parseEtcd(b: Uint8Array, start: number, end: number): string | undefined {
     const request = parseEtcdRequest(b, start, end)
     if (typeof request === 'string') return request
-    this.since = SINCE_ETCD
     this.etcd = request
     return undefined
   }

@@ -40,14 +40,7 @@ import {
 } from '../operation-parts.ts'
 import { boundEnd } from '../queries/queries.ts'
 import { jobNameProblem } from '../queues/job-names.ts'
-import {
-  SINCE_FIRST,
-  SINCE_INCREMENT_STEPS,
-  SINCE_INCREMENTS,
-  SINCE_JSON,
-  SINCE_PATTERNS,
-  SINCE_QUEUES,
-} from '../since.ts'
+import { SINCE_FIRST, SINCE_INCREMENT_STEPS, SINCE_QUEUES } from '../since.ts'
 import {
   CLAIM_BYTES,
   INCREMENT_BYTES,
@@ -232,7 +225,7 @@ export class ParsedTxn {
   claimAt = 0
   /** The encoded size of the transaction. */
   bytes = 0
-  /** The oldest state machine version that can apply the transaction. */
+  /** The state machine version that the group needs to admit the transaction. */
   since = SINCE_FIRST
   readonly #steps = new StepCursor()
   /** A hash set of the keys that the branch has written so far. A slot holds 1 + the key's offset, or 0 if free. */
@@ -263,15 +256,12 @@ export class ParsedTxn {
     if (parts > MAX_TXN_PARTS) return tooManyParts(parts)
     at += 2
     let inRanges = 0
-    let hasPatterns = false
     for (let i = 0; i < this.comparisons; i++) {
       const isRange = b[at] === RANGE_UNCHANGED
-      hasPatterns ||= b[at] === VALUE_LIKE || b[at] === VALUE_NOT_LIKE
       this.comparesJson ||= b[at]! > AS_JSON
       at = comparisonEnd(b, at, end)
       if (typeof at === 'string') return at
       if (!isRange) continue
-      this.since = SINCE_INCREMENTS
       inRanges += readU32(b, at - 4)
       if (inRanges > MAX_UNCHANGED_KEYS)
         return `txn: ranges of ${inRanges} keys are above the limit of ${MAX_UNCHANGED_KEYS}`
@@ -290,9 +280,6 @@ export class ParsedTxn {
     if (parts > MAX_TXN_PARTS) return tooManyParts(parts)
     at = this.#stepsEnd(b, at + 2, end, this.failure, timed)
     if (typeof at === 'string') return at
-    if (parts > FIRST_TXN_PARTS) this.since = SINCE_INCREMENTS
-    if (hasPatterns) this.since = SINCE_PATTERNS
-    if (this.comparesJson) this.since = SINCE_JSON
     if (this.hasIncrements) this.since = SINCE_INCREMENT_STEPS
     if (this.hasJobs) this.since = SINCE_QUEUES
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
@@ -337,7 +324,6 @@ export class ParsedTxn {
         const session = wholeNumber(b, at, end)
         if (session < 0) return 'txn: session is not a valid id'
         if (session > 0) this.bindsKeys = true
-        this.since = SINCE_INCREMENTS
         at += 8
       } else if (kind === STEP_INCREMENT) {
         const why = ttlProblem(b, at, end, timed)
