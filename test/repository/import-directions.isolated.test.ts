@@ -192,5 +192,5 @@ test('all property tests use one seed', () => {
   const direct = readdirSync(tests, { recursive: true, encoding: 'utf8' }).filter(
     (file) => file.endsWith('.ts') && /^import .*'fast-check'$/m.test(readFileSync(join(tests, file), 'utf8')),
   )
-  expect(direct).toEqual([join('unit', 'seeded-fast-check.ts')])
+  expect(direct).toEqual([join('kit', 'seeded-fast-check.ts')])
 })
