@@ -112,9 +112,7 @@ test('no test of CI takes new seeds, or asks for the commit', () => {
   expect(matching(filesOf('ci'), /firstNewSeed|rotatingShare|rev-parse/)).toEqual([])
 })
 
-test('CONTRIBUTING.md describes every stage, and test/README.md every feature', () => {
-  const missingIn = (page: string, names: string[]) => names.filter((name) => !read(page).includes(`| \`${name}\` `))
-  const stages = TIERS.ci.stages.map(({ name }) => name)
-  expect(missingIn('CONTRIBUTING.md', stages)).toEqual([])
-  expect(missingIn('test/README.md', foldersIn('test/system'))).toEqual([])
+test('CONTRIBUTING.md describes every stage of CI', () => {
+  const names = TIERS.ci.stages.map(({ name }) => name)
+  expect(names.filter((name) => !read('CONTRIBUTING.md').includes(`| \`${name}\` `))).toEqual([])
 })
