@@ -121,7 +121,7 @@ export { decodeTxnReply, TXN_DONE, type TxnReply } from './core/wire/replies/txn
 export { encodeAcquire, encodeRelease, encodeRenew } from './core/wire/operations/lock-operations.ts'
 export { acquireLock, withLock } from './client/locks/lock.ts'
 export { listLocks } from './client/locks/list-locks.ts'
-export { safeSessionMs } from './client/calls/safe-time.ts'
+export { safeTtlMs } from './client/calls/safe-time.ts'
 export { Bank } from './client/bank/bank.ts'
 export { CRASH_POINTS } from './client/bank/bank-records.ts'
 export { indexesAgo, purgeHistory } from './client/kv/history-admin.ts'

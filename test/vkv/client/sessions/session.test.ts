@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { DELETE, Db, type Session, textKv } from '@coppice/vkv/core'
-import { END_EXPIRED, safeSessionMs, STREAM_SESSIONS } from '@coppice/vkv/internal'
+import { END_EXPIRED, safeTtlMs, STREAM_SESSIONS } from '@coppice/vkv/internal'
 import { type MemoryClerk, World } from '../../support/memory-clerk.ts'
 
 const failed = <T>(promise: Promise<T>) =>
@@ -130,11 +130,11 @@ test('a failed keep-alive is retried until the session ends', async () => {
   expect(session.signal.aborted).toBe(true)
 })
 
-test('safeSessionMs ends earlier than on any skewed clock of the primary', () => {
+test('safeTtlMs ends earlier than on any skewed clock of the primary', () => {
   for (const drift of [0, 0.05, 0.2]) {
     // Ours runs slow, the primary's fast: it has counted no more than the ttl when ours has counted
     // the safe part.
-    const real = safeSessionMs(10_000, { drift }) / (1 - drift)
+    const real = safeTtlMs(10_000, { drift }) / (1 - drift)
     expect(real * (1 + drift)).toBeLessThanOrEqual(10_000.001)
   }
 })

@@ -8,7 +8,7 @@ import { decodeDone } from '../../core/wire/replies/replies.ts'
 import { encodeEndSession } from '../../core/wire/operations/session-operations.ts'
 import { Budget, type Options } from '../calls/budget.ts'
 import { Hold, type HoldState } from '../calls/hold.ts'
-import { paramsOf, safeSessionMs } from '../calls/safe-time.ts'
+import { paramsOf, safeTtlMs } from '../calls/safe-time.ts'
 import type { KvPorts } from '../ports.ts'
 import { checkOptions, KNOWN } from '../calls/known-options.ts'
 
@@ -138,7 +138,7 @@ export class Session {
   }
 
   #safeMs(): Millis {
-    return safeSessionMs(this.ttlMs, paramsOf(this.#clerk))
+    return safeTtlMs(this.ttlMs, paramsOf(this.#clerk))
   }
 }
 
