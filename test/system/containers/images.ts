@@ -40,10 +40,10 @@ export class ImageStore {
     return execute('buildah', ...this.options, ...args)
   }
 
-  /** Makes the image `localhost/node`, which stands for node:26-bookworm-slim, and has this host's npm registry. */
+  /** Makes the image `localhost/node`, which stands for node:26-trixie-slim, and has this host's npm registry. */
   async makeBase(): Promise<void> {
-    const debian = join(CACHE, 'debian-12-minbase')
-    await madeOnce(debian, async () => void (await execute('mmdebstrap', '--variant=minbase', 'bookworm', debian)))
+    const debian = join(CACHE, 'debian-13-minbase')
+    await madeOnce(debian, async () => void (await execute('mmdebstrap', '--variant=minbase', 'trixie', debian)))
     const base = await this.buildah('from', 'scratch')
     const root = await this.buildah('mount', base)
     await execute('cp', '-a', `${debian}/.`, root)
