@@ -2,6 +2,7 @@
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
 import { connect } from '@coppice/vkv'
 import { createCache } from 'cache-manager'
+import { createCache as createCache8 } from 'cache-manager-8'
 import { Keyv } from 'keyv'
 import * as vitest from 'vitest'
 import { createKeyv, KeyvCoppice } from '@coppice/keyv'
@@ -46,8 +47,11 @@ describe('@coppice/keyv', () => {
     await expect(own.get('a')).rejects.toMatchObject({ code: 'CLOSED' })
   })
 
-  test('wrap of cache-manager computes a value once for all processes', async () => {
-    const caches = [1, 2].map(() => createCache({ stores: [createKeyv(db, { prefix: 'wrap/' })], ttl: 60_000 }))
+  test.each([
+    [7, createCache],
+    [8, createCache8],
+  ])('wrap of cache-manager %i computes a value once for all processes', async (major, create) => {
+    const caches = [1, 2].map(() => create({ stores: [createKeyv(db, { prefix: `wrap-${major}/` })], ttl: 60_000 }))
     let computed = 0
     const value = () => Promise.resolve({ computed: ++computed })
     expect(await caches[0].wrap('k', value)).toEqual({ computed: 1 })

@@ -53,7 +53,7 @@ const DECORATORS = { experimentalDecorators: true, emitDecoratorMetadata: true }
 
 const projects = {}
 for (const major of [10, 11, 12]) {
-  const installed = (part: string) => (major === 11 ? `@nestjs/${part}` : `nestjs-${part}-${major}`)
+  const installed = (part: string) => (major === 12 ? `@nestjs/${part}` : `nestjs-${part}-${major}`)
   const libraries = {
     '@nestjs/common': installed('common'),
     '@nestjs/core': installed('core'),

@@ -8,6 +8,7 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import { decrypted, encrypterFor, inParts, newIdentity } from '@coppice/server/internal/backup'
+import { generateHybridIdentity, identityToRecipient } from 'age-encryption'
 import { expect, onTestFinished, test } from 'vitest'
 
 const content = randomBytes(200_000)
@@ -34,6 +35,12 @@ test('a private key that is given as a recipient is refused and not shown', asyn
   const error = await encrypterFor([key.text.split('\n')[2]!]).catch((thrown: Error) => thrown)
   expect(String(error)).toMatch(/not an age public key/)
   expect(String(error)).not.toMatch(/SECRET/i)
+})
+
+test('a new key is an X25519 key, and cannot be combined with a post-quantum one', async () => {
+  expect(key.recipient).toMatch(/^age1\w{58}$/)
+  const hybrid = await identityToRecipient(await generateHybridIdentity())
+  await expect(encrypterFor([key.recipient, hybrid])).rejects.toThrow(/cannot be used together.*post-quantum/)
 })
 
 test('a reader that stops after the first bytes closes the source', async () => {

@@ -15,7 +15,8 @@ export const isAgeFile = (start: Buffer): boolean => start.subarray(0, MAGIC.len
 /** Creates a key pair, and the text of an identity file as `age-keygen` writes it. */
 export async function newIdentity(): Promise<{ readonly text: string; readonly recipient: string }> {
   const age = await import('age-encryption')
-  const identity = await age.generateIdentity()
+  // The library's default is a post-quantum key, which `decrypterFor` does not accept.
+  const identity = await age.generateX25519Identity()
   const recipient = await age.identityToRecipient(identity)
   return { text: `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n${identity}\n`, recipient }
 }
@@ -35,6 +36,10 @@ export async function encrypterFor(recipients: readonly string[]): Promise<(sour
       )
     }
   }
+  // The library checks the combination of keys only when it encrypts, which for a scheduled backup is too late.
+  await encrypter.encrypt('').catch(({ message }: Error) => {
+    throw new ExitError(EXIT.usage, `the age public keys cannot be used together: ${message}`)
+  })
   return async function* (source) {
     yield* await encrypter.encrypt(webStreamOf(source))
   }
