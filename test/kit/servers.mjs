@@ -5,9 +5,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { Cluster } from './cluster.ts'
 import { supervise } from './command.mjs'
 import { Host } from './host.ts'
 import { freeAddress, until } from './index.mjs'
@@ -56,7 +55,7 @@ async function untilHealthy(addresses, ca) {
 /**
  * Starts an etcd cluster on loopback. `addresses` are those of its client ports. With `tls`, those ports serve TLS with a
  * self-signed certificate.
- * @param {{ tls?: boolean, flags?: object, program?: string | undefined } & import('./cluster.ts').Placement} [options]
+ * @param {{ tls?: boolean, peerTls?: boolean, flags?: object, program?: string | undefined } & import('./cluster.ts').Placement} [options]
  */
 export async function startEtcd(members = 1, options = {}) {
   const { tls = false, peerTls = false, parent = tmpdir(), forward, detached = false, program = 'etcd' } = options
@@ -110,27 +109,15 @@ export async function startEtcd(members = 1, options = {}) {
 }
 
 /**
- * Starts three config servers and three replicas as children, like the members of `startEtcd`. Under `coppice dev` each
- * server has its own session, and Linux divides CPU time between sessions, which would distort a comparison.
- */
-export async function startCoppiceServers() {
-  // `coppice dev` and `coppice run` give their servers this setting.
-  process.env.GLIBC_TUNABLES ??= 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1'
-  const cluster = await Cluster.start({ replicas: 3 })
-  return {
-    addresses: cluster.replicas.map(({ address }) => address),
-    pids: () => cluster.processes.map(({ pid }) => pid),
-    close: () => cluster.stop(),
-  }
-}
-
-/**
  * Starts `coppice dev` with three members, and `spares` further replicas.
  * `tls`: secures the cluster, and creates a client certificate whose files are in `certificate`.
  * `port`: the replicas listen from port + 11 on. The default takes free ports.
  * `bin`: the script of the coppice command.
  * `settings`: environment variables for the servers.
  * `restartAfter`: the delay before a killed server is restarted.
+ * `flags`: further flags of `coppice dev`.
+ * @param {{ tls?: boolean, port?: number, spares?: number, bin?: string, settings?: NodeJS.ProcessEnv,
+ *   restartAfter?: string, flags?: string[], parent?: string, detached?: boolean }} [options]
  */
 export async function startCoppice({
   tls = false,
@@ -139,16 +126,20 @@ export async function startCoppice({
   bin,
   settings = {},
   restartAfter = '1s',
+  flags = [],
+  parent = tmpdir(),
+  detached = false,
 } = {}) {
-  const dev = Host.dev(undefined, bin)
-  const dir = dirname(dev.dataDir)
+  const dir = mkdtempSync(join(parent, 'coppice-dev-'))
+  const dev = Host.dev(join(dir, 'data'), bin)
+  dev.detached = detached
   const close = async () => {
     await dev.remove()
     rmSync(dir, { recursive: true })
   }
   const command = (...args) => dev.succeed('--timeout', '60s', ...args)
   const start = (ms) =>
-    dev.start(['--port', String(port), '--spares', String(spares), '--restart-after', restartAfter], {
+    dev.start(['--port', String(port), '--spares', String(spares), '--restart-after', restartAfter, ...flags], {
       env: settings,
       timeoutMs: ms,
     })

@@ -1,5 +1,8 @@
 // Runs and times concurrent calls.
 
+/** The time in ms, on a monotonic clock that all processes of a host share. */
+export const now = () => Number(process.hrtime.bigint()) / 1e6
+
 export async function millisOf(work) {
   const begunAt = performance.now()
   await work()

@@ -1,9 +1,7 @@
 // The figures of a comparison: for each row and each system, those of all runs. Less is always better.
-import { join, resolve } from 'node:path'
-import { COMMAND } from '../../../test/kit/command.mjs'
-import { markdownTable, short } from '../base/markdown.ts'
-import { inOrderOf, median } from '../base/stats.ts'
-import { note } from '../base/tool.ts'
+import { markdownTable, short } from './markdown.ts'
+import { inOrderOf, median } from './stats.ts'
+import { note } from './tool.ts'
 
 /** A row is marked if today's figure exceeds another system's by more than this factor, by which runs of one build differ. */
 const NOISE = 1.2
@@ -18,11 +16,6 @@ const TITLES = {
 const MARKS = { etcd: 'etcd wins', release: 'got worse' }
 /** The rows that Coppice loses by design. docs/performance.md gives the reason above each table. */
 const TRADED = ['renewals, median ms', 'one member at 60 ms: a lone put, at the leader']
-
-/** The coppice commands to compare, by the name of their system. `release` is the directory of a built clone, or ''. */
-export function commandsOf(release) {
-  return { coppice: COMMAND, ...(release !== '' && { release: join(resolve(release), 'bin/coppice.js') }) }
-}
 
 export function addFigure(results, row, system, figure) {
   results[row] ??= {}

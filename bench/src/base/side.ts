@@ -10,7 +10,6 @@ export interface Side {
   readonly replicas: number
   readonly store: BenchSpec['store']
   readonly watched: readonly Watched[]
-  stop(): Promise<void>
 }
 
 /** The number of clerks that load the keys, each with many writes in flight. */

@@ -16,17 +16,8 @@ export class UsageError extends Error {
 }
 
 export async function runTool(work: (atEnd: AtEnd) => Promise<void>): Promise<void> {
-  const undos: (() => Promise<void> | void)[] = []
+  const { atEnd, undoAll } = cleanups()
   let interrupted = false
-  const undoAll = async (): Promise<void> => {
-    for (let undo = undos.pop(); undo !== undefined; undo = undos.pop()) {
-      try {
-        await undo()
-      } catch (error) {
-        note(`at the end: ${(error as Error).message}`)
-      }
-    }
-  }
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => {
       // A second interrupt exits without waiting for the cleanup.
@@ -37,13 +28,36 @@ export async function runTool(work: (atEnd: AtEnd) => Promise<void>): Promise<vo
     })
   }
   try {
-    await work((undo) => undos.push(undo))
+    await work(atEnd)
   } catch (error) {
     process.exitCode = 1
     // Work that the user interrupted is expected to fail, so its error is not reported.
     if (!interrupted) note(error instanceof UsageError ? error.message : String((error as Error).stack ?? error))
   }
   if (!interrupted) await undoAll()
+}
+
+/** Runs `work`, and then stops everything that it has started. */
+export async function scoped<T>(atEnd: AtEnd, work: (atScopeEnd: AtEnd) => Promise<T>): Promise<T> {
+  const scope = cleanups()
+  atEnd(scope.undoAll)
+  return work(scope.atEnd).finally(scope.undoAll)
+}
+
+function cleanups(): { readonly atEnd: AtEnd; readonly undoAll: () => Promise<void> } {
+  const undos: Parameters<AtEnd>[0][] = []
+  const undoEach = async (): Promise<void> => {
+    for (let undo = undos.pop(); undo !== undefined; undo = undos.pop()) {
+      try {
+        await undo()
+      } catch (error) {
+        note(`at the end: ${(error as Error).message}`)
+      }
+    }
+  }
+  // An interrupt must wait for a cleanup that is under way.
+  let undoing = Promise.resolve()
+  return { atEnd: (undo) => undos.push(undo), undoAll: () => (undoing = undoing.then(undoEach)) }
 }
 
 /** Creates a temporary directory that is removed when the program exits. */

@@ -3,16 +3,15 @@
 //
 //   npm run bench -- calls [--puts 2000] [--functions 0] [--checkout CHECKOUT]
 //
-// --functions N also lists the N functions that are called most often. The servers run from the sources of the checkout.
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+// --functions N also lists the N functions that are called most often. The servers run from the sources of the
+// checkout, so that each function has its file.
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
-import { Cluster } from '../../../test/kit/cluster.ts'
-import { until } from '../../../test/kit/index.mjs'
 import { ROOT, SOURCE_COMMAND } from '../harness/builds.ts'
 import { markdownTable, whole } from '../base/markdown.ts'
-import { numberOf } from '../base/tool.ts'
+import { numberOf, optionsOf, runTool, tempDir } from '../base/tool.ts'
+import { startServers } from '../harness/coppice.ts'
+import { until } from '../harness/kit.ts'
 
 const WARM_UP_PUTS = 500
 /** The first matching pattern applies. */
@@ -25,18 +24,8 @@ const PARTS = {
   Node: /^/,
 }
 
-const text = (fallback) => ({ type: 'string', default: fallback })
-const { values } = parseArgs({ options: { puts: text('2000'), functions: text('0'), checkout: text(ROOT) } })
-const puts = numberOf('puts', values.puts)
-const listed = numberOf('functions', values.functions, 0)
-const dir = mkdtempSync(join(tmpdir(), 'coppice-calls-'))
-process.env.COPPICE_CALLS_DIR = dir
-process.env.NODE_OPTIONS = `--import ${new URL('counter.mjs', import.meta.url)}`
-// The servers run from source, so that each function has its file.
-const cluster = await Cluster.start({ replicas: 3, command: resolve(values.checkout, SOURCE_COMMAND) })
-
 /** The calls of a server since the last time, for one put. */
-async function takeCalls(server) {
+async function takeCalls(server, dir, puts) {
   const file = join(dir, `${server.pid}.json`)
   server.signal('SIGUSR2')
   await until(`counts of ${server.id}`, () => existsSync(file))
@@ -53,16 +42,24 @@ async function takeCalls(server) {
   })
 }
 
-try {
+await runTool(async (atEnd) => {
+  const options = optionsOf('See npm run bench -- calls --help.', { puts: '2000', functions: '0', checkout: ROOT })
+  const puts = numberOf('puts', options.puts)
+  const listed = numberOf('functions', options.functions, 0)
+  const dir = tempDir(atEnd)
+  process.env.COPPICE_CALLS_DIR = dir
+  process.env.NODE_OPTIONS = `--import ${import.meta.resolve('./counter.mjs')}`
+  const cluster = await startServers(atEnd, { replicas: 3, command: resolve(options.checkout, SOURCE_COMMAND) })
   const db = await cluster.connect()
   const write = async (count) => {
     for (let i = 0; i < count; i++) await db.kv.put(`key ${i % 100}`, 'v'.repeat(100))
   }
   await write(WARM_UP_PUTS)
   const servers = (await cluster.members()).slice(0, 2)
-  await Promise.all(servers.map(takeCalls))
+  const takeAll = () => Promise.all(servers.map((server) => takeCalls(server, dir, puts)))
+  await takeAll()
   await write(puts)
-  const [primary, backup] = await Promise.all(servers.map(takeCalls))
+  const [primary, backup] = await takeAll()
   const sum = (functions) => whole(functions.reduce((total, { calls }) => total + calls, 0))
   const rows = Object.entries({ primary, backup }).map(([role, functions]) => [
     role,
@@ -76,7 +73,4 @@ try {
       `\n${role}\n${most.map(({ name, calls }) => `${calls.toFixed(1).padStart(7)}  ${name}\n`).join('')}`,
     )
   }
-} finally {
-  await cluster.stop()
-  rmSync(dir, { recursive: true })
-}
+})

@@ -1,6 +1,6 @@
 // npm run bench -- compare BASE: is this checkout faster or slower than another commit? Each side has its own servers and its own SDK.
 import { join } from 'node:path'
-import { coppiceSide } from '../base/coppice.ts'
+import { coppiceSide } from '../base/coppice-side.ts'
 import { fillAll, roundsOf, runRounds } from '../base/rounds.ts'
 import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
 import { checkOut, commitOf } from './checkout.ts'
@@ -42,10 +42,9 @@ await runTool(async (atEnd) => {
   const root = join(dir, 'checkout')
   checkOut(commit, root)
   note('starting …')
-  const base = { name: BASE, dataDir: join(dir, BASE), root, replicas }
   const sides = [
-    await coppiceSide(atEnd, base),
-    await coppiceSide(atEnd, { name: NOW, dataDir: join(dir, NOW), replicas }),
+    await coppiceSide(atEnd, { name: BASE, parent: dir, replicas, root }),
+    await coppiceSide(atEnd, { name: NOW, parent: dir, replicas }),
   ]
   for (const side of sides) await fillAll(side, options)
   const comparison = comparisonOf(commit, options, await runRounds(sides, options))

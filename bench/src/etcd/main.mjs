@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 // Measures Coppice beside a three-member etcd, with the same gRPC client in the same run.
 //
 //   npm run bench -- etcd [--seconds 4] [--callers 192,24] [--kubernetes | --tls]
@@ -10,8 +9,12 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { installKubernetes, startControlPlane } from '../../../test/oracles/etcd/control-plane.mjs'
+import { together } from '../base/calls.mjs'
+import { runTool, scoped } from '../base/tool.ts'
+import { SERVER_ENV, startCoppice, startServers } from '../harness/coppice.ts'
+import { startEtcd } from '../harness/etcd.ts'
+import { isInstalled } from '../harness/kit.ts'
 import { loadClient } from './load-client.mjs'
-import { isInstalled, startCoppice, startCoppiceServers, startEtcd } from '../../../test/kit/servers.mjs'
 
 const KEYS = 1_000
 const VALUE = Buffer.alloc(100, 'v')
@@ -42,34 +45,41 @@ assert.ok(isInstalled('etcd'), 'etcd is not installed; Debian has it as etcd-ser
 const kubernetes = values.kubernetes ? await installKubernetes() : ''
 assert.ok(kubernetes !== undefined, 'Kubernetes is not installed, and there is no micromamba to install it')
 
-const results = {}
 const { tls } = values
-const stores = {
-  etcd: () => startEtcd(3, { tls }),
-  coppice: () => (tls ? startCoppice({ tls }) : startCoppiceServers()),
+// Linux divides CPU time between sessions, which would distort the comparison. So the servers share that of the client.
+const STORES = {
+  etcd: (atEnd) => startEtcd(atEnd, { tls, detached: false }),
+  async coppice(atEnd) {
+    if (tls) return startCoppice(atEnd, { tls })
+    Object.assign(process.env, SERVER_ENV)
+    const cluster = await startServers(atEnd, { replicas: 3 })
+    const addresses = cluster.replicas.map(({ address }) => address)
+    return { addresses, pids: () => cluster.processes.map(({ pid }) => pid) }
+  },
 }
-for (const [name, start] of Object.entries(stores)) {
-  const store = await start()
-  try {
-    results[name] = await measureGrpc(store, WARM_UP_SHARES[name])
-    if (values.kubernetes) results[name].push(await measureKubernetes(store, WARM_UP_SHARES[name]))
-  } finally {
-    await store.close()
-  }
-}
-const rows = results.etcd.map((etcd, i) => {
-  const coppice = results.coppice[i]
-  return {
-    workload: etcd.workload,
-    callers: etcd.callers,
-    'etcd /s': Math.round(etcd.rate),
-    'Coppice /s': Math.round(coppice.rate),
-    ratio: Number((coppice.rate / etcd.rate).toFixed(2)),
-    'etcd CPU µs': Math.round(etcd.cpuUs),
-    'Coppice CPU µs': Math.round(coppice.cpuUs),
-  }
+
+await runTool(async (atEnd) => {
+  const results = {}
+  for (const [name, start] of Object.entries(STORES))
+    await scoped(atEnd, async (atStoreEnd) => {
+      const store = await start(atStoreEnd)
+      results[name] = await measureGrpc(store, WARM_UP_SHARES[name])
+      if (values.kubernetes) results[name].push(await measureKubernetes(store, WARM_UP_SHARES[name]))
+    })
+  const rows = results.etcd.map((etcd, i) => {
+    const coppice = results.coppice[i]
+    return {
+      workload: etcd.workload,
+      callers: etcd.callers,
+      'etcd /s': Math.round(etcd.rate),
+      'Coppice /s': Math.round(coppice.rate),
+      ratio: Number((coppice.rate / etcd.rate).toFixed(2)),
+      'etcd CPU µs': Math.round(etcd.cpuUs),
+      'Coppice CPU µs': Math.round(coppice.cpuUs),
+    }
+  })
+  console.table(rows)
 })
-console.table(rows)
 
 /** The callers are spread evenly over the three servers. */
 async function measureGrpc(store, warmUpShare) {
@@ -131,10 +141,9 @@ async function measureKubernetes(store, warmUpShare) {
 
 async function warmUp(request, callers, requests) {
   let count = 0
-  const work = async (_, caller) => {
+  await together(callers, async (caller) => {
     while (count < requests) await request(caller, count++)
-  }
-  await Promise.all(Array.from({ length: callers }, work))
+  })
 }
 
 /** An equally long run comes first, to warm the servers up. */
@@ -142,10 +151,9 @@ async function measure(workload, store, request, callers, duration) {
   const runAll = async () => {
     const end = performance.now() + duration * 1_000
     let count = 0
-    const work = async (_, caller) => {
+    await together(callers, async (caller) => {
       while (performance.now() < end) await request(caller, count++)
-    }
-    await Promise.all(Array.from({ length: callers }, work))
+    })
     return count
   }
   await runAll()

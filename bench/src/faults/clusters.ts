@@ -1,9 +1,7 @@
 // Starts a cluster of Coppice or etcd whose processes are neither supervised nor restarted, with one client.
-import { mkdirSync } from 'node:fs'
-import { connect } from '../harness/sdk.ts'
-import { kit } from '../base/kit.ts'
-import { untilReady } from '../base/server-process.ts'
 import type { AtEnd } from '../base/tool.ts'
+import { startServers } from '../harness/coppice.ts'
+import { startEtcd } from '../harness/etcd.ts'
 import type { Network } from './network.ts'
 
 /** A call that takes longer than this many ms counts as failed. */
@@ -22,7 +20,6 @@ export interface Cluster {
 }
 
 function placementOf(parent: string, network: Network | undefined) {
-  mkdirSync(parent, { recursive: true })
   return { parent, detached: true, forward: network?.forward.bind(network) }
 }
 
@@ -32,14 +29,11 @@ export async function coppiceUnderFaults(
   dir: string,
   network: Network | undefined,
 ): Promise<Cluster & { readonly url: readonly string[] }> {
-  const cluster = await (await kit()).Cluster.start(placementOf(dir, network))
-  atEnd(() => cluster.stop())
-  const config = cluster.addresses
-  const db = await connect(config, { timeout: TIMEOUT_MS })
-  atEnd(() => db.close())
+  const cluster = await startServers(atEnd, placementOf(dir, network))
+  const db = await cluster.connect({ timeout: TIMEOUT_MS })
   const members = await cluster.members()
   return {
-    url: config,
+    url: cluster.addresses,
     primary: members[0]!.pid,
     backup: members[1]!.pid,
     put: (key) => db.kv.put(key, VALUE),
@@ -48,25 +42,11 @@ export async function coppiceUnderFaults(
   }
 }
 
-interface EtcdStatus {
-  readonly header: { readonly member_id: string }
-  readonly leader?: string
-  readonly raftTerm: string
-}
-
 /** Three members. The client writes through a follower, by etcd's JSON gateway. */
 export async function etcdUnderFaults(atEnd: AtEnd, dir: string, network: Network | undefined): Promise<Cluster> {
-  const { addresses, pids, close } = await (await kit()).startEtcd(3, placementOf(dir, network))
-  atEnd(close)
-  const members = pids().map((pid, i) => ({ pid, client: `http://${addresses[i]}` }))
-  const statusOf = (client: string): Promise<EtcdStatus> =>
-    post(client, 'maintenance/status', {}) as Promise<EtcdStatus>
-  let leader = -1
-  await untilReady('etcd', async () => {
-    const all = await Promise.all(members.map(({ client }) => statusOf(client)))
-    leader = all.findIndex(({ header, leader: id }) => header.member_id === id)
-    return leader >= 0
-  })
+  const etcd = await startEtcd(atEnd, placementOf(dir, network))
+  const members = etcd.pids().map((pid, i) => ({ pid, client: `http://${etcd.addresses[i]}` }))
+  const leader = await etcd.leader()
   const [backup, through] = members.filter((_, i) => i !== leader)
   let reads = 0
   return {
@@ -74,14 +54,14 @@ export async function etcdUnderFaults(atEnd: AtEnd, dir: string, network: Networ
     backup: backup!.pid,
     put: (key) => post(through!.client, 'kv/put', { key: btoa(key), value: btoa(VALUE) }),
     get: (key) => post(members[reads++ % members.length]!.client, 'kv/range', { key: btoa(key) }),
-    epoch: async () => Number((await statusOf(through!.client)).raftTerm),
+    epoch: async () => Number((await post(through!.client, 'maintenance/status', {})).raftTerm),
   }
 }
 
-async function post(client: string, path: string, request: object): Promise<unknown> {
+async function post(client: string, path: string, request: object): Promise<{ raftTerm?: string }> {
   const options = { method: 'POST', body: JSON.stringify(request), signal: AbortSignal.timeout(TIMEOUT_MS) }
   const response = await fetch(`${client}/v3/${path}`, options)
-  const answer: unknown = await response.json()
+  const answer = (await response.json()) as object
   if (!response.ok) throw new Error(`etcd answered ${JSON.stringify(answer)}`)
   return answer
 }

@@ -1,6 +1,6 @@
 // The faults that this benchmark injects.
-import { startServer } from '../base/server-process.ts'
 import type { AtEnd } from '../base/tool.ts'
+import { startProgram } from '../harness/processes.ts'
 import type { Cluster } from './clusters.ts'
 import { farApart, lossyLink, slowLink, type Delay } from './network.ts'
 
@@ -17,7 +17,7 @@ export const BUSY_LOOPS = 30
 
 /** Each loop has a session of its own, so that the scheduler does not treat them as one group. */
 export function startBusyLoops(atEnd: AtEnd, count: number): void {
-  for (let i = 0; i < count; i++) startServer(atEnd, 'sh', ['-c', 'while :; do :; done'])
+  for (let i = 0; i < count; i++) startProgram(atEnd, 'sh', ['-c', 'while :; do :; done'])
 }
 
 /** Stops the process for 300 ms of every 500, as on an overcommitted virtual machine. */

@@ -1,8 +1,8 @@
 // npm run bench -- faults: what a writer notices when one host is sick or dead, in Coppice and in etcd.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { markdownTable, whole } from '../base/markdown.ts'
-import { findProgram } from '../base/server-process.ts'
-import { namesOf, note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base/tool.ts'
+import { namesOf, note, numberOf, optionsOf, runTool, scoped, tempDir, type AtEnd } from '../base/tool.ts'
+import { isInstalled } from '../harness/kit.ts'
 import { coppiceUnderFaults, etcdUnderFaults, type Cluster } from './clusters.ts'
 import { BUSY_LOOPS, FAULT_NAMES, FAULTS, type Fault, type FaultName } from './faults.ts'
 import { load, percentile, PUTS_PER_S, type Timed } from './load.ts'
@@ -149,19 +149,13 @@ await runTool(async (atEnd) => {
   const sets: Record<string, FaultName[]> = { all: FAULT_NAMES, quick: FAULT_NAMES.slice(0, 6) }
   const faults = sets[given.faults] ?? namesOf('faults', given.faults, FAULT_NAMES)
   const wanted = namesOf('systems', given.systems, SYSTEMS)
-  const systems = wanted.filter((system) => system !== 'etcd' || findProgram('etcd') !== undefined)
+  const systems = wanted.filter((system) => system !== 'etcd' || isInstalled('etcd'))
   if (systems.length < wanted.length) note('etcd is not on the PATH, and is left out')
-  const undos: Parameters<AtEnd>[0][] = []
-  const undoAll = async (): Promise<void> => {
-    while (undos.length > 0) await undos.pop()!()
-  }
-  atEnd(undoAll)
   const results: Result[] = []
   for (const fault of faults) {
     for (const system of systems) {
       note(`${fault}: ${system} …`)
-      results.push(await measure((undo) => undos.push(undo), { fault, system, reads, seconds, dir }))
-      await undoAll()
+      results.push(await scoped(atEnd, (atRunEnd) => measure(atRunEnd, { fault, system, reads, seconds, dir })))
     }
   }
   const rows = results.map(({ fault, system, healthyMs, faultMs, failed, epochs }) => [

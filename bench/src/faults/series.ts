@@ -1,9 +1,8 @@
 // Kills and freezes the members of one cluster in turn, each soon after the previous one has returned.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect } from '../harness/sdk.ts'
-import { kit } from '../base/kit.ts'
 import { markdownTable, whole } from '../base/markdown.ts'
 import { note, type AtEnd } from '../base/tool.ts'
+import { startServers } from '../harness/coppice.ts'
 import { TIMEOUT_MS, VALUE } from './clusters.ts'
 import { load, percentile } from './load.ts'
 
@@ -36,11 +35,8 @@ interface SeriesResult {
 
 export async function measureSeries(atEnd: AtEnd, options: SeriesOptions): Promise<SeriesResult[]> {
   const { dir, runs, seconds, historyMiB, spares, reads, faults, stallMs } = options
-  const { Cluster } = await kit()
-  const cluster = await Cluster.start({ parent: dir, forward: undefined, detached: true, replicas: 3 + spares })
-  atEnd(() => cluster.stop())
-  const db = await connect(cluster.addresses, { timeout: TIMEOUT_MS })
-  atEnd(() => db.close())
+  const cluster = await startServers(atEnd, { parent: dir, detached: true, replicas: 3 + spares })
+  const db = await cluster.connect({ timeout: TIMEOUT_MS })
   // The history records the old and the new value of an overwritten key.
   for (let i = 0; i < historyMiB / 2; i++) await db.kv.put(`large${i % LARGE_KEYS}`, LARGE_VALUE, { timeout: '60s' })
   const endPuts = load(options.puts, (key) => db.kv.put(key, VALUE))

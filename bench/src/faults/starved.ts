@@ -1,10 +1,9 @@
 // Loads three groups of one cluster to the full while busy loops take most of the host's processors.
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import { connect, connectAdmin } from '../harness/sdk.ts'
 import { markdownTable, whole } from '../base/markdown.ts'
 import type { AtEnd } from '../base/tool.ts'
 import { commandOf } from '../harness/builds.ts'
+import { run } from '../harness/kit.ts'
 import { coppiceUnderFaults } from './clusters.ts'
 import { startBusyLoops } from './faults.ts'
 
@@ -31,10 +30,10 @@ export async function measureStarved(
 ): Promise<StarvedResult[]> {
   const { url } = await coppiceUnderFaults(atEnd, dir, undefined)
   for (const group of GROUPS.slice(1))
-    await promisify(execFile)(process.execPath, [commandOf(), 'group', 'create', group, '--config', url.join()])
-  const runs = await Promise.all(GROUPS.map((group) => prepare(atEnd, url, group)))
+    await run(process.execPath, [commandOf(), 'group', 'create', group, '--config', url.join()])
+  const loads = await Promise.all(GROUPS.map((group) => prepare(atEnd, url, group)))
   startBusyLoops(atEnd, loops)
-  return Promise.all(runs.map((run) => run(seconds)))
+  return Promise.all(loads.map((load) => load(seconds)))
 }
 
 /** Connects to a group, and returns a function that loads it. Puts have the default timeout. */

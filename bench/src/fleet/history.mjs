@@ -1,11 +1,11 @@
 // The cost of clients of one server that all need the history at once: resumed watches, lists of an old revision, and the
 // watchers of a large delete. Each client opens a connection of its own.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { until } from '../../../test/kit/index.mjs'
 import { note } from '../base/tool.ts'
-import { usageOf } from '../idle/usage.ts'
+import { figureOf, usageOf } from '../base/usage.ts'
+import { until } from '../harness/kit.ts'
 import { decode, endOf, frame, messagesTo } from './grpc-client.mjs'
 
 const [RESUMED, LISTS, WATCHERS, DELETED] = [300, 24, 10, 200_000]
@@ -15,7 +15,7 @@ const TIMEOUT_MS = 120_000
 
 const times = (count, make) => Array.from({ length: count }, (_, i) => make(i))
 
-export async function measureHistory(system) {
+export async function measureHistory({ system }) {
   const sessions = []
   const dial = () => clientOf(system.access, sessions)
   const writer = dial()
@@ -63,7 +63,7 @@ export async function measureHistory(system) {
 }
 
 function peakMiB(pid) {
-  return /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1] / 1_024
+  return figureOf(pid, 'status', 'VmHWM') / 1_024
 }
 
 function clientOf({ addresses, tls, token }, sessions) {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inOrderOf, median } from '../base/stats.ts'
 import { note } from '../base/tool.ts'
-import { usageOf } from '../idle/usage.ts'
+import { usageOf } from '../base/usage.ts'
 import { segmentsBySocket } from './sockets.mjs'
 
 const COLD_SECONDS = 60

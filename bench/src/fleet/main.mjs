@@ -16,12 +16,11 @@
 //   --clients 1000  --runs 1  --loads renewals,puts,gets,fan-out,idle  -o json
 import { markdownTable, short } from '../base/markdown.ts'
 import { median, pairRatios } from '../base/stats.ts'
-import { namesOf, note, numberOf, optionsOf, runTool } from '../base/tool.ts'
-import { startFleet } from './fleet.mjs'
+import { namesOf, note, numberOf, optionsOf, runTool, scoped } from '../base/tool.ts'
+import { startFleet, startSystem, SYSTEMS } from './fleet.mjs'
 import { measureHistory } from './history.mjs'
 import { LOAD_NAMES, measureLoads } from './loads.mjs'
 import { FREED_WITHIN_S, measureRestarts } from './parts.mjs'
-import { SYSTEMS } from './systems.mjs'
 
 const PARTS = {
   loads: sideBySide(measureLoads),
@@ -64,13 +63,12 @@ await runTool(async (atEnd) => {
     changeMs: numberOf('change-ms', options['change-ms']),
     loads: namesOf('loads', options.loads, LOAD_NAMES),
   }
-  const start = async (name) => {
-    const system = await SYSTEMS[name]({ tls, release: options.release })
-    atEnd(system.close)
+  const start = async (atSystemEnd, name) => {
+    const system = await startSystem(atSystemEnd, name, { tls, release: options.release })
     const access = { ...system.access, renews: part === 'restarts' }
-    return { system, fleet: part === 'history' ? undefined : await startFleet(atEnd, access, settings.clients) }
+    return { system, fleet: part === 'history' ? undefined : await startFleet(atSystemEnd, access, settings.clients) }
   }
-  const results = await PARTS[part](names, start, settings)
+  const results = await PARTS[part](atEnd, names, start, settings)
   const ratios = part === 'loads' ? RATIOS.filter((pair) => pair.every((name) => names.includes(name))) : []
   const column = (name, row) => results[names.indexOf(name)].map((stats) => stats[row])
   if (options.output === 'json') {
@@ -92,26 +90,23 @@ await runTool(async (atEnd) => {
 })
 
 function sideBySide(measure) {
-  return async (names, start, settings) => {
+  return async (atEnd, names, start, settings) => {
     const started = []
-    for (const name of names) started.push(await start(name))
+    for (const name of names) started.push(await start(atEnd, name))
     return measure(started, settings)
   }
 }
 
 /** Each run gets a new cluster, with the host to itself. */
 function oneByOne(measure) {
-  return async (names, start, settings) => {
+  return async (atEnd, names, start, settings) => {
     const results = names.map(() => [])
     for (let run = 0; run < settings.runs; run++) {
       for (const [i, name] of names.entries()) {
-        const { system, fleet } = await start(name)
-        const stats = await measure(system, fleet, settings)
+        const stats = await scoped(atEnd, async (atRunEnd) => measure(await start(atRunEnd, name), settings, atRunEnd))
         note(`${name}: ${JSON.stringify(stats, (_, value) => (typeof value === 'number' ? format(value) : value))}`)
         if (['grpc', 'native', 'suspend'].includes(name) && hasFailed(name, stats)) process.exitCode = 1
         results[i].push(stats)
-        fleet?.stop()
-        await system.close()
       }
     }
     return results

@@ -1,12 +1,8 @@
 // One member of the fleet, through the native client.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/operations/session-operations.ts'
-import { entryOf } from '../harness/builds.ts'
 
-export async function nativeClient(
-  { url, token, suspend, library = entryOf('index') },
-  { key, ttlSeconds, prefix, onEvent },
-) {
+export async function nativeClient({ url, token, suspend, library }, { key, ttlSeconds, prefix, onEvent }) {
   const { connect } = await import(library)
   // The URL names all three config servers, as that of the install guide does.
   const db = await connect(url, { token, timeout: '60s', ...(suspend && { suspend }) })

@@ -1,14 +1,16 @@
 // A fleet's leases and watches through restarts. Returns its stats by the names of their rows.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { note } from '../base/tool.ts'
-import { usageOf } from '../idle/usage.ts'
+import { usageOf } from '../base/usage.ts'
+import { PATIENCE_MS } from '../harness/kit.ts'
+import { connect } from '../harness/sdk.ts'
 
 const KILLED = 100
 /** The TTL and the longest postponement, plus an allowance for the failovers and for polling. */
 export const FREED_WITHIN_S = 10 + 60 + 5
 const CATCH_UP_MS = 60_000
 
-export async function measureRestarts(system, fleet, { clients, warmUp, seconds, pause, changeMs }) {
+export async function measureRestarts({ system, fleet }, { clients, warmUp, seconds, pause, changeMs }, atEnd) {
   await sleep(1_000 * warmUp)
   const percent = await cpuPercent(system, () => sleep(1_000 * seconds))
   const { pssMiB } = usageOf(system.pids())
@@ -19,10 +21,12 @@ export async function measureRestarts(system, fleet, { clients, warmUp, seconds,
   })()
   let explained = await system.epochs()
   await fleet.addKilled(KILLED)
-  const freeing = secondsUntilFreed(system.countKeys ?? ((role) => fleet.publisher('countKeys', role)))
+  const freeing = secondsUntilFreed(keyCounter(atEnd, system, fleet))
   for (const member of [0, 1, 2, 'primary']) {
     note(member === 'primary' ? 'killing the primary' : `restarting member ${member + 1}`)
-    explained += await (member === 'primary' ? system.killPrimary() : system.restart(member))
+    explained += await (member === 'primary'
+      ? system.restart(await system.leader(), 'SIGKILL')
+      : system.restart(member, 'SIGTERM'))
     await sleep(1_000 * pause)
     note(`${await fleet.publisher('countKeys', 'member')} leases are left`)
   }
@@ -43,6 +47,14 @@ export async function measureRestarts(system, fleet, { clients, warmUp, seconds,
     'longest stall of clients, ms': Math.max(...(await fleet.all('longestStallMs'))),
     'latest event, ms': (await fleet.all('takeLatencies')).reduce((a, b) => Math.max(a, b), 0),
   }
+}
+
+/** Coppice's counter stays connected to all members. One with a single connection would queue with the fleet after a fault. */
+function keyCounter(atEnd, { url, token }, fleet) {
+  if (url === undefined) return (role) => fleet.publisher('countKeys', role)
+  const connecting = connect(url(), { token, timeout: PATIENCE_MS })
+  atEnd(async () => (await connecting).close())
+  return async (role) => (await connecting).kv.count({ prefix: `${role}/` })
 }
 
 /** Gives up at twice the bound. */

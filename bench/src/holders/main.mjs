@@ -17,10 +17,9 @@
 // Each cell gets a new cluster. Exits with 1 if today's Coppice loses a live lease of grpc or suspend, or if it keeps a dead
 // holder for more than 3 s past its TTL (in restarts, for more than a minute).
 import { markdownTable } from '../base/markdown.ts'
-import { namesOf, note, numberOf, numbersOf, optionsOf, runTool } from '../base/tool.ts'
-import { startFleet } from '../fleet/fleet.mjs'
+import { namesOf, note, numberOf, numbersOf, optionsOf, runTool, scoped } from '../base/tool.ts'
+import { startFleet, startSystem, SYSTEMS } from '../fleet/fleet.mjs'
 import { FREED_WITHIN_S, measureRestarts, secondsUntilFreed } from '../fleet/parts.mjs'
-import { SYSTEMS } from '../fleet/systems.mjs'
 import { FAULTS } from './faults.mjs'
 
 const ROWS = [...Object.keys(FAULTS), 'restarts']
@@ -64,29 +63,27 @@ await runTool(async (atEnd) => {
   console.log(markdownTable(['fault', 'TTL, s', 'live holders', ...columns], lines))
 })
 
-async function measure(atEnd, name, release, row) {
-  const system = await SYSTEMS[name]({ tls: row.tls ?? false, release, spares: row.spares })
-  const undos = [system.close]
-  atEnd(system.close)
-  const atCellEnd = (undo) => {
-    undos.unshift(undo)
-    atEnd(undo)
-  }
-  try {
-    return await (row.title === 'restarts' ? underRestarts : underFault)(atCellEnd, system, row)
-  } finally {
-    for (const undo of undos) await undo()
-  }
+function measure(atEnd, name, release, row) {
+  return scoped(atEnd, async (atCellEnd) => {
+    const system = await startSystem(atCellEnd, name, { tls: row.tls, release, spares: row.spares })
+    return (row.title === 'restarts' ? underRestarts : underFault)(atCellEnd, system, row)
+  })
 }
 
 async function underRestarts(atEnd, system, { clients }) {
   const fleet = await startFleet(atEnd, { ...system.access, renews: true }, clients)
-  const stats = await measureRestarts(system, fleet, { clients, warmUp: 2, seconds: 1, pause: 5, changeMs: 1_000 })
+  const settings = { clients, warmUp: 2, seconds: 1, pause: 5, changeMs: 1_000 }
+  const stats = await measureRestarts({ system, fleet }, settings, atEnd)
   return { seconds: stats['killed holders freed after, s'], lost: stats['lost leases'], boundSeconds: FREED_WITHIN_S }
 }
 
 async function underFault(atEnd, system, { clients, ttlSeconds, hasClients, run }) {
-  const sick = await system.bystander()
+  const member = await system.bystander()
+  const sick = {
+    address: system.addresses[member],
+    signal: (name) => process.kill(system.memberPids()[member], name),
+    crash: () => system.crash(member),
+  }
   const all = { ...system.access, renews: true, ttlSeconds }
   const healthy = { ...all, addresses: all.addresses?.filter((address) => address !== sick.address) }
   const fleet = await startFleet(atEnd, hasClients ? all : healthy, clients, healthy)

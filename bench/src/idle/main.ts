@@ -1,17 +1,15 @@
 // npm run bench -- idle: the cost of an idle cluster beside an idle etcd, and the start-up time of the command.
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { commandOf, ROOT } from '../harness/builds.ts'
-import { kit } from '../base/kit.ts'
 import { markdownTable } from '../base/markdown.ts'
-import { findProgram, freePorts } from '../base/server-process.ts'
 import { median } from '../base/stats.ts'
 import { note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base/tool.ts'
-import { ownMachineMiB, usageOf } from './usage.ts'
+import { ownMachineMiB, usageOf } from '../base/usage.ts'
+import { startEtcd } from '../harness/etcd.ts'
+import { freeAddress, Host, isInstalled } from '../harness/kit.ts'
 
 const HELP = `npm run bench -- idle [--settle 30] [--seconds 10] [--rounds 3] [--watch etcd|native] [--against BUILT_CHECKOUT]
 
@@ -54,18 +52,14 @@ await runTool(async (atEnd) => {
       watchers.push(openWatch(atEnd, options.watch, command, hosts))
       clusters.push({ name: `three hosts with one watch${label}`, pids: hosts.pids })
     }
-    const data = ['--data', join(dir, `dev-${i}`)]
-    const dev = await start(atEnd, command, ['dev', '--port', '0', '-o', 'json', ...data])
+    const data = join(dir, `dev-${i}`)
+    const dev = await start(atEnd, command, data, ['dev', '--port', '0', '-o', 'json'])
     clusters.push({ name: `coppice dev${label}`, pids: [dev.pid] })
-    commands.push([`coppice kv put${label}`, [command, 'kv', 'put', 'key', 'value', ...data]])
+    commands.push([`coppice kv put${label}`, [command, 'kv', 'put', 'key', 'value', '--data', data]])
   }
-  const etcd = findProgram('etcd')
-  if (etcd === undefined) note('etcd is not on the PATH and is skipped')
-  else {
-    const { pids, close } = await (await kit()).startEtcd(3, { parent: dir, detached: true, tls: true, peerTls: true })
-    atEnd(close)
-    clusters.push({ name: 'etcd', pids: pids() })
-  }
+  if (isInstalled('etcd'))
+    clusters.push({ name: 'etcd', pids: (await startEtcd(atEnd, { parent: dir, tls: true, peerTls: true })).pids() })
+  else note('etcd is not on the PATH and is skipped')
   await sleep(numberOf('settle', options.settle, 0) * 1_000)
 
   const samples = [clusters.map(({ pids }) => usageOf(pids))]
@@ -96,13 +90,12 @@ await runTool(async (atEnd) => {
 })
 
 async function startHosts(atEnd: AtEnd, command: string, dir: string): Promise<Hosts> {
-  const host = async (name: string): Promise<string[]> => {
-    return ['--listen', `127.0.0.1:${(await freePorts(1))[0]}`, '--data', join(dir, name), '--log-level', 'error']
-  }
-  const first = await start(atEnd, command, ['init', '-o', 'json', ...(await host('a'))])
+  const startHost = async (name: string, words: string[], input?: string) =>
+    start(atEnd, command, join(dir, name), [...words, '--listen', await freeAddress(), '--log-level', 'error'], input)
+  const first = await startHost('a', ['init', '-o', 'json'])
   const { join: joinLine, token } = JSON.parse(first.line) as { join: string; token: string }
   const pids = [first.pid]
-  for (const name of ['b', 'c']) pids.push((await start(atEnd, command, ['join', ...(await host(name))], joinLine)).pid)
+  for (const name of ['b', 'c']) pids.push((await startHost(name, ['join'], joinLine)).pid)
   const dataDir = join(dir, 'a')
   const machine = JSON.parse(readFileSync(join(dataDir, 'machine.json'), 'utf8')) as { replica: { address: string } }
   return { pids, dataDir, replica: machine.replica.address, token }
@@ -121,27 +114,12 @@ function openWatch(atEnd: AtEnd, api: string, command: string, { dataDir, replic
 }
 
 /** Runs the command until the benchmark ends. Resolves with its first line of output. */
-async function start(
-  atEnd: AtEnd,
-  command: string,
-  args: string[],
-  input = '',
-): Promise<{ pid: number; line: string }> {
-  const child = spawn(process.execPath, [command, ...args], { detached: true })
-  const exited = once(child, 'exit')
-  atEnd(async () => {
-    child.kill('SIGINT')
-    await exited
-  })
-  let errors = ''
-  child.stderr.on('data', (data: Buffer) => (errors += data.toString()))
-  child.stdin.end(`${input}\n`)
-  const line = await Promise.race([
-    once(createInterface({ input: child.stdout }), 'line'),
-    exited.then(() => undefined),
-  ])
-  if (line === undefined) throw new Error(`coppice ${args[0]} exited:\n${errors}`)
-  return { pid: child.pid!, line: line[0] as string }
+async function start(atEnd: AtEnd, command: string, dataDir: string, args: string[], input = '') {
+  const host = new Host({ command, dataDir, args })
+  host.detached = true
+  atEnd(() => host.remove())
+  const line = await host.start([], { stdin: `${input}\n` })
+  return { pid: host.pid, line }
 }
 
 function durationOf(args: readonly string[]): number {

@@ -2,8 +2,10 @@
 // CPU to the servers, and compares every value after each event.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { figureOf } from '../base/usage.ts'
+import { allGone } from '../harness/kit.ts'
 import { connect } from '../harness/sdk.ts'
-import { figureOf, keyOf, secondsOf } from './measure.mjs'
+import { keyOf, secondsOf } from './measure.mjs'
 
 const CALLERS = 256
 /** The cost of a put is measured with this much data, and with all of it, by overwriting this much. */
@@ -32,7 +34,7 @@ export async function* measureCapacity(system, { keys, bytes, dir }) {
     }
     if (count !== keys) throw new Error(`${count} of ${keys} keys exist`)
   }
-  const figures = (file, field) => system.pids().map((pid) => figureOf(pid, file, field))
+  const figures = (file, field) => system.memberPids().map((pid) => figureOf(pid, file, field))
   const written = () => figures('io', 'write_bytes').reduce((sum, n) => sum + n) / system.addresses.length
   let peakKib = 0
   const timer = setInterval(() => (peakKib = Math.max(peakKib, ...figures('status', 'RssAnon'))), MEMORY_EVERY_MS)
@@ -52,7 +54,7 @@ export async function* measureCapacity(system, { keys, bytes, dir }) {
     yield peak('while writing')
     const leader = await system.leader()
     const [failover, replacement] = await Promise.all([
-      secondsOf(() => system.killed(leader).then(() => db.kv.put('after', 'the failover'))),
+      secondsOf(() => allGone([system.memberPids()[leader]]).then(() => db.kv.put('after', 'the failover'))),
       secondsOf(() => system.wipe(leader)),
     ])
     yield ['the primary is wiped: until the next write, s', failover]

@@ -2,11 +2,12 @@
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { run } from '../../../test/kit/servers.mjs'
 import { millisOf } from '../base/calls.mjs'
 import { GrpcClient } from '../base/grpc.mjs'
+import { figureOf } from '../base/usage.ts'
 import { jsonValues } from '../base/values.mjs'
-import { eventually } from './systems.mjs'
+import { run } from '../harness/kit.ts'
+import { eventually } from '../harness/system.ts'
 
 const CALLERS = 24
 const TXN = { bytes: 32_000, puts: 100 }
@@ -32,7 +33,7 @@ export async function* measure(system, { keys, bytes, dir }) {
   }
   const read = (call) => eventually('a read', async () => (await call('Range', { 1: keyOf(keys - 1) }, 1_000))?.[2])
   const perMember = (file, field) =>
-    system.pids().reduce((sum, pid) => sum + figureOf(pid, file, field), 0) / clients.length
+    system.memberPids().reduce((sum, pid) => sum + figureOf(pid, file, field), 0) / clients.length
 
   yield ['load, s', await secondsOf(() => write(keys, 1))]
   const [written, half] = [perMember('io', 'write_bytes'), Math.ceil(keys / 2)]
@@ -78,16 +79,6 @@ async function* besidePuts(name, call, work) {
   yield [`${name}, s`, seconds]
   yield [`${name}: mean put, ms`, puts.reduce((sum, ms) => sum + ms) / puts.length]
   yield [`${name}: longest put, ms`, Math.max(...puts)]
-}
-
-/** Reads a figure of a process from /proc. That of a process which has ended is 0. */
-export function figureOf(pid, file, field) {
-  try {
-    return Number(new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1] ?? 0)
-  } catch (error) {
-    if (error.code === 'ENOENT' || error.code === 'ESRCH') return 0
-    throw error
-  }
 }
 
 /** Returns the bytes that the block device of `dir` has written, or undefined if there is no such device. */

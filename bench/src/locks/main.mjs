@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 // Shows which writes a lock lets through when its holder stalls for longer than the lock's ttl. The same job runs on
 // Redlock (three Redis servers), on the locks of etcd3 (three members) and on Coppice (three config servers, three
 // replicas). One holder reads a counter, is stopped with SIGSTOP for three times the ttl, continues, and writes the
@@ -6,46 +5,46 @@
 // installed is skipped.
 //
 //   npm run bench -- locks [-- --rounds 5] [--ttl 2]
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
-import { isInstalled, startEtcd, stop } from '../../../test/kit/servers.mjs'
-import { supervise } from '../../../test/kit/command.mjs'
-import { Host } from '../../../test/kit/host.ts'
-import { freePorts, pause, until } from '../../../test/kit/index.mjs'
-import { installClients } from '../peers/clients.ts'
+import { on } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { together } from '../base/calls.mjs'
+import { note, optionsOf, runTool, scoped } from '../base/tool.ts'
+import { startCoppice } from '../harness/coppice.ts'
+import { startEtcd } from '../harness/etcd.ts'
+import { isInstalled } from '../harness/kit.ts'
+import { installClients } from '../harness/libraries.ts'
+import { startClient } from '../harness/processes.ts'
+import { startRedis } from '../harness/redis.ts'
 
-const HERE = fileURLToPath(new URL('.', import.meta.url))
 /** The number of increments by the other worker while the first one is stopped. */
 const OTHERS = 3
 
-const { values: flags } = parseArgs({
-  options: { rounds: { type: 'string', default: '5' }, ttl: { type: 'string', default: '2' } },
-})
-const rounds = Number(flags.rounds)
-const ttlMs = Number(flags.ttl) * 1_000
-const dir = mkdtempSync(join(tmpdir(), 'coppice-locks-'))
+/** For each lock, the program that it needs and how to start its servers. */
+const LOCKS = {
+  redlock: [
+    'redis-server',
+    (atEnd) => together(3, async () => (await startRedis(atEnd, ['--appendonly', 'yes'])).port),
+  ],
+  etcd3: ['etcd', async (atEnd) => (await startEtcd(atEnd)).addresses.map((address) => `http://${address}`)],
+  coppice: [process.execPath, async (atEnd) => (await startCoppice(atEnd)).url()],
+}
 
-async function measure(name, servers) {
-  const stopped = new Worker(name, servers)
-  const other = new Worker(name, servers)
-  await Promise.all([stopped.next('ready'), other.next('ready')])
+async function measure(atEnd, name, servers, rounds, ttlMs) {
+  const [stopped, other] = await together(2, async () => {
+    const holder = startClient(atEnd, import.meta.resolve('./workload.mjs'))
+    await holder.ask('open', name, servers, ttlMs)
+    return holder
+  })
   let acknowledged = 0
   let stale = 0
   let refused = 0
   for (let round = 1; round <= rounds; round++) {
-    const late = stopped.go()
-    await stopped.next('computing')
+    const late = stopped.ask('increment')
+    await Promise.race([untilComputing(stopped), late])
     stopped.child.kill('SIGSTOP')
     const resumeAt = performance.now() + 3 * ttlMs
-    for (let i = 0; i < OTHERS; i++) if ((await other.go()).ended === 'wrote') acknowledged++
-    await pause(Math.max(0, resumeAt - performance.now()))
+    for (let i = 0; i < OTHERS; i++) if ((await other.ask('increment')).ended === 'wrote') acknowledged++
+    await sleep(Math.max(0, resumeAt - performance.now()))
     stopped.child.kill('SIGCONT')
     const ended = await late
     if (ended.ended === 'wrote') {
@@ -53,91 +52,27 @@ async function measure(name, servers) {
       // The other worker wrote in between, so this result was computed from a stale value.
       stale++
     } else refused++
-    console.error(`${name}, round ${round}: the stopped holder ${ended.ended} ${ended.code ?? ended.value ?? ''}`)
+    note(`${name}, round ${round}: the stopped holder ${ended.ended} ${ended.code ?? ended.value ?? ''}`)
   }
-  const last = await other.go()
+  const last = await other.ask('increment')
   const counter = last.value - 1
-  await Promise.all([stopped.end(), other.end()])
   const lost = acknowledged - counter
   return [name, rounds * (OTHERS + 1), acknowledged, stale, refused, counter, lost]
 }
 
-class Worker {
-  #waiting = []
-
-  constructor(system, servers) {
-    this.child = spawn(process.execPath, [join(HERE, 'worker.mjs'), system, servers, String(ttlMs)], {
-      stdio: ['pipe', 'pipe', 'inherit'],
-      cwd: HERE,
-    })
-    this.ended = supervise(this.child)
-    createInterface({ input: this.child.stdout }).on('line', (line) => {
-      const event = JSON.parse(line)
-      const at = this.#waiting.findIndex(({ name }) => event[name] !== undefined)
-      if (at >= 0) this.#waiting.splice(at, 1)[0].resolve(event)
-    })
-  }
-  next(name) {
-    return new Promise((resolve) => this.#waiting.push({ name, resolve }))
-  }
-  go() {
-    const ended = this.next('ended')
-    this.child.stdin.write('go\n')
-    return ended
-  }
-  async end() {
-    this.child.stdin.end()
-    await Promise.race([this.ended, pause(5_000)])
-    this.child.kill('SIGKILL')
-  }
+async function untilComputing({ child }) {
+  for await (const [message] of on(child, 'message')) if (message === 'computing') return
 }
 
-async function startRedis() {
-  if (!isInstalled('redis-server')) return undefined
-  const ports = await freePorts(3)
-  const children = ports.map((port) => {
-    const place = join(dir, `redis-${port}`)
-    mkdirSync(place)
-    const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', place, '--appendonly', 'yes']
-    const child = spawn('redis-server', args, { stdio: 'ignore' })
-    void supervise(child)
-    return child
-  })
-  for (const port of ports)
-    await until(`Redis on port ${port}`, async () => {
-      const socket = connect(port, '127.0.0.1')
-      await once(socket, 'connect')
-      return socket.destroy()
-    })
-  return { target: ports.join(), close: () => Promise.all(children.map((child) => stop(child))) }
-}
-
-async function etcdTarget() {
-  if (!isInstalled('etcd')) return undefined
-  const { addresses, close } = await startEtcd(3)
-  return { target: addresses.map((address) => `http://${address}`).join(), close }
-}
-
-async function coppiceTarget() {
-  const dev = Host.dev(join(dir, 'coppice'))
-  await dev.start(['--spares', '0'])
-  return { target: dev.url, close: () => dev.remove() }
-}
-
-try {
-  installClients(HERE)
+await runTool(async (atEnd) => {
+  const options = optionsOf('See npm run bench -- locks --help.', { rounds: '5', ttl: '2' })
+  const [rounds, ttlMs] = [Number(options.rounds), Number(options.ttl) * 1_000]
+  installClients()
   const rows = []
-  for (const [name, start] of [
-    ['redlock', startRedis],
-    ['etcd3', etcdTarget],
-    ['coppice', coppiceTarget],
-  ]) {
-    const servers = await start()
-    if (servers === undefined) {
-      console.error(`${name}: its server is not installed; left out`)
-      continue
-    }
-    rows.push(await measure(name, servers.target).finally(servers.close))
+  for (const [name, [program, start]] of Object.entries(LOCKS)) {
+    if (!isInstalled(program)) note(`${name}: its server is not installed; left out`)
+    else
+      rows.push(await scoped(atEnd, async (atRowEnd) => measure(atRowEnd, name, await start(atRowEnd), rounds, ttlMs)))
   }
   console.log(
     `\n${rounds} rounds: a holder is stopped for ${(3 * ttlMs) / 1_000} s with a ttl of ${ttlMs / 1_000} s, another counts on\n`,
@@ -145,6 +80,4 @@ try {
   const columns = ['system', 'increments', 'acknowledged', 'stale writes let through', 'refused', 'counter', 'lost']
   console.log(`| ${columns.join(' | ')} |\n|${columns.map(() => ' --- ').join('|')}|`)
   for (const row of rows) console.log(`| ${row.join(' | ')} |`)
-} finally {
-  rmSync(dir, { recursive: true, force: true })
-}
+})

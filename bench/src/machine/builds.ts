@@ -1,15 +1,15 @@
 // Compares two built checkouts. Each runs the same machine on its own three replicas, and they are measured in turns.
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { commandOf, ROOT } from '../harness/builds.ts'
+import { ROOT } from '../harness/builds.ts'
 import { markdownTable, whole } from '../base/markdown.ts'
-import { freePorts, startServer } from '../base/server-process.ts'
 import { median, pairRatios } from '../base/stats.ts'
 import { note, tempDir, type AtEnd } from '../base/tool.ts'
-import { usageOf } from '../idle/usage.ts'
+import { usageOf } from '../base/usage.ts'
+import { startInstalled } from '../harness/coppice.ts'
 
-/** The module is written beside a link to each checkout, so that it imports that package. */
+/** The module is written beside the package of each checkout, so that it imports that one. */
 const MODULE = `import { command, defineMachine } from 'coppice/machine'
 import { z } from 'zod'
 const row = z.object({ id: z.number(), note: z.string() })
@@ -80,25 +80,14 @@ export async function buildTable(
 
 async function start(atEnd: AtEnd, root: string): Promise<Build> {
   const dir = tempDir(atEnd)
-  mkdirSync(join(dir, 'node_modules'))
-  symlinkSync(root, join(dir, 'node_modules/coppice'))
-  symlinkSync(join(root, 'node_modules/zod'), join(dir, 'node_modules/zod'))
   writeFileSync(join(dir, 'rows.mjs'), MODULE)
   writeFileSync(join(dir, 'client.mjs'), CLIENT)
-  const addresses = (await freePorts(4)).map((port) => `127.0.0.1:${port}`)
-  const config = addresses[0]!
-  const pids = ['c1', 'r1', 'r2', 'r3'].map((id, i) => {
-    const role =
-      i === 0
-        ? ['configsvc', '--peers', `c1=${config}`]
-        : ['replica', '--config', config, '--machine', join(dir, 'rows.mjs')]
-    const args = ['server', ...role, '--id', id, '--listen', addresses[i]!, '--data', join(dir, id)]
-    return startServer(atEnd, process.execPath, [commandOf(root), ...args], 'SIGKILL').pid
-  })
+  const replicaFlags = ['--machine', join(dir, 'rows.mjs')]
+  const { url, pids } = await startInstalled(atEnd, root, dir, { detached: true, replicaFlags })
   const { open } = (await import(pathToFileURL(join(dir, 'client.mjs')).href)) as {
     open(url: string): Promise<Pick<Build, 'calls'> & { db: { close(): Promise<void> } }>
   }
-  const { db, calls } = await open(`coppice://${config}`)
+  const { db, calls } = await open(url)
   atEnd(() => db.close())
   // Starting servers have short-lived child processes, whose usage cannot be read.
   await calls.update({ id: 0, note: '' })

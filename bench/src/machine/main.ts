@@ -1,25 +1,26 @@
 // npm run bench -- machine: commands of a user-defined state machine beside puts of the KV store, alternating on the same
 // three replicas, with a CPU profile of both.
-import { execFile, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
-import { connectAdmin } from '@coppice/clerk'
 import { commandOf } from '../harness/builds.ts'
 import { markdownTable, short, whole } from '../base/markdown.ts'
-import { startScript, nextMessage } from '../base/script.ts'
-import { freePorts, untilReady } from '../base/server-process.ts'
 import { median, pairRatios } from '../base/stats.ts'
 import { note, numberOf, numbersOf, optionsOf, runTool, tempDir } from '../base/tool.ts'
-import { childrenOf, usageOf } from '../idle/usage.ts'
+import { childrenOf, usageOf } from '../base/usage.ts'
+import { freeAddress, run, until } from '../harness/kit.ts'
+import { startClient, type Client } from '../harness/processes.ts'
+import { connectAdmin } from '../harness/sdk.ts'
 import { PARTS } from '../profile/parts.ts'
 import { buildTable } from './builds.ts'
 import { costTable } from './costs.ts'
-import { MACHINE_PARTS, type MachinePart, type Question } from './self.ts'
-import { GROUP, KINDS, type Done, type Kind, type Work } from './work.ts'
+import { MACHINE_PARTS, type MachinePart } from './self.ts'
+import type * as Server from './server.ts'
+import type * as Workload from './workload.ts'
+import type { Done, Work } from './workload.ts'
 
 const HELP = `Measures commands of a machine of one's own beside puts of the key-value store: the same text is put under the same key, on
 the same three replicas, in turns. Says where the processor time of both goes. The time of the machine's own
-processes has its own column on Linux. The profile covers only the main thread of each server.
+processes has its own column on Linux. The profile covers only the main thread of each server. It needs the file
+of each function, so this cluster runs from the sources.
 
 Usage: npm run bench -- machine [options]
 
@@ -34,7 +35,11 @@ Usage: npm run bench -- machine [options]
 const WARM_UP = 2
 const ALL_PARTS = [...MACHINE_PARTS, ...PARTS]
 const SERVERS = ['c1', 'r1', 'r2', 'r3']
+const GROUP = 'shelf'
+const KINDS = ['put', 'command'] as const
 
+type Kind = Work['kind']
+type Profiled = Client<Omit<typeof Server, 'serve'>>
 interface Round extends Done {
   /** CPU time per operation, in µs. */
   readonly client: number
@@ -42,8 +47,8 @@ interface Round extends Done {
   readonly machines: number
 }
 interface Cluster {
-  readonly servers: readonly ChildProcess[]
-  readonly client: ChildProcess
+  readonly servers: readonly Profiled[]
+  readonly client: Client<typeof Workload>
 }
 
 await runTool(async (atEnd) => {
@@ -63,22 +68,19 @@ await runTool(async (atEnd) => {
   if (given.part !== 'cluster') process.stdout.write(`${await costTable(numbersOf('entries', given.entries))}\n\n`)
   if (given.part === 'costs') return
   const dir = tempDir(atEnd)
-  const [port] = await freePorts(1)
-  const config = `127.0.0.1:${port}`
-  const started = async (script: string, ...args: readonly string[]): Promise<ChildProcess> => {
-    const child = startScript(atEnd, new URL(script, import.meta.url), ...args)
-    await nextMessage(child)
-    return child
-  }
+  const config = await freeAddress()
   note('starting …')
-  const servers = await Promise.all(SERVERS.map((id) => started('server-process.ts', id, join(dir, id), config)))
+  const servers = SERVERS.map(() => startClient<typeof Server>(atEnd, import.meta.resolve('./server.ts')))
+  await Promise.all(SERVERS.map((id, i) => servers[i]!.ask('serve', id, join(dir, id), config)))
   // A replica is ready before the config service knows it, and a group can be created only on known servers.
   const admin = connectAdmin([config])
   const isFormed = async (): Promise<boolean> => (await admin.getConfig()).members.length === SERVERS.length - 1
-  await untilReady('the first group', isFormed).finally(() => admin.close())
+  await until('the first group', isFormed).finally(() => admin.close())
   const create = ['--config', config, 'group', 'create', GROUP, '--machine', GROUP]
-  await promisify(execFile)(process.execPath, [commandOf(), ...create])
-  const cluster = { servers, client: await started('client-process.ts', config) }
+  await run(process.execPath, [commandOf(), ...create])
+  const client = startClient<typeof Workload>(atEnd, import.meta.resolve('./workload.ts'))
+  await client.ask('open', `coppice://${config}`, GROUP)
+  const cluster = { servers, client }
 
   const rows = []
   for (const count of callers) rows.push(...(await compared(cluster, count, rounds, ms)))
@@ -121,7 +123,7 @@ async function compared(cluster: Cluster, callers: number, rounds: number, ms: n
 async function measured({ servers, client }: Cluster, work: Work): Promise<Round> {
   const micros = () => Promise.all([microsOf([client]), microsOf(servers), machineMicrosOf(servers)])
   const before = await micros()
-  const done = await asked<Done>(client, work)
+  const done = await client.ask('work', work)
   const [ofClient, ofServers, ofMachines] = (await micros()).map((after, i) => (after - before[i]!) / done.operations)
   return { ...done, client: ofClient!, servers: ofServers!, machines: ofMachines! }
 }
@@ -130,13 +132,14 @@ async function measured({ servers, client }: Cluster, work: Work): Promise<Round
 async function profiled(cluster: Cluster, work: Omit<Work, 'kind'>): Promise<string> {
   const columns: ((part: MachinePart) => number)[] = []
   for (const kind of KINDS) {
-    const sides = { client: [cluster.client], servers: cluster.servers }
-    await Promise.all([cluster.client, ...cluster.servers].map((child) => asked(child, 'profile')))
+    const sides: Record<'client' | 'servers', readonly Profiled[]> = {
+      client: [cluster.client],
+      servers: cluster.servers,
+    }
+    await Promise.all([...sides.client, ...sides.servers].map(({ ask }) => ask('startProfile')))
     const round = await measured(cluster, { kind, ...work })
     for (const side of ['client', 'servers'] as const) {
-      const times = await Promise.all(
-        sides[side].map((child) => asked<Partial<Record<MachinePart, number>>>(child, 'parts')),
-      )
+      const times = await Promise.all(sides[side].map(({ ask }) => ask('stopProfile')))
       const timeOf = (part: MachinePart): number => times.reduce((sum, each) => sum + (each[part] ?? 0), 0)
       const all = ALL_PARTS.reduce((sum, part) => sum + timeOf(part), 0)
       columns.push((part) => (timeOf(part) / all) * round[side])
@@ -147,18 +150,12 @@ async function profiled(cluster: Cluster, work: Omit<Work, 'kind'>): Promise<str
   return markdownTable(headings, rows)
 }
 
-async function microsOf(children: readonly ChildProcess[]): Promise<number> {
-  const all = await Promise.all(children.map((child) => asked<number>(child, 'micros')))
+async function microsOf(children: readonly Profiled[]): Promise<number> {
+  const all = await Promise.all(children.map(({ ask }) => ask('micros')))
   return all.reduce((sum, micros) => sum + micros, 0)
 }
 
 /** The CPU time of the servers' child processes, or 0 where the system does not describe them. */
-function machineMicrosOf(servers: readonly ChildProcess[]): number {
-  return process.platform === 'linux' ? 1_000 * usageOf(childrenOf(servers.map(({ pid }) => pid!))).cpuMs : 0
-}
-
-function asked<T>(child: ChildProcess, question: Question | Work): Promise<T> {
-  const answer = nextMessage<T>(child)
-  child.send(question)
-  return answer
+function machineMicrosOf(servers: readonly Profiled[]): number {
+  return process.platform === 'linux' ? 1_000 * usageOf(childrenOf(servers.map(({ pid }) => pid))).cpuMs : 0
 }

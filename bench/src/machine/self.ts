@@ -14,7 +14,7 @@ export const MACHINE_PARTS = [
 export type MachinePart = Part | (typeof MACHINE_PARTS)[number]
 
 /** The first matching pattern applies. */
-const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
+export const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
   [/\/node_modules\/zod\//, 'schemas'],
   [/\/machine\/src\/core\/(patch\/|outcomes)/, 'outcomes'],
   [/\/machine\/src\/core\/state\//, 'drafts of the state'],
@@ -24,25 +24,25 @@ const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
   ...BY_PLACE,
 ]
 
-export type Question = 'micros' | 'profile' | 'parts'
-/** CPU time in µs: the total since the process started, or by part since `profile` was requested. */
-export type Reported = number | Partial<Record<MachinePart, number>>
-
 const EVERY_US = 250
-let session: Session | undefined
+const session = new Session()
 
-export async function reportOwnUsage(question: Question): Promise<Reported> {
-  if (question === 'profile') {
-    session = new Session()
-    session.connect()
-    await session.post('Profiler.enable')
-    await session.post('Profiler.setSamplingInterval', { interval: EVERY_US })
-    await session.post('Profiler.start')
-  }
-  if (question === 'parts') {
-    const { profile } = await session!.post('Profiler.stop')
-    return Object.fromEntries(timesOf(profile, PLACES).times)
-  }
+/** The CPU time since the process started. */
+export function micros(): number {
   const { user, system } = process.cpuUsage()
   return user + system
+}
+
+export async function startProfile(): Promise<void> {
+  session.connect()
+  await session.post('Profiler.enable')
+  await session.post('Profiler.setSamplingInterval', { interval: EVERY_US })
+  await session.post('Profiler.start')
+}
+
+/** Resolves with the µs of each part. */
+export async function stopProfile(): Promise<Partial<Record<MachinePart, number>>> {
+  const { profile } = await session.post('Profiler.stop')
+  session.disconnect()
+  return Object.fromEntries(timesOf(profile, PLACES).times)
 }

@@ -1,7 +1,7 @@
 // etcd through etcd3, whose requests go to the members in turn. Its generated calls are used, which
 // measured a little faster than its builders; reads are linearizable by default.
 import type { Dataset, Store } from '@coppice/cli/bench'
-import { requireClient } from './clients.ts'
+import { requireClient } from '../harness/libraries.ts'
 
 interface Etcd {
   readonly kv: {

@@ -1,11 +1,12 @@
 // Measures one caller's put and get with three replicas, beside the host's lower bounds: a durable append of the same
 // record by three processes at once, and one WebSocket round trip.
 import { join } from 'node:path'
-import { startScript, nextMessage } from '../base/script.ts'
 import { measure } from '../base/side.ts'
 import type { Measurement, Side } from '../base/side.ts'
 import { median } from '../base/stats.ts'
 import type { AtEnd } from '../base/tool.ts'
+import { startClient } from '../harness/processes.ts'
+import type * as Workload from './floor-workload.ts'
 
 const RECORD_BYTES = 200
 const PROCESSES = 3
@@ -33,28 +34,21 @@ export async function measureFloor(atEnd: AtEnd, dir: string, coppice: Side, loa
   return { putMs: puts.all.percentileMs(0.5), appendMs, getMs: gets.all.percentileMs(0.5), roundTripMs }
 }
 
+const start = (atEnd: AtEnd) => startClient<typeof Workload>(atEnd, import.meta.resolve('./floor-workload.ts'))
+
 async function appendsAtOnce(atEnd: AtEnd, dir: string): Promise<number> {
-  const begin = Date.now() + START_MS
-  const children = Array.from({ length: PROCESSES }, (_, i) =>
-    startScript(
-      atEnd,
-      new URL('./append-process.ts', import.meta.url),
-      join(dir, `append-${i}`),
-      RECORD_BYTES,
-      begin,
-      EVERY_MS,
-      APPENDS,
-    ),
-  )
-  const took = await Promise.all(children.map((child) => nextMessage<number[]>(child)))
+  const clients = Array.from({ length: PROCESSES }, () => start(atEnd))
+  // The appends coincide only if all processes have started before the first one is due.
+  const appendAll = (count: number, begin: number): Promise<number[][]> =>
+    Promise.all(
+      clients.map(({ ask }, i) => ask('append', join(dir, `append-${i}`), RECORD_BYTES, begin, EVERY_MS, count)),
+    )
+  await appendAll(0, 0)
+  const took = await appendAll(APPENDS, Date.now() + START_MS)
   return median(Array.from({ length: APPENDS }, (_, i) => Math.max(...took.map((each) => each[i]!))))
 }
 
 async function roundTrips(atEnd: AtEnd, bytes: number): Promise<number> {
-  const server = startScript(atEnd, new URL('./echo-process.ts', import.meta.url))
-  const port = await nextMessage<number>(server)
-  const client = startScript(atEnd, new URL('./echo-process.ts', import.meta.url), port, bytes, SECONDS * 1_000)
-  const took = await nextMessage<number[]>(client)
-  for (const child of [client, server]) child.disconnect()
-  return median(took)
+  const port = await start(atEnd).ask('echo')
+  return median(await start(atEnd).ask('ping', port, bytes, SECONDS * 1_000))
 }

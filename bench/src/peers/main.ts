@@ -3,11 +3,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { namesOf, note, numbersOf, optionsOf, runTool, tempDir } from '../base/tool.ts'
 import { whole } from '../base/markdown.ts'
-import { installClients } from './clients.ts'
+import { installClients } from '../harness/libraries.ts'
 import { measureFloor } from './floor.ts'
 import { reportOf, tableOf } from './report.ts'
 import { fillAll, roundsOf, runRounds } from '../base/rounds.ts'
-import { startSystems, SYSTEMS } from './systems.ts'
+import { startSides, SYSTEMS } from './sides.ts'
 
 const HELP = `Compares Coppice with Redis (appendonly, appendfsync always) and etcd (three members), each started fresh with data on disk. Redis is
 there alone and, as three-redis, with two replicas: then each pipeline of its client ends with WAIT 2, so that a put is answered once both have
@@ -66,7 +66,7 @@ await runTool(async (atEnd) => {
   const dir = tempDir(atEnd, given.dir === '' ? undefined : given.dir)
   if (systems.some((system) => system !== 'coppice' && system !== 'bare')) installClients()
   note('starting …')
-  const sides = await startSystems(atEnd, dir, systems, replicas, given.release)
+  const sides = await startSides(atEnd, dir, systems, replicas, given.release)
   // One server may appear with several client settings.
   for (const side of new Map(sides.map((each) => [each.watched[0]?.pid, each])).values()) {
     note(`${side.name} ×${side.replicas}: writing ${whole(options.keys)} keys …`)

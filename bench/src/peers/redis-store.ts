@@ -2,7 +2,7 @@
 // than buffers. The caller chooses whether the commands of a turn are pipelined, which helps with few callers and hurts
 // with many.
 import type { Dataset, Store } from '@coppice/cli/bench'
-import { requireClient } from './clients.ts'
+import { requireClient } from '../harness/libraries.ts'
 
 export interface RedisOptions {
   readonly port: number

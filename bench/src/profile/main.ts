@@ -3,18 +3,19 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import { join } from 'node:path'
-import { COPPICE_STORE, MIX_NAMES, type BenchResult, type MixName } from '@coppice/cli/bench'
-import { kit } from '../base/kit.ts'
+import { MIX_NAMES, type BenchResult, type MixName } from '@coppice/cli/bench'
+import { coppiceSide } from '../base/coppice-side.ts'
 import { markdownTable, short, whole } from '../base/markdown.ts'
 import { fill, measure, type Side } from '../base/side.ts'
 import { namesOf, note, numberOf, optionsOf, runTool, tempDir } from '../base/tool.ts'
-import { ROOT, SOURCE_COMMAND } from '../harness/builds.ts'
+import { until } from '../harness/kit.ts'
 import { PARTS, sharesOf, type Shares } from './parts.ts'
 import { PROFILES } from './places.ts'
 import { relay } from './relay.ts'
 
 const HELP = `Says where the processor time of an operation goes: by process, and by part of the program. Beside it stands what three
-processes need that do nothing but pass a batch on, append it durably and acknowledge it.
+processes need that do nothing but pass a batch on, append it durably and acknowledge it. Coppice runs from its
+sources, so that each function has its file.
 
 Usage: npm run bench -- profile [options]
 
@@ -63,15 +64,7 @@ await runTool(async (atEnd) => {
   process.env[PROFILES] = profiles
   process.env['NODE_OPTIONS'] = `--import=${new URL('profiled-process.ts', import.meta.url).href}`
   note('starting …')
-  // `coppice dev` would start its servers from the bundle, whose functions have no files. It gives them this setting.
-  process.env['GLIBC_TUNABLES'] ??= 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1'
-  const command = join(ROOT, SOURCE_COMMAND)
-  const cluster = await (
-    await kit()
-  ).Cluster.start({ parent: dir, detached: true, replicas, wanted: replicas, command })
-  atEnd(() => cluster.stop())
-  const store = { module: COPPICE_STORE, options: { addresses: cluster.addresses, connect: {} } }
-  const side = { name: 'Coppice', replicas, store, watched: cluster.replicas, stop: () => cluster.stop() }
+  const side = await coppiceSide(atEnd, { parent: dir, replicas, fromSource: true })
   await fill(side, { keys, valueBytes })
   for (const mix of mixes) {
     note(`${mix}: profiling …`)
@@ -123,8 +116,7 @@ function reportProcess(pid: number): void {
 async function foundOf(dir: string, side: Side, result: BenchResult): Promise<Found[]> {
   const sharesIn = async (name: string | number): Promise<Shares> => {
     const file = join(dir, `${name}.json`)
-    for (const until = performance.now() + WRITTEN_MS; !existsSync(file); await pause())
-      if (performance.now() > until) throw new Error(`process ${name} has written no profile`)
+    await until(`profile of the process ${name}`, () => existsSync(file), WRITTEN_MS)
     return sharesOf(JSON.parse(readFileSync(file, 'utf8')) as Profiler.Profile)
   }
   const microsOf = (id: string): number => (result.cpu.find((each) => each.id === id)!.ms * 1_000) / result.operations
@@ -134,10 +126,6 @@ async function foundOf(dir: string, side: Side, result: BenchResult): Promise<Fo
       ...side.watched.slice(0, side.replicas).map(({ id, pid }) => ({ name: id, file: pid })),
     ].map(async ({ name, file }) => ({ name, micros: microsOf(name), shares: await sharesIn(file) })),
   )
-}
-
-function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 100))
 }
 
 function print(mix: MixName, callers: number, { opsPerSecond }: BenchResult, found: readonly Found[]): void {

@@ -1,10 +1,11 @@
 // Measures the cost of a batch for three processes that only relay it, append it durably and acknowledge it.
-import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { startScript, nextMessage } from '../base/script.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { AtEnd } from '../base/tool.ts'
+import { startClient } from '../harness/processes.ts'
+import type * as Server from './relay-server.ts'
 
 const BACKUPS = 2
 const IN_FLIGHT = 2
@@ -17,19 +18,13 @@ export interface Relayed {
 }
 
 export async function relay(atEnd: AtEnd, dir: string, bytes: number, seconds: number): Promise<Relayed> {
-  const start = async (name: string, ...ports: number[]): Promise<{ child: ChildProcess; port: number }> => {
-    const child = startScript(atEnd, new URL('relay-process.ts', import.meta.url), join(dir, name), bytes, ...ports)
-    return { child, port: await nextMessage<number>(child) }
+  const start = async (name: string, ...ports: number[]) => {
+    const server = startClient<typeof Server>(atEnd, import.meta.resolve('./relay-server.ts'))
+    return { ...server, port: await server.ask('serve', join(dir, name), bytes, ports) }
   }
   const backups = await Promise.all(Array.from({ length: BACKUPS }, (_, i) => start(`relay-${i}`)))
   const primary = await start('relay-primary', ...backups.map(({ port }) => port))
-  const costs = (): Promise<number[]> =>
-    Promise.all(
-      [primary, ...backups].map(({ child }) => {
-        child.send('cost')
-        return nextMessage<number>(child)
-      }),
-    )
+  const costs = (): Promise<number[]> => Promise.all([primary, ...backups].map(({ ask }) => ask('cost')))
   const batch = Buffer.alloc(bytes)
   let batches = 0
   const client = connect(primary.port, '127.0.0.1').setNoDelay(true)
@@ -39,17 +34,13 @@ export async function relay(atEnd: AtEnd, dir: string, bytes: number, seconds: n
   })
   await once(client, 'connect')
   for (let i = 0; i < IN_FLIGHT; i++) client.write(batch)
-  await pause(1)
+  await sleep(1_000)
   await costs()
   const before = batches
-  await pause(seconds)
+  await sleep(1_000 * seconds)
   const [own, ...others] = await costs()
   const batchesPerSecond = (batches - before) / seconds
   client.destroy()
-  for (const { child } of [primary, ...backups]) child.disconnect()
+  await Promise.all([primary, ...backups].map(({ kill }) => kill()))
   return { batchesPerSecond, primary: own!, backup: others.reduce((sum, each) => sum + each) / BACKUPS }
-}
-
-function pause(seconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, seconds * 1_000))
 }

@@ -11,18 +11,18 @@
 //   --runs 3
 //   --release DIR       is ignored, because the last release has no queue
 //   -o json
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePorts } from '../../../test/kit/index.mjs'
-import { isInstalled, startCoppice, stop } from '../../../test/kit/servers.mjs'
-import { startServer } from '../base/server-process.ts'
+import { now, together } from '../base/calls.mjs'
 import { inOrderOf, median } from '../base/stats.ts'
-import { namesOf, note, numberOf, numbersOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
-import { installClients } from '../peers/clients.ts'
+import { namesOf, note, numberOf, numbersOf, optionsOf, runTool, scoped, UsageError } from '../base/tool.ts'
+import { installClients } from '../harness/libraries.ts'
 import { addFigure, printResults } from '../base/results.mjs'
-import { cpuMsOf } from '../idle/usage.ts'
-import { now, openQueue } from './queues.mjs'
+import { cpuMsOf } from '../base/usage.ts'
+import { startCoppice } from '../harness/coppice.ts'
+import { isInstalled } from '../harness/kit.ts'
+import { startClient } from '../harness/processes.ts'
+import { startRedis } from '../harness/redis.ts'
+import { openQueue } from './workload.mjs'
 
 const SYSTEMS = ['coppice', 'bullmq', 'bullmq-default']
 const CALLERS = 64
@@ -56,7 +56,7 @@ await runTool(async (atEnd) => {
     for (let run = 0; run < sizes.runs; run++) {
       for (const system of inOrderOf(run, systems)) {
         note(`measuring: ${system}, ${workers}`)
-        const figures = await measure(atEnd, system, servers[system], count, sizes)
+        const figures = await scoped(atEnd, (atRunEnd) => measure(atRunEnd, system, servers[system], count, sizes))
         for (const [row, figure] of Object.entries(figures)) addFigure(results, `${workers}: ${row}`, system, figure)
       }
     }
@@ -66,60 +66,43 @@ await runTool(async (atEnd) => {
 
 /** Starts a system's servers, and returns their address. */
 async function start(atEnd, system) {
-  if (system === 'coppice') {
-    const { dev, close } = await startCoppice()
-    atEnd(close)
-    return dev.url
-  }
-  const [port] = await freePorts(1)
-  const durable = system === 'bullmq' ? ['--appendonly', 'yes', '--appendfsync', 'always'] : []
-  const place = ['--bind', '127.0.0.1', '--port', String(port), '--dir', tempDir(atEnd)]
-  startServer(atEnd, 'redis-server', [...place, ...durable])
-  return String(port)
+  if (system === 'coppice') return (await startCoppice(atEnd)).url()
+  return (await startRedis(atEnd, system === 'bullmq' ? ['--appendonly', 'yes', '--appendfsync', 'always'] : [])).port
 }
 
 async function measure(atEnd, system, address, count, { concurrency, jobs, paced, bytes }) {
-  const workers = Array.from({ length: count }, () =>
-    fork(new URL('worker.mjs', import.meta.url), [system, address, concurrency]),
-  )
-  const stopWorkers = () => Promise.all(workers.map((worker) => stop(worker)))
-  atEnd(stopWorkers)
-  const ask = (what) =>
-    Promise.all(workers.map(async (worker) => (worker.send(what), (await once(worker, 'message'))[0])))
-  await Promise.all(workers.map((worker) => once(worker, 'message')))
+  const workers = Array.from({ length: count }, () => startClient(atEnd, import.meta.resolve('./workload.mjs')))
+  const askAll = (...call) => Promise.all(workers.map(({ ask }) => ask(...call)))
+  await askAll('work', system, address, concurrency)
   const queue = await openQueue(system, address)
+  atEnd(() => Promise.all([queue.close(), askAll('close')]))
   const cpuMs = () => cpuMsOf([process.pid])
   const text = 'x'.repeat(bytes)
 
   /** Runs `total` jobs, and returns how long each has waited for its start. */
   async function run(total, callers, paceMs) {
     let enqueued = 0
-    const call = async () => {
+    await together(callers, async () => {
       while (enqueued++ < total) await Promise.all([queue.add({ at: now(), text }), paceMs && sleep(paceMs)])
-    }
-    await Promise.all(Array.from({ length: callers }, call))
+    })
     while ((await queue.left()) > 0) await sleep(5)
-    const waits = (await ask('waits')).flat()
+    const waits = (await askAll('takeWaits')).flat()
     if (waits.length !== total) throw new Error(`${system} has run ${waits.length} of ${total} jobs`)
     return waits
   }
 
-  try {
-    await run(Math.ceil(jobs / 2), CALLERS, 0)
-    const [cpuBefore, began] = [cpuMs(), now()]
-    await run(jobs, CALLERS, 0)
-    const flood = {
-      '1,000 jobs': ((now() - began) * 1_000) / jobs,
-      'CPU time of 1,000 jobs': ((cpuMs() - cpuBefore) * 1_000) / jobs,
-    }
-    const waits = await run(paced, 1, PACE_MS)
-    const puts = []
-    for (let i = 0; i < paced / 2; i++) {
-      const sentAt = now()
-      await Promise.all([queue.put(text).then(() => puts.push(now() - sentAt)), sleep(PACE_MS)])
-    }
-    return { ...flood, 'enqueue to start, median': median(waits), 'a lone put, median': median(puts) }
-  } finally {
-    await Promise.all([queue.close(), stopWorkers()])
+  await run(Math.ceil(jobs / 2), CALLERS, 0)
+  const [cpuBefore, began] = [cpuMs(), now()]
+  await run(jobs, CALLERS, 0)
+  const flood = {
+    '1,000 jobs': ((now() - began) * 1_000) / jobs,
+    'CPU time of 1,000 jobs': ((cpuMs() - cpuBefore) * 1_000) / jobs,
   }
+  const waits = await run(paced, 1, PACE_MS)
+  const puts = []
+  for (let i = 0; i < paced / 2; i++) {
+    const sentAt = now()
+    await Promise.all([queue.put(text).then(() => puts.push(now() - sentAt)), sleep(PACE_MS)])
+  }
+  return { ...flood, 'enqueue to start, median': median(waits), 'a lone put, median': median(puts) }
 }

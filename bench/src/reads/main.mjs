@@ -8,11 +8,13 @@
 //   --runs 3        after one run to warm up. Short rows get up to four times as many.
 //   -o json
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
 import { note, numberOf, optionsOf, runTool, UsageError } from '../base/tool.ts'
 import { millisOf } from '../base/calls.mjs'
 import { GrpcClient } from '../base/grpc.mjs'
-import { commandsOf, measureRow, printResults } from '../base/results.mjs'
+import { measureRow, printResults } from '../base/results.mjs'
+import { commandOf, rootsOf } from '../harness/builds.ts'
+import { startCoppice } from '../harness/coppice.ts'
+import { startEtcd } from '../harness/etcd.ts'
 import { DELETE_ROW, loadsOf, PodStore } from './pod-store.mjs'
 
 /** A row that takes less than this on all systems together gets several times the runs. */
@@ -26,15 +28,15 @@ await runTool(async (atEnd) => {
   if (keys % 1_000 !== 0) throw new UsageError(`--keys: ${keys} is not a multiple of 1000`)
   const stores = {}
   const fill = async (name, cluster) => {
-    atEnd(cluster.close)
     const clients = cluster.addresses.map((address) => new GrpcClient(address))
     atEnd(() => clients.forEach((client) => client.close()))
     note(`${name}: writing ${keys} keys`)
     stores[name] = new PodStore(clients, keys)
     await stores[name].fill(bytes)
   }
-  await fill('etcd', await startEtcd(3, { detached: true }))
-  for (const [name, bin] of Object.entries(commandsOf(options.release))) await fill(name, await startCoppice({ bin }))
+  await fill('etcd', await startEtcd(atEnd))
+  for (const [name, root] of Object.entries(rootsOf(options.release)))
+    await fill(name, await startCoppice(atEnd, { command: commandOf(root) }))
   await sleep(1_000 * settle)
   const results = {}
   for (const [row, load] of Object.entries(loadsOf(keys))) {

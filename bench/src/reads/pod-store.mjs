@@ -1,11 +1,10 @@
 // A store of pods in 100 namespaces, and the ways to read it. Each read checks the number of its results.
 import assert from 'node:assert/strict'
 import { randomBytes, randomInt } from 'node:crypto'
-import { until } from '../../../test/kit/index.mjs'
-import { PATIENCE_MS } from '../../../test/kit/servers.mjs'
 import { whole } from '../base/markdown.ts'
 import { shared, together } from '../base/calls.mjs'
 import { decode, endOf } from '../fleet/grpc-client.mjs'
+import { PATIENCE_MS, until } from '../harness/kit.ts'
 
 const NAMESPACES = 100
 const PUTS_PER_TXN = 20

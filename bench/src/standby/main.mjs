@@ -6,18 +6,15 @@
 //   --mib 1024           the amount of data
 //   --runs 5  --ms 1000  the number and the length of the runs of each load
 //   -o json
-import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { until } from '../../../test/kit/index.mjs'
-import { Network } from '../../../test/kit/network.mjs'
-import { PATIENCE_MS } from '../../../test/kit/servers.mjs'
 import { markdownTable, short } from '../base/markdown.ts'
 import { median } from '../base/stats.ts'
-import { note, numberOf, optionsOf, runTool, UsageError } from '../base/tool.ts'
+import { note, numberOf, optionsOf, runTool, scoped } from '../base/tool.ts'
 import { addFigure, measureRow, tableOf } from '../base/results.mjs'
+import { figureOf } from '../base/usage.ts'
+import { PATIENCE_MS, until } from '../harness/kit.ts'
+import { createSite, HOSTS, securedCoppice, securedEtcd } from '../harness/site.mjs'
 import { LONE_PUT } from '../zones/loads.mjs'
-import { CLIENT, HOSTS } from '../zones/systems.mjs'
-import { startSystems } from './systems.mjs'
 
 const [LEADER, FOLLOWER, FAR] = HOSTS
 /** The time in which the servers adapt to a change, or notice a failure. */
@@ -70,13 +67,21 @@ await runTool(async (atEnd) => {
   if (mib !== small.mib) await withSystems(atEnd, small, (systems) => measurePauses(results, systems, small))
 })
 
-/** Runs `work` on new clusters that hold `mib` of data. The links become slow only after the data is written. */
-async function withSystems(atEnd, { near, far, mbit, mib, ms }, work) {
-  const network = Network.create(CLIENT)
-  if (network === undefined) throw new UsageError('standby needs Linux, root and ip, to create network namespaces')
-  atEnd(() => network.remove())
+function withSystems(atEnd, setting, work) {
+  return scoped(atEnd, async (atWorkEnd) => work(await startSystems(atWorkEnd, setting)))
+}
+
+/** Starts clusters that hold `mib` of data, each with its own client. The links become slow only after the data is written. */
+async function startSystems(atEnd, { near, far, mbit, mib, ms }) {
+  const site = createSite(atEnd)
+  const { network } = site
   note(`starting, and writing ${mib} MiB`)
-  const systems = await startSystems(atEnd, network, ms)
+  const systems = { etcd: await securedEtcd(site), coppice: await securedCoppice(site) }
+  for (const system of Object.values(systems)) {
+    const { addresses, credentials } = system
+    const client = site.startClient(import.meta.resolve('../zones/loads.mjs'))
+    system.load = (load, amount = ms) => client.ask('run', { addresses, credentials }, load, amount)
+  }
   for (const system of Object.values(systems)) await system.load('fill', mib)
   await untilServing(systems, FAR)
   await network.setRoundTrip(LEADER, FOLLOWER, near)
@@ -84,9 +89,7 @@ async function withSystems(atEnd, { near, far, mbit, mib, ms }, work) {
     await network.setRoundTrip(host, FAR, far)
     network.setBandwidth(host, FAR, mbit)
   }
-  await work(systems)
-  await inAll(systems, ({ servers }) => Promise.all(servers.map((server) => server.kill())))
-  network.remove()
+  return systems
 }
 
 /** Adds the latencies and the peak memory of Coppice's members to `costs`. Each state begins with the same bulk of writes. */
@@ -171,8 +174,7 @@ function inAll(systems, work) {
 }
 
 function privateMibOf(server) {
-  const kibOf = (pid) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1])
-  return server.pids().reduce((sum, pid) => sum + kibOf(pid), 0) / 1024
+  return server.pids().reduce((sum, pid) => sum + figureOf(pid, 'status', 'RssAnon'), 0) / 1024
 }
 
 function membersTable(costs) {

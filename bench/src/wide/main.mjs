@@ -9,15 +9,22 @@
 //   --keys 100000    the size of the large stores and states, a multiple of 1000
 //   --release DIR    also measures the package and the servers of this clone, after its "npm ci"
 //   -o json
-import { resolve } from 'node:path'
-import { isInstalled } from '../../../test/kit/servers.mjs'
-import { ROOT } from '../harness/builds.ts'
+import { cpSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ROOT, rootsOf } from '../harness/builds.ts'
 import { note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
-import { startClient } from './client.mjs'
+import { startInstalled } from '../harness/coppice.ts'
+import { startEtcd } from '../harness/etcd.ts'
+import { isInstalled } from '../harness/kit.ts'
+import { installClients } from '../harness/libraries.ts'
+import { startClient } from '../harness/processes.ts'
+import { DURABLE, startRedis } from '../harness/redis.ts'
 import { measureSides } from './measure.mjs'
 import { tableOf } from './report.mjs'
 import { GROUPS } from './rows/index.mjs'
-import { linkLibraries, startBuild, startEtcdPeer, startRedisPeer } from './systems.mjs'
+
+/** The libraries that the rows compare or adapt. */
+const LIBRARIES = join(ROOT, 'bench/libraries')
 
 await runTool(async (atEnd) => {
   const defaults = { rows: '', ms: '1000', runs: '5', keys: '100000', release: '' }
@@ -35,24 +42,35 @@ await runTool(async (atEnd) => {
   if (missing.length > 0) throw new UsageError(`${missing.join(' and ')} must be on the PATH`)
 
   const dir = tempDir(atEnd)
-  linkLibraries(dir)
-  const redis = await startRedisPeer(atEnd, dir)
-  const etcd = needsEtcd ? await startEtcdPeer(atEnd, dir) : undefined
-  const builds = { coppice: await startBuild(atEnd, dir, 'coppice', ROOT) }
-  if (options.release !== '') builds.release = await startBuild(atEnd, dir, 'release', resolve(options.release))
+  installClients(LIBRARIES)
+  symlinkSync(join(LIBRARIES, 'node_modules'), join(dir, 'node_modules'))
+  const redis = await startRedis(atEnd, DURABLE, dir)
+  const etcd = needsEtcd
+    ? await startEtcd(atEnd, { parent: dir, detached: false, flags: { 'max-txn-ops': 1_000 } })
+    : undefined
+  const peers = { keys, redisPort: redis.port, etcdUrl: etcd && `http://${etcd.addresses[0]}` }
+  const builds = {}
+  for (const [name, root] of Object.entries(rootsOf(options.release))) {
+    const app = join(dir, name)
+    cpSync(new URL('shop.mjs', import.meta.url), join(app, 'machines/shop.mjs'))
+    writeFileSync(join(app, 'load.mjs'), 'export const load = (name) => import(name)\n')
+    builds[name] = await startInstalled(atEnd, root, app, { replicaFlags: ['--machines', join(app, 'machines')] })
+  }
 
   const results = {}
   for (const group of new Set(selected.map((row) => row.group))) {
     // Each group has new client processes, so that no library slows down another.
     const clients = {}
-    for (const [name, build] of Object.entries(builds))
-      clients[name] = startClient(atEnd, { ...build, keys, redisPort: redis.port, etcdUrl: etcd?.url })
+    for (const [name, build] of Object.entries(builds)) {
+      clients[name] = startClient(atEnd, import.meta.resolve('./workload.mjs'))
+      await clients[name].ask('configure', { ...build, ...peers })
+    }
     for (const row of selected.filter((each) => each.group === group)) {
       note(`measuring: ${row.name}`)
       const sideOf = (build, kind, servers) => ({
         client: clients[build],
         kind,
-        pids: { coppice: builds[build], redis, etcd }[servers]?.pids ?? [],
+        pids: { coppice: builds[build].pids, redis: [redis.pid], etcd: etcd?.pids() }[servers] ?? [],
       })
       const ours = row.isLocal ? undefined : 'coppice'
       const sides = { coppice: sideOf('coppice', 'ours', ours), peer: sideOf('coppice', 'peer', row.peer.servers) }
@@ -65,7 +83,7 @@ await runTool(async (atEnd) => {
       }
       await Promise.all(Object.values(clients).map((client) => client.ask('endRow')))
     }
-    await Promise.all(Object.values(clients).map((client) => client.stop()))
+    await Promise.all(Object.values(clients).map((client) => client.kill()))
   }
   console.log(options.output === 'json' ? JSON.stringify(results) : tableOf(results))
 })

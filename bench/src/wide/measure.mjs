@@ -1,6 +1,6 @@
 // Measures the sides of one row in turn.
 import { inOrderOf } from '../base/stats.ts'
-import { cpuMsOf } from '../idle/usage.ts'
+import { cpuMsOf } from '../base/usage.ts'
 
 /** Three servers need several runs before V8 has optimized their code. */
 const WARM_UP_RUNS = 3

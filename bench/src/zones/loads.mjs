@@ -4,6 +4,7 @@ import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { median } from '../base/stats.ts'
 import { millisOf, together } from '../base/calls.mjs'
+import { GrpcClient } from '../base/grpc.mjs'
 import { decode } from '../fleet/grpc-client.mjs'
 
 const KEYS = 10_000
@@ -35,13 +36,23 @@ export const LOADS = {
 }
 
 /** The third host is far away. Instead of a time, `fill` gets a number of MiB, and `probe` the number of a host. */
-export const STANDBY_LOADS = {
+const STANDBY_LOADS = {
   fill: ([leader], mib) => fill(leader, mib),
   lag: ([leader, , far], ms) => putToEvent([leader, far], ms),
   staleGet: ([, , far], ms) => closedLoop(ms, 1, () => far.call('KV/Range', { 1: someKey(), 7: 1 })),
   longestPause: ([, follower], ms) => longestPause(follower, ms),
   probe: (clients, host) => millisOf(() => clients[host - 1].call('KV/Put', { 1: someKey() }, PROBE_TIMEOUT_MS)),
   isLearner: async ([, , far]) => Boolean((await far.call('Maintenance/Status', {}))[10]?.[0]),
+}
+
+const clientsByAddress = new Map()
+
+/** Runs one load on a system. */
+export function run({ addresses, credentials }, load, amount) {
+  const hosts = addresses.map((address) =>
+    clientsByAddress.getOrInsertComputed(address, () => new GrpcClient(address, credentials)),
+  )
+  return (LOADS[load] ?? STANDBY_LOADS[load])(hosts, amount)
 }
 
 async function fill(client, mib) {

@@ -8,12 +8,11 @@
 //   --runs 3  --ms 2000  the number and the length of the runs of each load
 //   -o json
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Network } from '../../../test/kit/network.mjs'
-import { note, numberOf, numbersOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.ts'
-import { commandsOf, measureRow, printResults } from '../base/results.mjs'
-import { startClient } from './client.mjs'
+import { note, numberOf, numbersOf, optionsOf, runTool, UsageError } from '../base/tool.ts'
+import { measureRow, printResults } from '../base/results.mjs'
+import { commandOf, rootsOf } from '../harness/builds.ts'
+import { coppice, createSite, etcd } from '../harness/site.mjs'
 import { LOADS, LONE_PUT } from './loads.mjs'
-import { CLIENT, startSystems } from './systems.mjs'
 
 /** The time in which TCP and the servers adapt to another round trip. */
 const SETTLE_MS = 2_000
@@ -28,17 +27,19 @@ await runTool(async (atEnd) => {
   const [far, runs, ms] = ['far', 'runs', 'ms'].map((name) => numberOf(name, options[name]))
   const loads = Object.keys(LOADS).filter((name) => name.includes(options.only))
   if (loads.length === 0) throw new UsageError(`--only: no load has "${options.only}" in its name`)
-  const network = Network.create(CLIENT, JUMBO_MTU)
-  if (network === undefined) throw new UsageError('zones needs Linux, root and ip, to create network namespaces')
-  atEnd(() => network.remove())
-  const systems = await startSystems(atEnd, network, tempDir(atEnd), commandsOf(options.release))
-  const runLoad = await startClient(atEnd, network, ms)
+  const site = createSite(atEnd, JUMBO_MTU)
+  const systems = { etcd: etcd(site) }
+  for (const [i, [name, root]] of Object.entries(rootsOf(options.release)).entries())
+    systems[name] = coppice(site, commandOf(root), 7_100 + 100 * i)
+  for (const system of Object.values(systems)) await system.arrange('r1,r2,r3')
+  const client = site.startClient(import.meta.resolve('./loads.mjs'))
+  const runLoad = ({ addresses }, load) => client.ask('run', { addresses }, load, ms)
   const results = {}
   const measure = (setting, load) =>
     measureRow(results, `${setting}: ${load}`, systems, runs, (system) => runLoad(system, load))
   const place = async (nearMs, farMs, members) => {
-    await network.setRoundTrip(1, 2, nearMs)
-    for (const host of [1, 2]) await network.setRoundTrip(host, 3, farMs)
+    await site.network.setRoundTrip(1, 2, nearMs)
+    for (const host of [1, 2]) await site.network.setRoundTrip(host, 3, farMs)
     for (const system of Object.values(systems)) await system.arrange(members)
     await sleep(SETTLE_MS)
   }

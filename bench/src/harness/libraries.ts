@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { ROOT } from '../harness/builds.ts'
+import { ROOT } from './builds.ts'
 import { note } from '../base/tool.ts'
 
 const FOLDER = join(ROOT, 'bench/clients')

@@ -13,13 +13,18 @@ export interface Usage {
 const read = (path: string): string => readFileSync(path, 'utf8')
 const threadsOf = (pid: number): string[] => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`)
 const field = (path: string, name: string): number =>
-  Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(read(path))![1])
+  Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(read(path))?.[1] ?? 0)
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
 
 /** The CPU time of these processes and their descendants. A process or a thread that ends meanwhile is left out. */
 export function cpuMsOf(roots: readonly number[]): number {
   const threads = withDescendants(roots).flatMap((pid) => unlessEnded(() => threadsOf(pid), []))
   return sum(threads.map((thread) => unlessEnded(() => parseInt(read(`${thread}/schedstat`), 10) / 1e6, 0)))
+}
+
+/** Reads a figure from a file of /proc/PID. That of a process which has ended is 0. */
+export function figureOf(pid: number, file: string, name: string): number {
+  return unlessEnded(() => field(`/proc/${pid}/${file}`, name), 0)
 }
 
 function unlessEnded<T>(measure: () => T, ofEnded: T): T {

@@ -1,5 +1,6 @@
 // One bare server. It passes each batch to its backups, writes it durably, applies it, and replies when the backups have
-// replied. Arguments: FILE BACKUP_PORT…
+// replied.
+import { once } from 'node:events'
 import { constants, openSync, writeSync } from 'node:fs'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { dial, OPERATION_HEAD_BYTES, receive, send } from './bare-wire.ts'
@@ -7,12 +8,21 @@ import { dial, OPERATION_HEAD_BYTES, receive, send } from './bare-wire.ts'
 /** The log is a ring in a file that has been written once, so that an append changes no metadata. */
 const LOG_BYTES = 64 * 1024 * 1024
 
-const [, , file, ...ports] = process.argv
-const backups = ports.map((port) => dial(Number(port)))
 const values = new Map<string, Buffer>()
-const log = openSync(file!, constants.O_CREAT | constants.O_WRONLY | constants.O_DSYNC)
+let backups: ReturnType<typeof dial>[]
+let log: number
 let logEnd = 0
-append(Buffer.alloc(LOG_BYTES))
+
+/** Resolves with the server's port. A server without backups is a backup. */
+export async function serve(file: string, backupPorts: number[]): Promise<number> {
+  backups = backupPorts.map((port) => dial(port))
+  log = openSync(file, constants.O_CREAT | constants.O_WRONLY | constants.O_DSYNC)
+  append(Buffer.alloc(LOG_BYTES))
+  const handle = backups.length === 0 ? asBackup : asPrimary
+  const server = createServer((socket) => receive(socket, (batch) => handle(socket, batch)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return (server.address() as AddressInfo).port
+}
 
 function append(bytes: Buffer): void {
   if (logEnd >= LOG_BYTES) logEnd = 0
@@ -48,8 +58,3 @@ function asPrimary(socket: Socket, batch: Buffer): void {
   append(batch)
   apply(batch)
 }
-
-const handle = backups.length === 0 ? asBackup : asPrimary
-const server = createServer((socket) => receive(socket, (batch) => handle(socket, batch)))
-server.listen(0, '127.0.0.1', () => process.send!((server.address() as AddressInfo).port))
-process.on('disconnect', () => process.exit())

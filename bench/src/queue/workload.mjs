@@ -1,9 +1,19 @@
-// The queues of Coppice and BullMQ behind one interface.
+// The queues of Coppice and BullMQ behind one interface, and a worker of either.
+import { now } from '../base/calls.mjs'
 import { connect } from '../harness/sdk.ts'
-import { requireClient } from '../peers/clients.ts'
+import { requireClient } from '../harness/libraries.ts'
 
-/** The time in ms, on a monotonic clock that all processes share. */
-export const now = () => Number(process.hrtime.bigint()) / 1e6
+const waits = []
+let worked
+
+export async function work(system, address, concurrency) {
+  worked = await openQueue(system, address)
+  worked.work(({ data }) => void waits.push(now() - data.at), concurrency)
+}
+
+/** Returns how long each job has waited, since the last call. */
+export const takeWaits = () => waits.splice(0)
+export const close = async () => void (await worked.close())
 
 export async function openQueue(system, address) {
   if (system === 'coppice') {
@@ -19,7 +29,7 @@ export async function openQueue(system, address) {
   }
   const { Queue, Worker } = requireClient('bullmq')
   const { Redis } = requireClient('ioredis')
-  const connection = { host: '127.0.0.1', port: Number(address) }
+  const connection = { host: '127.0.0.1', port: address }
   const [queue, redis] = [new Queue('bench', { connection }), new Redis(connection)]
   let worker
   return {
