@@ -54,12 +54,12 @@ function markImports(file: string, command: string): void {
   if (known.has(command) || !(file.startsWith('cli/') || isOfFeature(file))) return
   importers.set(file, known.add(command))
   const source = sources.get(file) ?? ''
-  for (const [, path] of source.matchAll(/(?<=from '|import\(')(\.[^']+)\.js'/g))
+  for (const [, path] of source.matchAll(/(?<=from '|import\(')(\.[^']+)\.ts'/g))
     markImports(join(dirname(file), `${path}.ts`), command)
   for (const [, names] of source.matchAll(/\{([^{}]*)\} (?:from |= await import\()'@coppice\/server\/internal\//g))
     for (const name of names!.match(/\w+/g) ?? []) markImports(featureFileOf.get(name) ?? '', command)
 }
-for (const [, command, path] of sources.get('cli/src/lazy-commands.ts')!.matchAll(/'([\w-]+)',[^']+'(\S+)\.js'/g))
+for (const [, command, path] of sources.get('cli/src/lazy-commands.ts')!.matchAll(/'([\w-]+)',[^']+'(\S+)\.ts'/g))
   markImports(join('cli/src', `${path}.ts`), command!)
 
 /** Whether the command that `words` begin with has the flag, or one of its parents or subcommands has. */

@@ -25,9 +25,7 @@ const namedByFile = new Map()
 function namedBy(file) {
   if (!namedByFile.has(file)) {
     const strings = readFileSync(join(root, file), 'utf8').match(/(?<=')[\w./-]+\.\w+(?=')/g) ?? []
-    const paths = strings
-      .flatMap((path) => [path, posix.join(file, '..', path)])
-      .flatMap((path) => [path, path.replace(/\.js$/, '.ts')])
+    const paths = strings.flatMap((path) => [path, posix.join(file, '..', path)])
     namedByFile.set(file, paths.filter(isFile))
   }
   return namedByFile.get(file)

@@ -28,7 +28,7 @@ function loaded(entry: string): { files: Set<string>; modules: Set<string> } {
     files.add(file)
     for (const from of importsOf(file)) {
       const own = /^@coppice\/([a-z]+)(?:\/([a-z]+))?$/.exec(from)
-      if (from.startsWith('.')) visit(join(dirname(file), from.replace(/\.js$/, '.ts')))
+      if (from.startsWith('.')) visit(join(dirname(file), from))
       else if (own !== null) visit(join(packages, own[1]!, 'src', `${own[2] ?? 'index'}.ts`))
       else modules.add(from)
     }

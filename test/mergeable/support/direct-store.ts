@@ -23,6 +23,7 @@ export class DirectStore {
   constructor(version?: string, own: readonly Mergeable[] = []) {
     this.driven = new DrivenMachine(own, 0)
     if (version !== undefined) this.driven.machine.use(version)
+    const newest = version === undefined ? undefined : new DrivenMachine(own, 0).machine
     const call = async (request: Uint8Array, answer: () => Uint8Array) => {
       const fault = this.fault()
       const reply = fault === 'lost' ? undefined : answer()
@@ -45,7 +46,10 @@ export class DirectStore {
           const { machine } = this.driven
           const problem = machine.validateOperation(operation, 0, operation.length)
           if (problem !== undefined) {
-            const unsupported = machine.needsNewer(operation, 0, operation.length)
+            // A real group switches before it admits anything. Here, what only the newest version accepts waits for that.
+            const unsupported =
+              machine.needsNewer(operation, 0, operation.length) ||
+              (newest !== undefined && newest.validateOperation(operation, 0, operation.length) === undefined)
             throw new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported })
           }
           const reply = this.driven.force(operation)

@@ -63,7 +63,7 @@ export class Parts {
 
   /** Runs the coppice command on the cluster. */
   async command(...args) {
-    const command = [join(root, 'packages', 'cli', 'bin', 'coppice.js'), '--config', this.configServers.join(), ...args]
+    const command = [join(root, 'bin', 'coppice.js'), '--config', this.configServers.join(), ...args]
     const child = spawn(process.execPath, command, { stdio: ['ignore', 'inherit', 'inherit'] })
     const [code] = await once(child, 'exit')
     if (code !== 0) throw new Error(`coppice ${args.join(' ')} has failed`)

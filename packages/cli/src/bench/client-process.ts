@@ -79,7 +79,7 @@ async function reportProgress(recorder: Recorder): Promise<void> {
 }
 
 function untilTime(time: number): Promise<void> {
-  return sleep(time - performance.now())
+  return sleep(Math.max(0, time - performance.now()))
 }
 
 function send(message: FromClient): void {

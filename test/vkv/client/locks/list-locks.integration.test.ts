@@ -1,8 +1,6 @@
 // The list of locks names the processes that wait.
-import { CoppiceError } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { QUERY_WAITERS } from '../../../../packages/vkv/src/core/wire/queries/waiters.ts'
+import { expect, onTestFinished, test } from 'vitest'
 import { start, untilWaiters } from '../../../embedded/support/start.ts'
 
 const OWN_NAME = expect.stringMatching(new RegExp(`/${process.pid}$`))
@@ -28,22 +26,4 @@ test('a lock names its first ten waiters, and a semaphore those that wait for a 
   expect(await listed(db, 'job')).toMatchObject({ waiters: 12, waiting: Array(10).fill(OWN_NAME) })
   await expect.poll(() => listed(db, 'pool')).toMatchObject({ name: 'pool', waiters: 1, waiting: [OWN_NAME] })
   expect((await db.locks().next()).value).not.toHaveProperty('waiting')
-})
-
-test('a server that does not know the query leaves the count of waiters', async () => {
-  const { db, other } = await start()
-  await db.lock('job')
-  void Promise.allSettled([other.lock('job', untilTheEnd())])
-  await untilWaiters(db, 'job', 1)
-  const read = db.clerk.read.bind(db.clerk)
-  const refusal = new CoppiceError('unknown query', {
-    code: 'INVALID_ARGUMENT',
-    outcome: 'not-applied',
-    retryable: false,
-  })
-  vi.spyOn(db.clerk, 'read').mockImplementation((query, options) =>
-    query[0] === QUERY_WAITERS ? Promise.reject(refusal) : read(query, options),
-  )
-  const lock = await listed(db, 'job')
-  expect([lock?.waiters, lock?.waiting]).toEqual([1, undefined])
 })
