@@ -51,7 +51,8 @@ function filesOf(entries) {
   const starts = entries.flatMap(({ file, browserFile, isAdapter }) =>
     [...endings(isAdapter).map((each) => file + each), browserFile ?? []].flat(),
   )
-  const others = [join(DIST, 'types/commonjs/package.json'), join(DIST, 'entries/empty.js'), join(root, 'LICENSE')]
+  const others = [join(DIST, 'types/commonjs/package.json'), join(root, 'LICENSE')]
+  others.push(...Object.values(manifestOf(root).imports['#bundle-check']).map((file) => join(root, file)))
   return [...reachableFrom(starts, [...LIBRARIES, ...peersOf(entries)]), ...others]
 }
 

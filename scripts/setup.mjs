@@ -40,7 +40,7 @@ export async function setup() {
  */
 export async function sourceCommand() {
   await setup()
-  const load = `module.enableCompileCache('${COMPILE_CACHE}'); import('@coppice/cli'); import('@coppice/embedded')`
+  const load = `require('node:module').enableCompileCache('${COMPILE_CACHE}'); import('@coppice/cli'); import('@coppice/embedded')`
   if (!existsSync(join(root, COMPILE_CACHE))) await step('compiling', 'node', ['-e', load], root)
   return SOURCE_COMMAND
 }

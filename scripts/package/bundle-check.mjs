@@ -6,21 +6,23 @@ import { DIST, manifestOf, root } from './files.mjs'
 
 const NAME = '#bundle-check'
 /** A copy of dist has no sources beside it, and is not checked. */
-const CHECK = `import { existsSync } from 'node:fs'
-import { createRequire } from 'node:module'
-
-const inputs = \`\${import.meta.dirname}/../../scripts/package/inputs.cjs\`
-if (existsSync(inputs) && !createRequire(import.meta.url)(inputs).isBundleCurrent())
+const CHECK = `const inputs = \`\${__dirname}/../../scripts/package/inputs.cjs\`
+if (require('node:fs').existsSync(inputs) && !require(inputs).isBundleCurrent())
   throw new Error('dist is older than the sources: run "npm run setup" to import those, or "npm run build"')
 `
 
 /** Adds the check to `files`, which has the content of dist by path. */
 export function addBundleCheck(files, entries) {
-  for (const { file } of entries) files.set(`${file}.js`, `import '${NAME}';\n${files.get(`${file}.js`)}`)
   const { type, imports } = manifestOf(root)
-  // Only Node sets this condition, so the bundle of a user's machine does not contain the check.
-  const check = { 'module-sync': './bundle-check.js', default: './empty.js' }
+  const prepend = (file, line) => files.has(file) && files.set(file, line + files.get(file))
+  for (const { file } of entries) {
+    prepend(`${file}.js`, `import '${NAME}';\n`)
+    for (const ending of ['.cjs', '.sync.cjs']) prepend(file + ending, `'use strict';require('${NAME}');\n`)
+  }
+  // esbuild sets neither condition for an import, so the bundle of a user's machine does not contain the check.
+  const check = { 'module-sync': './bundle-check.cjs', require: './bundle-check.cjs', default: './empty.js' }
   files.set(join(DIST, 'entries/package.json'), JSON.stringify({ type, imports: { ...imports, [NAME]: check } }))
-  files.set(join(DIST, 'entries/bundle-check.js'), CHECK)
-  files.set(join(root, imports[NAME]), 'export {}\n')
+  files.set(join(DIST, 'entries/bundle-check.cjs'), CHECK)
+  files.set(join(root, imports[NAME].default), 'export {}\n')
+  files.set(join(root, imports[NAME].require), "'use strict'\n")
 }

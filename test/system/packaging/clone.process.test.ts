@@ -37,8 +37,8 @@ test('an import of an outdated bundle fails with the remedy, also if the edited 
   edit(`console.error('edited')\n`)
   const setTimeBack = () => (utimesSync(path, atime, mtime), statSync(path).ctimeMs)
   await expect.poll(setTimeBack).toBeGreaterThan(readAt.getTime())
-  for (const program of ['imports.mjs', 'requires.cjs'])
-    expect(await clone.run([program])).toMatchObject({ code: 1, err: expect.stringContaining('npm run setup') })
+  for (const args of [['imports.mjs'], ['requires.cjs'], ['--no-experimental-require-module', 'requires.cjs']])
+    expect(await clone.run(args)).toMatchObject({ code: 1, err: expect.stringContaining('npm run setup') })
 })
 
 test('the command then runs the sources, and so do programs', async () => {
@@ -49,7 +49,7 @@ test('the command then runs the sources, and so do programs', async () => {
 })
 
 test("`npm start` runs a user's machine and the dashboard from the sources, and builds nothing", async () => {
-  await runScript(clone, `git checkout -q ${EDITED} && rm -r dist && npm run prepare`)
+  await runScript(clone, `git checkout -q ${EDITED} && rm -r dist node_modules/.cache/node && npm run prepare`)
   const flags = ['--port', '0', '--replicas', '1', '--spares', '0', '--config-servers', '1']
   const started = spawn(process.execPath, ['scripts/start.mjs', ...flags, '--machine', 'examples/machine/seats.mjs'], {
     cwd: clone.dir,

@@ -44,6 +44,7 @@ function loadedBy(specifier: string, ending: keyof typeof LOADS): { own: string[
   for (const each of own)
     for (const [, path] of read(each).matchAll(LOADS[ending])) {
       if (path!.startsWith('.')) own.add(join(dirname(each), path!))
+      else if (path === '#bundle-check') own.add(join(installed, `dist/entries/empty${ending}`))
       else libraries.add(path!)
     }
   return { own: [...own], libraries: [...libraries] }
@@ -67,7 +68,7 @@ test('no entry point loads more than 30 of our files', async () => {
 
 test('a client loads no server code', () => {
   const { own, libraries } = loadedBy('coppice', '.js')
-  expect(libraries.filter((name) => !name.startsWith('node:'))).toEqual(['#bundle-check', '#ws'])
+  expect(libraries.filter((name) => !name.startsWith('node:'))).toEqual(['#ws'])
   const hasServer = (files: readonly string[]) =>
     files.some((file) => /\b(ReplicaNode|ConfigNode|KvMachine)\b/.test(read(file)))
   expect([hasServer(own), hasServer(loadedBy('coppice/embedded', '.js').own)]).toEqual([false, true])
