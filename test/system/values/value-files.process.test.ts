@@ -65,6 +65,15 @@ async function wipe(server: Host, command: string): Promise<void> {
   expect(server.events).toContainEqual(expect.objectContaining({ event: 'transferDone', how: 'full' }))
 }
 
+/** Writes a round, and waits for a snapshot of r1. Resolves to whether that has the whole round. */
+async function writeUntilSnapshot(): Promise<boolean> {
+  const before = countOf(r1, 'snapshotCommitted')
+  await model.write(db, KEYS.slice(50, 1_000))
+  await until('a snapshot', () => countOf(r1, 'snapshotCommitted') > before)
+  const newest = r1.events.findLast(({ event }) => event === 'snapshotCommitted')!
+  return Number(newest['index']) > model.history.at(-1)!.version
+}
+
 /** Overwrites a few bytes in every megabyte of the value files. */
 function damage({ dataDir }: Host): void {
   for (const path of readdirSync(join(dataDir, 'values')).map((name) => join(dataDir, 'values', name))) {
@@ -89,10 +98,9 @@ test('a store of 0.6.0 is converted while it serves, whenever it is killed, and 
   await makeMembers(cluster, 'r1', 'r2')
   await until('a small lmdb file', () => mibOf(r1, 'replica.lmdb') < 5)
   expect(mibOf(r1, 'values')).toBeGreaterThan(45)
-  const snapshots = countOf(r1, 'snapshotCommitted')
   for (let i = 0; i < 3; i++) await long.write(db, [0])
-  await model.write(db, KEYS.slice(50, 1_000))
-  await until('a snapshot', () => countOf(r1, 'snapshotCommitted') > snapshots)
+  // The next test needs a log that has been cut. A snapshot in a pause of the first round can be too early for that.
+  if (!(await writeUntilSnapshot())) await writeUntilSnapshot()
   await restart(r1, COMMAND, '--value-cache', '256KiB')
   await makeMembers(cluster, 'r1', 'r2')
   await model.check(db)
