@@ -12,7 +12,7 @@ test('each of several concurrent calls gets its own result', async () => {
 test('an error of the workload fails only its call', async () => {
   const { ask } = startClient<typeof Assert>(onTestFinished, 'node:assert')
   await expect(ask('ok', false, 'the reason')).rejects.toThrow('the reason')
-  await expect(ask('ok', true)).resolves.toBeUndefined()
+  await expect(ask('ok', true, 'no reason')).resolves.toBeUndefined()
 })
 
 test('the end of the process fails the pending calls and all later ones', async () => {
