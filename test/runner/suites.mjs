@@ -7,7 +7,6 @@
 //
 // What they need is installed below adapters/, with a lock file of its own: `npm ci` stays as it is.
 import { basename, join, relative, sep } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { build } from '../../scripts/build.mjs'
 import { setUpAdapters } from '../../scripts/setup-adapters.mjs'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
@@ -84,7 +83,7 @@ async function main() {
   if (write) await writeTable(suites)
 }
 
-if (process.argv[1] !== undefined && import.meta.url === pathToFileURL(process.argv[1]).href) {
+if (import.meta.main) {
   main().catch((error) => {
     process.stderr.write(`${error.message}\n`)
     process.exitCode = 2
