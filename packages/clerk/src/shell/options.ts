@@ -6,20 +6,17 @@ import {
   MAX_ZONE_CHARS,
   parseHostPort,
   positiveDuration,
+  shownDuration,
   type AbortSignalLike,
   type Duration,
 } from '@coppice/protocol'
 import * as z from 'zod/mini'
 import { isSignal } from '../client/calls/failures.ts'
 
-const duration = z
-  .union([z.number(), z.string()])
-  .check(
-    z.refine(
-      (value) => positiveDuration(value) !== undefined,
-      'must be a positive number of ms, or a string such as "10s"',
-    ),
-  )
+const duration = z.custom<Duration>((value) => positiveDuration(value as Duration) !== undefined, {
+  error: ({ input }) =>
+    `must be a positive number of ms, or a string such as "10s", not ${shownDuration(input as Duration)}`,
+})
 
 // zod's `record` would add 2.5 KB to the client's bundle.
 const isAddressMap = (map: unknown): boolean =>

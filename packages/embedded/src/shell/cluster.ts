@@ -14,6 +14,7 @@ import {
   DEFAULT_GROUP,
   MAX_TTL_MS,
   parseDuration,
+  shownDuration,
   whenAborted,
   type AbortSignalLike,
   type AdminResult,
@@ -180,7 +181,7 @@ export class EmbeddedCluster {
       throw wrong('INVALID_ARGUMENT', 'advance: keepAlive must be true or false')
     const ms = parseDuration(duration)
     if (ms === undefined || ms > MAX_TTL_MS) {
-      const message = `advance: ${JSON.stringify(duration)} is not a duration of up to ten years, such as 500 or '1h'`
+      const message = `advance: ${shownDuration(duration)} is not a duration of up to ten years, such as 500 or '1h'`
       throw wrong('INVALID_ARGUMENT', message)
     }
     const advanced = this.#advancing.then(() => this.#advance(Math.ceil(ms), options))

@@ -1,5 +1,12 @@
 // The options of a call to a machine, and the services that calls use.
-import { CoppiceError, parseDuration, type AbortSignalLike, type BytesPort, type Duration } from '@coppice/protocol'
+import {
+  CoppiceError,
+  parseDuration,
+  shownDuration,
+  type AbortSignalLike,
+  type BytesPort,
+  type Duration,
+} from '@coppice/protocol'
 import type { CallOptions as ClerkCallOptions, ClerkLike } from '@coppice/clerk/core'
 
 /** The options of every command and query. */
@@ -52,7 +59,7 @@ export function clerkOptions({ signal, timeout, failFast }: CallOptions = {}): C
   const timeoutMs = parseDuration(timeout)
   if (timeoutMs !== undefined) return { signal, timeoutMs, failFast }
   throw new CoppiceError(
-    `timeout: ${JSON.stringify(timeout)} is not a valid duration: use milliseconds or a string such as '10s'`,
+    `timeout: ${shownDuration(timeout)} is not a valid duration: use milliseconds or a string such as '10s'`,
     {
       code: 'INVALID_ARGUMENT',
       outcome: 'not-applied',

@@ -1,5 +1,5 @@
 // The parts of a machine definition, as its author writes them.
-import { parseStoredDuration, type Duration, type Millis } from '@coppice/protocol'
+import { parseStoredDuration, plainDuration, type Duration, type Millis } from '@coppice/protocol'
 import type { Context } from './context.ts'
 import { stateError } from './data/data.ts'
 import { checkSynchronous } from './run/promises.ts'
@@ -115,7 +115,7 @@ const DEFAULT_TIME_LIMIT_MS = 3_000
 
 /** A stored bundle may have a limit without a unit. */
 export const timeLimitOf = ({ timeLimit }: AnyDefinition): Millis =>
-  parseStoredDuration(timeLimit ?? DEFAULT_TIME_LIMIT_MS) || DEFAULT_TIME_LIMIT_MS
+  parseStoredDuration(plainDuration(timeLimit ?? DEFAULT_TIME_LIMIT_MS)) || DEFAULT_TIME_LIMIT_MS
 
 /** Returns `table[name]`, ignoring inherited properties such as `toString`. */
 export const namedIn = <T>(table: Readonly<Record<string, T>>, name: string): T | undefined =>

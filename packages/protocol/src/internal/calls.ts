@@ -3,4 +3,4 @@
 export { whenAborted } from '../base/abort.ts'
 export { Deadline, MAX_TIMER_MS, within } from '../base/deadline.ts'
 export { CoppiceError } from '../contracts/errors.ts'
-export { positiveDuration } from '../parsing/duration.ts'
+export { positiveDuration, shownDuration, type Duration } from '../parsing/duration.ts'

@@ -16,7 +16,7 @@ async function stallable() {
   const store = new FakeStore()
   const device = new Device(store)
   const stalls = new Map<Phase, Promise<void>>()
-  const timeouts: (number | undefined)[] = []
+  const timeouts: CallOptions['timeout'][] = []
   let release = (): void => undefined
   const stall = (phase: Phase) =>
     stalls.set(phase, new Promise((resolve) => (release = () => (stalls.delete(phase), resolve()))))

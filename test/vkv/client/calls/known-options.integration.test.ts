@@ -1,9 +1,10 @@
-// Every call refuses an option that it does not know, and a duration as text without a unit.
+// Every call refuses an option that it does not know, and a duration without a unit or a fixed length.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { startEmbedded } from '@coppice/embedded'
+import { z } from 'zod'
+import { startEmbedded, type Duration } from '@coppice/embedded'
 import { command, defineMachine } from '@coppice/machine'
 import { openWorkspace, record, sharedText } from '@coppice/mergeable'
 import { Tokens } from '../../../../packages/clerk/src/client/admin/tokens.ts'
@@ -32,7 +33,7 @@ async function unrefused(calls: Calls, options: object, named: string): Promise<
   return names
 }
 
-test('every call refuses an unknown option, and a duration without a unit', async () => {
+test('every call refuses an unknown option, and a duration without a unit or a fixed length', async () => {
   const { cluster, db } = await start({ groups: { alarm } })
   const alarms = await cluster.connect({ group: 'alarm' })
   const dir = mkdtempSync(join(tmpdir(), 'coppice-options-'))
@@ -141,22 +142,54 @@ test('every call refuses an unknown option, and a duration without a unit', asyn
   expect(await unrefused({ ...timed, ...untimed }, { timeOut: 1 }, 'timeOut')).toEqual([])
   expect(await unrefused(timed, { timeout: '30' }, 'timeout')).toEqual([])
 
-  const durations: Calls = {
-    ttl: () => kv.put('k', 'v', { ttl: '30' }),
-    idempotencyTtl: () => kv.put('k', 'v', { idempotencyKey: 'a', idempotencyTtl: '30' }),
-    expire: () => kv.expire('k', '30'),
-    indexAgo: () => kv.indexAgo('30'),
-    wait: () => db.lock('l', { wait: '30' }),
-    'session ttl': () => db.session({ ttl: '3000' }),
-    lease: () => db.cached({ lease: '3000' }),
-    advance: () => cluster.advance('30'),
-    backoff: () => alarm.handleEffects(alarms, {}, { backoff: '30' }),
-    expiresIn: () => tokens.create({ scopes: ['read'], expiresIn: '30' }),
+  const durations: Record<string, (given: { length: Duration }) => unknown> = {
+    ttl: ({ length }) => kv.put('k', 'v', { ttl: length }),
+    idempotencyTtl: ({ length }) => kv.put('k', 'v', { idempotencyKey: 'a', idempotencyTtl: length }),
+    expire: ({ length }) => kv.expire('k', length),
+    indexAgo: ({ length }) => kv.indexAgo(length),
+    wait: ({ length }) => db.lock('l', { wait: length }),
+    'session ttl': ({ length }) => db.session({ ttl: length }),
+    lease: ({ length }) => db.cached({ lease: length }),
+    delay: ({ length }) => db.queue('q').enqueue({}, { delay: length }),
+    silence: ({ length }) => cluster.connect({ silence: length }),
+    advance: ({ length }) => cluster.advance(length),
+    backoff: ({ length }) => alarm.handleEffects(alarms, {}, { backoff: length }),
+    expiresIn: ({ length }) => tokens.create({ scopes: ['read'], expiresIn: length }),
   }
-  expect(await unrefused(durations, {}, '"30')).toEqual([])
+  expect(await unrefused(durations, { length: '3000' }, '"3000"')).toEqual([])
+  const month = Temporal.Duration.from({ months: 1 })
+  expect(await unrefused(timed, { timeout: month }, 'months')).toEqual([])
+  expect(await unrefused(durations, { length: month }, 'months')).toEqual([])
   await expect(alarms.machine(alarm).set()).rejects.toThrow('"3600" is not a valid delay')
   await expect(tokens.create({ scopes: ['read'], prefixes: undefined as never })).rejects.toThrow(
     'prefixes is undefined',
   )
   expect(await kv.keys().toArray()).toEqual(['r'])
+})
+
+test('a Temporal.Duration sets a ttl, a timer and a time limit', async () => {
+  const hours = (count: number) => Temporal.Duration.from({ hours: count })
+  const clock = defineMachine({
+    name: 'clock',
+    version: 1,
+    timeLimit: Temporal.Duration.from({ seconds: 5 }),
+    initial: () => ({ rings: 0 }),
+    commands: {
+      ring: command((state: { rings: number }) => ++state.rings),
+      set: command(z.string(), (_state: { rings: number }, text, context) =>
+        context.after(Temporal.Duration.from(text), 'ring'),
+      ),
+    },
+  })
+  const { cluster, db } = await start({ groups: { clock } }, { timeout: hours(1) })
+  const { set, ring } = (await cluster.connect({ group: 'clock' })).machine(clock)
+  await db.kv.put('k', 'v', { ttl: hours(2), timeout: hours(1) })
+  await set('PT2H')
+  // Like a negative number, this makes the timer due at once.
+  await set('-PT1H')
+  await expect(set('P1Y')).rejects.toThrow('years have no fixed length')
+  await cluster.advance(hours(1))
+  expect([await db.kv.get('k'), await ring()]).toEqual(['v', 2])
+  await cluster.advance(hours(1))
+  expect([await db.kv.get('k'), await ring()]).toEqual([undefined, 4])
 })

@@ -1,6 +1,14 @@
 // This file implements one call of the admin client. It tracks the call's deadline, abort signal and sent requests, and
 // builds the call's error.
-import { asKnownOnClientLink, CoppiceError, Deadline, positiveDuration, whenAborted } from '@coppice/protocol'
+import {
+  asKnownOnClientLink,
+  CoppiceError,
+  Deadline,
+  plainDuration,
+  positiveDuration,
+  shownDuration,
+  whenAborted,
+} from '@coppice/protocol'
 import type {
   AbortSignalLike,
   ClientLink,
@@ -225,12 +233,12 @@ function isChange(question: ClientToConfig | ClientToReplica): boolean {
 function timeoutMsOf(timeout: Duration | undefined, host: AdminCallHost): Millis {
   if (timeout === undefined) return host.timeoutMs
   const epoch = host.epoch()
-  if (timeout === 0) {
+  if (plainDuration(timeout) === 0) {
     const details = { code: 'TIMEOUT', outcome: 'not-applied', retryable: true, epoch } as const
     throw new CoppiceError('the timeout has expired', details)
   }
   const ms = positiveDuration(timeout)
   if (ms !== undefined) return ms
-  const message = `timeout: ${JSON.stringify(timeout)} is not a valid duration (use milliseconds, or '10s', '5m')`
+  const message = `timeout: ${shownDuration(timeout)} is not a valid duration (use milliseconds, or '10s', '5m')`
   throw refusedCall('INVALID_ARGUMENT', message, epoch)
 }

@@ -7,6 +7,7 @@ import {
   MAX_TTL_MS,
   positiveDuration,
   SCOPES,
+  shownDuration,
   storedScopesOf,
   tokenChangeSchema,
 } from '@coppice/protocol'
@@ -207,6 +208,6 @@ function ttlOf(expiresIn: Duration): number {
   if (ms !== undefined && ms <= MAX_TTL_MS) return Math.ceil(ms)
   throw refusedCall(
     'INVALID_ARGUMENT',
-    `expiresIn: ${JSON.stringify(expiresIn)} is not a valid duration of at most ten years (for example '90d')`,
+    `expiresIn: ${shownDuration(expiresIn)} is not a valid duration of at most ten years (for example '90d')`,
   )
 }

@@ -1,5 +1,13 @@
 // Commands that run later. Timers are part of the state.
-import { backoffMs, parseDuration, parseStoredDuration, type Duration, type Millis } from '@coppice/protocol'
+import {
+  backoffMs,
+  parseDuration,
+  parseStoredDuration,
+  plainDuration,
+  shownDuration,
+  type Duration,
+  type Millis,
+} from '@coppice/protocol'
 import type { LogRules } from '../replay/log-rules.ts'
 import { copyOf } from '../data/copy.ts'
 import { StateError, type Data } from '../data/data.ts'
@@ -35,16 +43,20 @@ export class Timers {
     this.#commands = commands
   }
 
-  set(id: string, delay: Duration, command: string, input: Data, repeats: boolean): string {
+  set(id: string, given: Duration, command: string, input: Data, repeats: boolean): string {
     const { immediateDelays, hasRawInput, records } = this.#rules
-    // Where replicas run the commands, a log may hold one that was accepted with a delay without a unit.
-    const delayMs = records === 'outcomes' ? parseDuration(delay) : parseStoredDuration(delay)
+    // Where replicas run the commands, a log may hold one that was accepted with a delay without a unit, or one that was
+    // refused for a Temporal.Duration.
+    const isRecorded = records === 'outcomes'
+    const delay = isRecorded ? plainDuration(given) : given
+    const delayMs = isRecorded ? parseDuration(delay) : parseStoredDuration(delay)
+    const shown = isRecorded ? shownDuration : JSON.stringify
     const isPast = typeof delay === 'number' ? delay <= 0 : delayMs === 0
     const isNow = immediateDelays === 'past' ? isPast : immediateDelays === 'zero' && delay === 0
     const ms = isNow && !repeats ? 1 : delayMs || undefined
     if (ms === undefined)
       throw formerly(
-        new StateError(`${JSON.stringify(delay)} is not a valid delay: use milliseconds or a string such as '60s'`),
+        new StateError(`${shown(given)} is not a valid delay: use milliseconds or a string such as '60s'`),
         LEGACY.delay(JSON.stringify(delay)),
       )
     const result = this.hasCommand(command)

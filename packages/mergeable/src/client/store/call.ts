@@ -1,6 +1,14 @@
 // Applies the `timeout` and the `signal` of one call to all of its phases: waiting for earlier calls, connecting, saving,
 // running `onConflict`, and each request to the store.
-import { CoppiceError, Deadline, MAX_TIMER_MS, positiveDuration, within } from '@coppice/protocol/internal/calls'
+import {
+  CoppiceError,
+  Deadline,
+  MAX_TIMER_MS,
+  positiveDuration,
+  shownDuration,
+  within,
+  type Duration,
+} from '@coppice/protocol/internal/calls'
 import { CopiesError, refuseOptions } from '../copies-error.ts'
 import type { CallOptions, CallSignal } from './merge-store.ts'
 import type { CopyPorts } from '../ports.ts'
@@ -54,12 +62,12 @@ export class Call {
   }
 }
 
-function checkedTimeoutMs(timeout: number): number {
+function checkedTimeoutMs(timeout: Duration): number {
   const ms = positiveDuration(timeout)
   if (ms !== undefined) return ms
   throw new CopiesError(
     'INVALID_ARGUMENT',
-    `timeout must be a positive number of milliseconds or a duration such as '5s', not ${String(timeout)}`,
+    `timeout must be a positive number of milliseconds or a duration such as '5s', not ${shownDuration(timeout)}`,
   )
 }
 

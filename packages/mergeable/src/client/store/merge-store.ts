@@ -1,4 +1,5 @@
 // The interface that working copies need from a store. The `Db` of @coppice/vkv implements it.
+import type { Duration } from '@coppice/protocol/internal/calls'
 import type { ChangesSince, MergeAnswer, MergeEdit, SinceOptions } from '../../operation.ts'
 
 /** Options of one call of a copy, a workspace or a store. */
@@ -6,10 +7,10 @@ export interface CallOptions {
   /** Ends the call, which then rejects with the code ABORTED. */
   readonly signal?: CallSignal | undefined
   /**
-   * The timeout of the whole call in ms, including connecting and waiting for earlier calls of the workspace. Without
+   * The timeout of the whole call, including connecting and waiting for earlier calls of the workspace. Without
    * it, each request to the store has the timeout of the connection.
    */
-  readonly timeout?: number | undefined
+  readonly timeout?: Duration | undefined
 }
 
 /** Options of one merge. */
