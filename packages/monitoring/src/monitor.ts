@@ -1,7 +1,7 @@
 // The HTTP interface of one server: it routes requests, authorises them, and keeps the events, history and
 // audit log that it serves.
-import { DEFAULT_GROUP, type Configuration, type Liveness } from '@coppice/protocol'
-import type { EntryAge } from '@coppice/protocol/internal/helpers'
+import type { Configuration, Liveness } from '@coppice/protocol'
+import { OPERATOR_TOKEN, type EntryAge } from '@coppice/protocol/internal/helpers'
 import { wallMs } from '@coppice/runtime'
 import { NEEDS_CERTIFICATE, isServer, identityOf } from '@coppice/runtime/internal/helpers'
 import type {
@@ -35,7 +35,7 @@ import { ClientRegistry } from './audit/client-registry.ts'
 import { summaryRoute, type Memory } from './cluster/summary.ts'
 import { EpochCounts } from './metrics/epoch-counts.ts'
 import { EventRing } from './events/event-ring.ts'
-import { shownTo } from './metrics/hidden-names.ts'
+import { shownAcrossGroups, shownTo } from './metrics/hidden-names.ts'
 import { statsOf, type ServerStats } from './metrics/stats.ts'
 import { EpochTimes } from './history/epoch-times.ts'
 import { Sampler } from './history/sampler.ts'
@@ -50,7 +50,7 @@ import { livenessOf, livenessRoute } from './routes/liveness.ts'
 import { metricsRoute } from './routes/metrics.ts'
 import { processRoute } from './routes/process.ts'
 import { statusRoute, backupSourceRoute } from './routes/status.ts'
-import { addressOf, lacksCertificate, passwordIn, refusalOf, shownBy } from './http/callers.ts'
+import { addressOf, lacksCertificate, passwordIn, reachesAllGroups, refusalOf, shownBy } from './http/callers.ts'
 import { LoginFailed, Users } from './http/users.ts'
 
 /** Gives a server its HTTP interface. */
@@ -164,7 +164,7 @@ class Monitor implements ServerMonitor {
       '/summary': summaryRoute(server, memory),
       '/metrics': metricsRoute(
         statsFor,
-        (who) => additional().map((each) => shownTo(who, server, each.#stats())),
+        (who) => Promise.all(additional().map((each) => shownAcrossGroups(who, server, each.#server, each.#stats()))),
         server.foreignMetrics,
       ),
       '/events': eventsRoute(server, memory.events),
@@ -174,7 +174,7 @@ class Monitor implements ServerMonitor {
       '/process': processRoute(server),
       '/liveness': livenessRoute(server),
       '/audit': auditRoute(this.#audit),
-      '/clients': () => this.#clients.known,
+      '/clients': ({ who }) => this.#clients.knownIn(reachesAllGroups(who, server, []) ? undefined : who.group),
       '/tokens': tokensRoute(server),
     })
     return new Map([
@@ -211,22 +211,25 @@ class Monitor implements ServerMonitor {
     this.#audit.record(name === undefined ? entry : { ...entry, actor: { ...entry.actor, name } })
   }
 
-  /** Whether a caller of an additional group has a token with the scope admin in the group `main`. */
+  /** Whether a caller of an additional group has the operator's token of the group `main`. */
   async #isClusterAdmin(who: CallerCredentials): Promise<boolean> {
     const { group, tokens, authMode } = this.#first.#server
-    if (this.#first === this || group !== DEFAULT_GROUP || tokens === undefined || who.token === '') return false
-    return authMode() === 'closed' && (await tokens.refusalOf({ ...who, group })) === undefined
+    const inMain = { ...who, group }
+    if (this.#first === this || authMode() !== 'closed' || tokens?.clusterRoleOf(inMain) !== 'operator') return false
+    return (await tokens.refusalOf(inMain)) === undefined
   }
 
   /** Rejects unless a caller who may read also has the further rights that the route requires. */
   async #requireRights(route: Route, who: CallerCredentials): Promise<void> {
     const { id, tokens, authMode } = this.#server
-    if (route.for === 'admins') {
+    if (route.for === 'admins' || route.for === 'clusterAdmins') {
       if (tokens === undefined) throw new HttpError(404, `${id} is not a replica, so it stores neither data nor tokens`)
       const refusal = await tokens.refusalOf(who)
       if (refusal !== undefined) throw new HttpError(refusal.status, refusal.words)
     }
     if (authMode() !== 'closed') return
+    if (route.for === 'clusterAdmins' && !reachesAllGroups(who, this.#server, ['operator']))
+      throw new HttpError(403, `this request needs the token named ${OPERATOR_TOKEN}, or a host's certificate (--data)`)
     if (route.for === 'operators' && !isServer(who))
       throw new HttpError(403, 'this request works only on a host of the cluster, with --data')
     if (route.usersNeedRoot === true && identityOf(who).kind === 'user') await this.#users.requireRoot(who)

@@ -94,7 +94,7 @@ test.each(CALLERS)('the %s may use its own routes and those of weaker callers, a
   const admitted: string[] = []
   for (const [path, { reply, for: access }] of Object.entries(RULES)) {
     // A config server has nothing that only admins may read.
-    const servers = access === 'admins' ? [addresses.replica] : Object.values(addresses)
+    const servers = access === 'admins' || access === 'clusterAdmins' ? [addresses.replica] : Object.values(addresses)
     const answers = await Promise.all(servers.map((address) => ask(caller, address, path)))
     if (answers.some(({ isAdmitted }) => isAdmitted)) admitted.push(path)
     for (const { status, body } of answers)

@@ -58,7 +58,8 @@ export class ClientRegistry {
     if (monotonicMs() >= this.#saveAt) this.save()
   }
 
-  get known(): ReplyOf<'/clients'> {
+  /** The clients and token uses of one group, or of all. */
+  knownIn(group: string | undefined): ReplyOf<'/clients'> {
     const lastSeenMs = wallMs()
     const connected = [...this.#connected].map(([client, { isFromServer }]) => ({
       ...client,
@@ -67,7 +68,9 @@ export class ClientRegistry {
     }))
     const present = new Set(connected.map(keyOf))
     const past = [...this.#past].filter(([key]) => !present.has(key)).map(([, client]) => client)
-    return { clients: [...connected, ...past], lastUses: this.#lastUses }
+    const clients = [...connected, ...past].filter((client) => group === undefined || client.group === group)
+    const uses = Object.entries(this.#lastUses).filter(([key]) => group === undefined || key.startsWith(`${group} `))
+    return { clients, lastUses: Object.fromEntries(uses) }
   }
 
   save(): void {

@@ -1,6 +1,7 @@
 // Authenticates HTTP callers (PROTOCOL 10): a server by its certificate, and a person or an application by a token, a
 // password or a client certificate.
 import { NO_TOKEN, type GroupName } from '@coppice/protocol'
+import type { ClusterRole } from '@coppice/protocol/internal/helpers'
 import { isCertificateToken } from '@coppice/runtime'
 import {
   admitsPassword,
@@ -63,6 +64,17 @@ export function lacksCertificate(request: IncomingMessage, { token }: CallerCred
 /** The headers with which a server forwards a caller's request to another server. */
 export function askingFor(who: CallerCredentials): Record<string, string> {
   return isServer(who) ? {} : { [FOR]: who.token }
+}
+
+/** Whether a caller whom `server` has admitted needs no token, or has one with one of these roles. */
+export function reachesAllGroups(
+  who: CallerCredentials,
+  server: ObservedServer,
+  roles: readonly ClusterRole[],
+): boolean {
+  if (server.authMode() !== 'closed' || isServer(who)) return true
+  const role = server.tokens?.clusterRoleOf(who)
+  return role !== undefined && roles.includes(role)
 }
 
 /** Why the caller may not read this server's status; undefined when it may. */

@@ -1,9 +1,11 @@
-// Hides the prefixes of quotas and the names of queues from a caller whose token covers only some keys. The figures stay,
-// so that a full quota or a dead job is still reported.
+// Hides the prefixes of quotas and the names of queues from a caller whose token covers only some keys, or another
+// group. The figures stay, so that a full quota or a dead job is still reported.
 import type { LimitUse, QueueStats } from '@coppice/protocol'
 import { isServer } from '@coppice/runtime/internal/helpers'
 import type { CallerCredentials, ObservedServer } from '@coppice/runtime/server'
 import { HIDDEN } from '../diagnosis/resources/limits.ts'
+import { reachesAllGroups, refusalOf } from '../http/callers.ts'
+import type { ServerStats } from './stats.ts'
 
 interface Named {
   readonly limits?: readonly LimitUse[] | undefined
@@ -15,10 +17,24 @@ interface Report {
   readonly replica?: Named | undefined
 }
 
-/** Returns a report as this caller of `server` may see it. */
+/** Returns a report as this caller may see it, whom `server` has admitted. */
 export function shownTo<T extends Report>(who: CallerCredentials, server: ObservedServer, report: T): T {
   const seesAll = server.authMode() !== 'closed' || isServer(who) || server.tokens?.isUnconfined(who) === true
   return seesAll ? report : withHiddenNames(report)
+}
+
+/** Returns the statistics of `other` as a caller may see them whom another group, `admitting`, has admitted. */
+export async function shownAcrossGroups(
+  who: CallerCredentials,
+  admitting: ObservedServer,
+  other: ObservedServer,
+  stats: ServerStats,
+): Promise<ServerStats> {
+  if (reachesAllGroups(who, admitting, ['operator', 'metrics'])) return stats
+  const there = { ...who, group: other.group }
+  // The group may know the token, and have revoked it.
+  if (other.tokens?.isUnconfined(there) === true && (await refusalOf(there, other)) === undefined) return stats
+  return { ...withHiddenNames(stats), clientCertificates: [] }
 }
 
 export function withHiddenNames<T extends Report>(report: T): T {

@@ -8,13 +8,13 @@ const MEMORY = 'process_resident_memory_bytes'
 
 export function metricsRoute(
   stats: (who: CallerCredentials) => ServerStats,
-  additionalGroups: (who: CallerCredentials) => readonly ServerStats[],
+  additionalGroups: (who: CallerCredentials) => Promise<readonly ServerStats[]>,
   foreign?: () => Promise<Metric[]>,
 ): Handler<'/metrics'> {
   return async ({ request, response, url, who }) => {
     // Import the metrics library on demand, so that a server that is never scraped does not load it.
     const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.ts')
-    const others = url.searchParams.has('group') ? [] : additionalGroups(who)
+    const others = url.searchParams.has('group') ? [] : await additionalGroups(who)
     // The alerts of other systems aggregate over servers, which a label with the server's name would prevent.
     const unlabelled = { metrics: (await foreign?.()) ?? [], labels: {} }
     const labelled = labelledMetricsOf(stats(who), others)

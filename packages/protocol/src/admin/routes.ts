@@ -15,16 +15,17 @@ import * as server from './server-replies.ts'
  * - `anybody`: no credentials are needed. The handler may require a proof in the request.
  * - `readers`: in a secured cluster, any valid token, password or certificate.
  * - `admins`: in a secured cluster, a token with the scope admin, or a server's certificate. Only replicas serve these.
+ * - `clusterAdmins`: like `admins`, but of all tokens only the one of `main` that is named admin.
  * - `operators`: in a secured cluster, a server's certificate, which an operator on its host also has.
  * - `servers`: a server's certificate, in every authentication mode.
  * - `configServers`: a config server's certificate, in every authentication mode.
  */
-export type RouteAccess = 'anybody' | 'readers' | 'admins' | 'operators' | 'servers' | 'configServers'
+export type RouteAccess = 'anybody' | 'readers' | 'admins' | 'clusterAdmins' | 'operators' | 'servers' | 'configServers'
 
 /** What holds for the requests to one path. */
 export interface RouteRule {
   readonly for: RouteAccess
-  /** Whether an admin of `main` may use the route of every group. It gains nothing, because it can let a host join. */
+  /** Whether the token of `main` that is named admin may use the route of every group. */
   readonly isForClusterAdmin?: boolean
   /** Whether a user of the etcd API needs the role root. */
   readonly usersNeedRoot?: boolean
@@ -49,7 +50,7 @@ export interface RouteRule {
 const PUBLIC = { for: 'anybody' } as const
 const READ = { for: 'readers' } as const
 const PAGE_ACTION = { for: 'readers', method: 'POST', isPageAction: true } as const
-const GROUP_CHANGE = { for: 'admins', method: 'POST' } as const
+const GROUP_CHANGE = { for: 'clusterAdmins', method: 'POST' } as const
 const TLS = { method: 'POST', hasJsonErrors: true } as const
 const CA = { ...TLS, isOnlyToConfigServers: true } as const
 

@@ -82,6 +82,14 @@ test('a join token gets another kind of secret and a random name', async () => {
   admin.close()
 })
 
+test('a metrics token with prefixes is refused, because it would see the names outside them', async () => {
+  const { cluster, admin, received } = setUp(() => done('x'))
+  const call = admin.tokens.create({ scopes: ['metrics'], prefixes: ['shop/'] })
+  expect(await cluster.time.until(errorOf(call))).toMatchObject({ code: 'INVALID_ARGUMENT' })
+  expect(received).toEqual([])
+  admin.close()
+})
+
 test("a token change that the cluster refuses is a conflict with the cluster's message", async () => {
   const message = 'there is a token orders already: take another name'
   const { cluster, admin } = setUp((change) => ({

@@ -21,7 +21,8 @@ export interface NewToken {
   readonly id?: string | undefined
   /**
    * The token's scopes: `read`, `write`, `lock` and `admin`, or `metrics` for monitoring without access to data. The
-   * scope `join` creates a secret with which hosts join the cluster, and cannot be combined with other scopes.
+   * scope `join` creates a secret with which hosts join the cluster, and cannot be combined with other scopes. In
+   * the group `main`, only the token named `admin` may create a token with just `metrics` or `join`.
    */
   readonly scopes: readonly Scope[]
   /** The allowed prefixes of keys, locks and elections. Default: no restriction. */
@@ -103,6 +104,8 @@ export class Tokens {
   async create(wanted: NewToken, options?: AdminCallOptions): Promise<TokenSecret> {
     checkOptions(wanted, NEW_TOKEN, 'create', NARROWING)
     const { id = this.#newId(), scopes, prefixes = [], expiresIn, uses = null } = wanted
+    if (prefixes.length > 0 && scopes.length > 0 && scopes.every((scope) => scope === 'metrics'))
+      throw refusedCall('INVALID_ARGUMENT', 'prefixes: the scope metrics cannot be restricted to prefixes')
     const ttlMs = expiresIn === undefined ? null : ttlOf(expiresIn)
     const secret = reusable(wanted.secret) ?? this.#newSecret(scopes.includes('join') ? 'join-' : 'cop_')
     const hash = this.#secrets.hash(secret)

@@ -1,6 +1,6 @@
 // A monitor's view of a replica: the figures for health checks and metrics, backups, and its state machine's routes.
-import { Durations } from '@coppice/protocol'
-import type { OwnStats, ReplicaVitals } from '@coppice/protocol/internal/helpers'
+import { Durations, listedScopesOf } from '@coppice/protocol'
+import { clusterRoleOf, type OwnStats, type ReplicaVitals } from '@coppice/protocol/internal/helpers'
 import {
   wsTransport,
   routesOf,
@@ -13,7 +13,7 @@ import { refusalOfAll } from '../backup/authorization.ts'
 import { backupOf } from '../backup/backup-of.ts'
 import { readMachineCode } from '../backup/machine-code.ts'
 import type { GroupAccess, HostReplicaOptions } from '../options.ts'
-import { rightsAt, type CallersAccess } from './callers-access.ts'
+import { rightsAt, tokenAt, type CallersAccess } from './callers-access.ts'
 import type { CoreRunner } from './core-runner.ts'
 import { isCutOffBy } from './cut-off.ts'
 import type { GroupProcess } from './group-process.ts'
@@ -80,8 +80,13 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica,
       nameOf: (fingerprint) => core()?.tokenWith(fingerprint)?.id,
       refusalOf,
       isUnconfined: (who) => {
-        const rights = rightsAt(core(), who, wire().authMode)
+        const token = tokenAt(core(), who, wire().authMode)
+        const rights = token === undefined ? rightsAt(core(), who, wire().authMode) : listedScopesOf(token)
         return rights !== undefined && rights.scopes.length > 0 && rights.prefixes.length === 0
+      },
+      clusterRoleOf: (who) => {
+        const token = tokenAt(core(), who, wire().authMode)
+        return token && clusterRoleOf(group, token)
       },
     },
     clusterId: () => store.meta.clusterId,

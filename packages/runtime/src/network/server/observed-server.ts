@@ -17,6 +17,7 @@ import type {
 } from '@coppice/protocol'
 import type {
   AuditAction,
+  ClusterRole,
   EntryAge,
   Certificate,
   OwnStats,
@@ -55,6 +56,8 @@ export interface ObservedServer {
     refusalOf(who: CallerCredentials): Promise<HttpRefusal | undefined>
     /** Whether this replica knows the caller, and no prefix or role confines it. */
     isUnconfined(who: CallerCredentials): boolean
+    /** What the caller's token may do in other groups. This does not check that the token is still valid. */
+    clusterRoleOf(who: CallerCredentials): ClusterRole | undefined
   }
   /** The id of the cluster; '' until the server knows it. */
   clusterId(): ClusterId

@@ -4,6 +4,7 @@ import type { KnownClient } from '@coppice/protocol/internal/routes'
 import { askServers, serversOf } from '../../base/ask-servers.ts'
 import type { Operator } from '../../base/operator.ts'
 import { table } from '../../base/table.ts'
+import { ownCredentials } from '../own-credentials.ts'
 import { tokenNamesIn } from '../tokens/group-tokens.ts'
 
 /** A client that has not shown that it trusts the new CA. */
@@ -32,7 +33,9 @@ export async function oldCaClients(
   without: readonly string[] = [],
 ): Promise<{ readonly clients: readonly OldCaClient[]; readonly unchecked: readonly string[] }> {
   const servers = serversOf(state).filter(({ id }) => !without.includes(id))
-  const { answers, failures } = await askServers(servers, '/clients', await operator.httpWay())
+  // Only a host's certificate is shown the clients of all groups.
+  const token = ownCredentials(operator) === undefined ? operator.token : undefined
+  const { answers, failures } = await askServers(servers, '/clients', { ...(await operator.httpWay()), token })
   const { identityOf } = await import('@coppice/runtime/internal/helpers')
   const own = identityOf({ token: operator.token ?? '' })
   const isOwn = ({ kind, name, fingerprint }: KnownClient['actor']): boolean =>
@@ -56,7 +59,9 @@ export async function oldCaClients(
     connected: isConnected,
     lastSeen: new Date(lastSeenMs).toISOString(),
   }))
-  return { clients, unchecked: failures.map(({ error }) => error.message) }
+  const otherGroups =
+    token === undefined ? [] : [`a token lists only those of group ${operator.group}; use --data on a host`]
+  return { clients, unchecked: [...failures.map(({ error }) => error.message), ...otherGroups] }
 }
 
 export function oldCaTable(clients: readonly OldCaClient[]): string {

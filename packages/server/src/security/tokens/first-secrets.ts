@@ -3,6 +3,7 @@
 import type { AdminClient } from '@coppice/clerk'
 import { CoppiceError } from '@coppice/protocol'
 import type { Duration } from '@coppice/protocol'
+import { OPERATOR_TOKEN } from '@coppice/protocol/internal/helpers'
 import { deadlineIn, poll } from '../../base/poll.ts'
 
 const JOIN_LIFE = '24h'
@@ -21,7 +22,7 @@ const AGAIN_MS = 500
 export async function firstToken(admin: AdminClient): Promise<string | undefined> {
   const known = await whenReady(admin, () => admin.tokens.list())
   if (known.some(({ scopes, revoked }) => scopes.includes('admin') && !revoked)) return undefined
-  const wanted = { id: 'admin', scopes: ['read', 'write', 'lock', 'admin'] as const }
+  const wanted = { id: OPERATOR_TOKEN, scopes: ['read', 'write', 'lock', 'admin'] as const }
   return (await whenReady(admin, () => admin.tokens.create(wanted))).secret
 }
 

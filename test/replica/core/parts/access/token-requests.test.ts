@@ -1,10 +1,10 @@
 // Who may do what (PROTOCOL 10), at replicas that run, lag, lack leases, are left out or learn.
-import { MAX_RECORD_BYTES, NEWEST_PROTOCOL } from '@coppice/protocol'
+import { MAX_RECORD_BYTES, NEWEST_PROTOCOL, storedScopesOf } from '@coppice/protocol'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { packed } from '../../../support/clerk.ts'
 import { CounterMachine } from '../../../support/counter-machine.ts'
 import { change, startCluster } from '../../../support/setup.ts'
-import { hashOf, operator, program } from '../../../support/token-user.ts'
+import { hashOf, operator, program, type User } from '../../../support/token-user.ts'
 
 const MEMBERS = ['a', 'b', 'c']
 const revokedRefusal = { kind: 'refused', reason: 'denied', message: 'token app was revoked' }
@@ -146,6 +146,35 @@ describe('a token', () => {
     expect(use('y')).toMatchObject({ result: { ok: true, ordinal: 2 } })
     expect(use('z')).toMatchObject({ result: { ok: false, ordinal: 0 } })
     expect(program(s, 'join').read('a')).toMatchObject({ reason: 'denied' })
+  })
+})
+
+describe('a token that reaches every group', () => {
+  const KINDS: Record<string, Parameters<User['create']>[1]> = {
+    admin: { scopes: ['admin'] },
+    hosts: { scopes: ['join'] },
+    prometheus: storedScopesOf({ scopes: ['metrics'], prefixes: [] }),
+  }
+
+  test.each(Object.keys(KINDS))('another admin of main can revoke the token %s, but gets no secret of it', (id) => {
+    const s = startCluster()
+    operator(s).create('team', { scopes: ['admin'] })
+    operator(s).create(id, KINDS[id])
+    const team = program(s, 'team')
+    const denied = { kind: 'denied', why: 'scope', message: expect.stringContaining('reaches every group') }
+    expect(team.tokens({ kind: 'rotate', id, hash: hashOf('mine') })).toMatchObject(denied)
+    expect(team.revoke(id)).toMatchObject({ result: { ok: true } })
+    expect(team.create(id, { ...KINDS[id], hash: hashOf('mine') })).toMatchObject(denied)
+    expect(team.create('colleague', { scopes: ['admin'] })).toMatchObject({ result: { ok: true } })
+  })
+
+  test('the token named admin creates such tokens, and rotates itself', () => {
+    const s = startCluster()
+    operator(s).create('admin', KINDS['admin'])
+    const admin = program(s, 'admin')
+    for (const id of ['hosts', 'prometheus'])
+      expect(admin.create(id, KINDS[id])).toMatchObject({ result: { ok: true } })
+    expect(admin.tokens({ kind: 'rotate', id: 'admin', hash: hashOf('next') })).toMatchObject({ result: { ok: true } })
   })
 })
 

@@ -71,6 +71,11 @@ export class TokenTable {
     return this.#bySerial.get(this.#serialByHash.get(hash) ?? 0)
   }
 
+  /** Returns the newest token with this name. */
+  withId(id: string): Token | undefined {
+    return this.#bySerial.get(this.#newestById.get(id) ?? 0)
+  }
+
   /** Like `withHash`, for a caller that only names the token and authorizes nothing. */
   withFingerprint(fingerprint: string): Token | undefined {
     return this.#bySerial.get(this.#serialByFingerprint.get(fingerprint) ?? 0)
@@ -126,7 +131,7 @@ export class TokenTable {
     }
     if (change.kind === 'create') return this.#create(change, index, elapsedMs)
     if (change.kind === 'use') return this.#use(change, index, elapsedMs)
-    const token = this.#named(change.id)
+    const token = this.withId(change.id)
     if (token === undefined) return { problem: `there is no token ${change.id}` }
     if (change.kind === 'rotate') return this.#rotate(token, change, index, elapsedMs)
     if (token.revoked) return { problem: '', token }
@@ -144,7 +149,7 @@ export class TokenTable {
       const isSame = alike(known.scopes, scopes) && alike(known.prefixes, prefixes)
       return isSame ? { problem: '', token: known } : { problem: `token ${id} has other scopes or prefixes` }
     }
-    const named = this.#named(id)
+    const named = this.withId(id)
     if (named !== undefined && !isOver(named, elapsedMs)) return { problem: `there is a token ${id} already` }
     const problem = problemOf(change) ?? this.#capacityProblem(change, elapsedMs)
     if (problem !== undefined) return { problem }
@@ -177,10 +182,6 @@ export class TokenTable {
     this.uses = [...this.uses, { name: use, serial: token.serial, ordinal }].slice(-REMEMBERED_USES)
     const usesLeft = token.usesLeft === null ? null : token.usesLeft - 1
     return { ...this.#put({ ...token, usesLeft, version: index }), ordinal }
-  }
-
-  #named(id: string): Token | undefined {
-    return this.#bySerial.get(this.#newestById.get(id) ?? 0)
   }
 
   #put(token: Token): TokenResult {
