@@ -2,6 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SCENARIO = 'numbers-are-added-to'
+const ATTEMPT = 'vkv/src/client/kv/transactions/attempt.ts'
 
 export const COUNT_MUTANTS: readonly Mutant[] = [
   {
@@ -60,7 +61,21 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
   {
     name: 'transact does not check the keys that it has read',
     rule: 'PROTOCOL 9 transactions',
-    edits: [{ file: 'vkv/src/client/kv/transactions/transact.ts', find: 'of this.#seen.values()', replace: 'of []' }],
+    edits: [{ file: ATTEMPT, find: 'txn.check(each.key, each.found?.version ?? 0)', replace: 'continue' }],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'transact does not check the ranges that it has read',
+    rule: 'PROTOCOL 9 transactions',
+    edits: [{ file: ATTEMPT, find: 'txn.unchangedSpan(each)', replace: 'continue' }],
+    scenario: SCENARIO,
+    seeds: 2,
+  },
+  {
+    name: 'transact reads ranges that are newer than its snapshot',
+    rule: 'PROTOCOL 9 transactions',
+    edits: [{ file: 'vkv/src/client/kv/transactions/scan.ts', find: 'at ?? Infinity', replace: 'Infinity' }],
     scenario: SCENARIO,
     seeds: 2,
   },

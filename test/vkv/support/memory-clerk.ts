@@ -114,6 +114,8 @@ export class MemoryClerk implements ClosableClerk {
   submitted = 0
   /** Longest delay of one way, ms. */
   delayMs = 20
+  /** Whether an answer has the oldest index that its query depends on, and not the newest of the log. */
+  isExact = false
   #crashed = false
   #asleepAt = Infinity
   #sleptMs = 0
@@ -209,8 +211,9 @@ export class MemoryClerk implements ClosableClerk {
     let minIndex = 0
     const bytes = await this.#call(options, () => {
       driven.passTo(this.#world.now)
-      minIndex = driven.index + 1
-      return driven.read(query).reply
+      const { reply, version } = driven.read(query)
+      minIndex = (this.isExact ? version : driven.index) + 1
+      return reply
     })
     return { bytes, ageMs: 0, epoch: 1, minIndex }
   }

@@ -2,7 +2,8 @@
 // until it is answered. At the end, every number must equal the sum of the answered increments, plus at most the
 // increments with an unknown outcome. A counter with a ttl must expire on time however often it is incremented. The
 // counter must also keep its expiry when a put overwrites it, and take the one that `expire` gives it; oracle/expiry.ts
-// checks this at each entry. The processes also move units between keys with `transact`, and check every state that it shows.
+// checks this at each entry. The processes also move units between keys and book a few seats with `transact`,
+// and check every state that it shows.
 import { Db, DELETE, type Transaction } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.ts'
 import { check } from '../kernel/violation.ts'
@@ -13,6 +14,8 @@ const CLIENTS = 3
 const NUMBERS = ['sum/a', 'sum/b']
 /** `transact` moves units between these keys, so their sum is always 0. A key with 0 is deleted. */
 const SHARES = ['share/a', 'share/b', 'share/c']
+/** The number of keys that `seat/` may have. Only the ranges that a booking has read keep it from taking one too many. */
+const SEATS = 2
 const TIMEOUT_MS = 4_000
 
 interface Sum {
@@ -43,7 +46,7 @@ export class CountClients {
         while (!this.#tasks.stopping) {
           if (host.random.chance(0.7)) await this.#add(db, host)
           else if (host.random.chance(0.5)) await this.#countForAWhile(db, host)
-          else await this.#move(db, host)
+          else await Promise.all([this.#move(db, host), this.#book(db, host), this.#book(db, host)])
           await host.sleep(host.random.exponential(50))
         }
         await db.close()
@@ -108,6 +111,21 @@ export class CountClients {
       await t.update(to, (share = 0) => share + 1 || DELETE)
     }
     await db.kv.json<number>().transact(move, { timeout: TIMEOUT_MS }).catch(outcomeOf)
+  }
+
+  /** Takes a seat if one is free, and otherwise frees one. */
+  async #book(db: Db, host: ClientHost): Promise<void> {
+    const [name, reverse] = [`${host.id}/${++this.#names}`, host.random.chance(0.5)]
+    const book = async (t: Transaction): Promise<void> => {
+      const taken = await t.count()
+      const seats = await t.range({ pageSize: 1, reverse }).toArray()
+      check(taken <= SEATS && seats.length === taken, 'I6', () => {
+        return `a transaction has counted ${taken} of ${SEATS} seats, and listed ${seats.length}`
+      })
+      if (taken < SEATS) t.put(name, '')
+      else t.delete(seats[0]!.key)
+    }
+    await db.kv.prefix('seat/').transact(book, { timeout: TIMEOUT_MS }).catch(outcomeOf)
   }
 
   /** The final check after the healing. */

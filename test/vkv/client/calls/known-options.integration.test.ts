@@ -131,6 +131,8 @@ test('every call refuses an unknown option, and a duration without a unit or a f
     edit: (o) => kv.merge([{ ...edit, ...(o as object) }]),
     'txn.put': (o) => kv.txn().put('k', 'v', o),
     't.update': (o) => kv.transact((t) => t.update('k', () => 'v', o)),
+    't.range': (o) => kv.transact((t) => t.range(o).toArray()),
+    't.count': (o) => kv.transact((t) => t.count(o)),
     campaign: (o) => db.campaign('e', o).next(),
     semaphore: (o) => db.semaphore('s', { limit: 1, ...(o as object) }),
     cached: (o) => db.cached(o),

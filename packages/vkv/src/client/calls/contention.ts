@@ -1,7 +1,7 @@
 // Spaces out the attempts of a call that other clients' writes make fail. Without a pause, n clients that update one key
 // need about n requests for each success.
 import type { ClerkLike } from '@coppice/clerk/core'
-import { backoffMs, type Millis } from '@coppice/protocol'
+import { backoffMs, CoppiceError, type Millis } from '@coppice/protocol'
 import type { Budget } from './budget.ts'
 
 const MAX_PAUSE_MS = 500
@@ -21,4 +21,12 @@ export function pauseAfterConflict(
 ): Promise<void> {
   const longestMs = Math.min(MAX_PAUSE_MS, budget.deadline.leftMs / 4)
   return budget.pause(backoffMs(DOUBLINGS * lost, Math.max(1, attemptMs), longestMs, clerk.random), what)
+}
+
+/** Adds to a timeout what has made the call's earlier attempts fail, such as `key "a"`. Other errors stay as they are. */
+export function blaming(error: unknown, changing: string | undefined, budget: Budget): unknown {
+  if (changing === undefined || !(error instanceof CoppiceError) || error.code !== 'TIMEOUT') return error
+  // The caller's function may have thrown the timeout of another call. A timer can fire up to 1 ms early.
+  if (budget.deadline.leftMs > 1) return error
+  return new CoppiceError(`${error.message}; ${changing} kept changing`, error)
 }

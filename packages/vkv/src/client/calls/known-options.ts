@@ -28,6 +28,7 @@ export const KNOWN = {
   step: new Set(LIFETIME),
   entry: new Set(['key', 'value', ...LIFETIME]),
   span: new Set(SPAN),
+  scan: new Set([...SPAN, 'limit', 'reverse', 'pageSize', 'onInvalid']),
   commit: new Set([...CALL, ...ONCE]),
   merge: new Set([...CALL, ...ONCE]),
   edit: new Set(['key', 'type', 'typeVersion', 'accept', 'lca', 'incoming', 'ifVersion', 'lineage', 'migrates']),

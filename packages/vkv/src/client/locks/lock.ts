@@ -24,7 +24,7 @@ import type { KvPorts } from '../ports.ts'
 import { LinePlace, type Demand } from './local-line.ts'
 import { lockTtlMs } from './lock-ttl.ts'
 import { takeOver } from './take-over.ts'
-import type { Turn } from './turns.ts'
+import type { Turn } from '../calls/turns.ts'
 import { Failures, hasCode, waitBudget, waitMsOf } from './wait-rules.ts'
 import { waitingOf, type WaitingSession } from './waiting-session.ts'
 

@@ -172,3 +172,165 @@ test('without a key history, writes of other keys do not make transact run again
   await world.run(kv.transact(f))
   expect([f.mock.calls.length, await world.run(kv.get('c'))]).toEqual([1, ','])
 })
+
+test('transact waits for an update that nothing awaits, and later calls see it', async () => {
+  const { world, kv } = setUp()
+  const bank = kv.json<number>()
+  await world.run(bank.put('from', 100))
+  const seen = bank.transact(async (t) => {
+    void t.update('from', (balance) => balance! - 30)
+    t.put('copy', (await t.get('from'))!)
+    void t.update('to', (balance = 0) => balance + 30)
+    void t.get('not needed')
+    expect(() => t.put('to', 0)).toThrow('an update of key "to" is still running')
+  })
+  await world.run(seen)
+  expect(await world.run(bank.getMany(['from', 'copy', 'to']))).toEqual([70, 70, 30])
+})
+
+const refuse = (): never => {
+  throw new Error('refused')
+}
+
+test('the error of a call fails the transaction, unless the function has caught it', async () => {
+  const { world, kv } = setUp()
+  const early = kv.transact(async (t) => {
+    void t.update('a', refuse)
+    t.put('b', (await t.get('b')) ?? (await t.get('c')) ?? '')
+  })
+  await expect(world.run(early)).rejects.toThrow('refused')
+  await expect(world.run(kv.transact((t) => (t.put('b', ''), void t.update('a', refuse))))).rejects.toThrow('refused')
+  expect(await world.run(kv.count())).toBe(0)
+  await world.run(kv.transact((t) => t.update('a', refuse).catch(() => t.put('b', 'caught'))))
+  expect(await world.run(kv.get('b'))).toBe('caught')
+})
+
+test.each<[string, (t: Transaction) => unknown]>([
+  ['a get', (t) => t.get('b')],
+  ['a get of a key that was read before', (t) => t.get('a')],
+  ['an update', (t) => t.update('b', () => '')],
+  ['a count', (t) => t.count()],
+  ['a range', (t) => t.range().toArray()],
+  ['another promise', () => Promise.resolve().then().then().then().then()],
+])('nothing is written if a callback that waits for %s outlives the function', async (_name, wait) => {
+  const { world, kv } = setUp()
+  let callback: Promise<void> | undefined
+  const half = kv.transact(async (t) => {
+    t.put('first half', (await t.get('a')) ?? '')
+    callback = (async () => {
+      await wait(t)
+      t.put('second half', '')
+    })()
+  })
+  await expect(world.run(half)).rejects.toThrow('the function has returned before a callback')
+  await world.run(callback!)
+  expect(await world.run(kv.count())).toBe(0)
+})
+
+test.each(HISTORIES)('%s a key history, ten clients book three of three seats', async (_name, history) => {
+  const { world, kv } = setUp(1, history)
+  const book = (i: number) =>
+    new Db(world.client(), world.ports).kv.transact(async (t) => {
+      if ((await t.count({ prefix: 'seat/' })) < 3) t.put(`seat/${i}`, '')
+    })
+  await world.run(Promise.all(Array.from({ length: 10 }, (_, i) => book(i))))
+  expect(await world.run(kv.count())).toBe(3)
+})
+
+test('a range with a limit depends only on the keys up to its last one', async () => {
+  const { world, kv, other } = setUp()
+  await world.run(kv.putMany(['a', 'c'].map((key) => ({ key, value: '' }))))
+  const f = vi.fn(async (t: Transaction) => {
+    for await (const { key } of t.range({ limit: 1 })) t.delete(key)
+    await other.put('b', '')
+  })
+  await world.run(kv.transact(f))
+  expect([f.mock.calls.length, await world.run(kv.keys().toArray())]).toEqual([1, ['b', 'c']])
+})
+
+test.each(HISTORIES)('%s a key history, calls of one connection take turns at a key', async (_name, history) => {
+  const { world, kv } = setUp(1, history)
+  const add = vi.fn(async (t: Transaction<string, number>) => t.put('n', ((await t.get('n')) ?? 0) + 1))
+  const thrice = async (): Promise<void> => {
+    for (let i = 0; i < 3; i++) await kv.json<number>().transact(add)
+  }
+  await world.run(Promise.all(Array.from({ length: 40 }, thrice)))
+  expect(await world.run(kv.get('n'))).toBe('120')
+  expect(add.mock.calls.length).toBeLessThan(2.1 * 120)
+})
+
+test('a run that hangs during its turn does not hold up the others', async () => {
+  const { world, kv, other } = setUp()
+  const [hung, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  let runs = 0
+  const first = kv.transact(async (t) => {
+    t.put('n', `${await t.get('n')} first`)
+    if (++runs === 1) await other.put('n', 'other')
+    else if (runs === 2) await (hung.resolve(), released.promise)
+  })
+  await world.run(hung.promise)
+  await world.run(kv.transact((t) => t.update('n', (value) => `${value} second`)))
+  released.resolve()
+  await world.run(first)
+  expect(await world.run(kv.get('n'))).toBe('other second first')
+})
+
+test('a timeout names the key or the range that kept changing', async () => {
+  const { world, db, kv, other } = setUp()
+  const fails = (read: (t: Transaction) => Promise<unknown>) =>
+    world.run(
+      kv.transact(async (t) => (await read(t), await other.increment('hot/1'), t.put('a', '')), { timeout: 900 }),
+    )
+  await expect(fails((t) => t.getMany(['cold', 'hot/1']))).rejects.toThrow('; key "hot/1" kept changing')
+  await expect(fails((t) => t.count({ prefix: 'hot/' }))).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    message: expect.stringContaining('; the range from "hot/" kept changing'),
+  })
+  const submit = db.clerk.submit.bind(db.clerk)
+  vi.spyOn(db.clerk, 'submit').mockImplementation(async (...args) => (await other.increment('hot/1'), submit(...args)))
+  await expect(world.run(kv.update('hot/1', () => '0', { timeout: 900 }))).rejects.toThrow(
+    '; key "hot/1" kept changing',
+  )
+})
+
+test('the step that passes a limit fails', async () => {
+  const { world, kv } = setUp()
+  const stepsUntilTooLarge = async (step: (t: Transaction, i: number) => unknown): Promise<number> => {
+    let i = 0
+    const endless = kv.transact(async (t) => {
+      for (; i < 20_000; i++) await step(t, i)
+    })
+    await expect(world.run(endless)).rejects.toMatchObject({ code: 'TOO_LARGE', outcome: 'not-applied' })
+    return i
+  }
+  expect(await stepsUntilTooLarge((t, i) => t.put(`${i}`, ''))).toBe(16_384)
+  expect(await stepsUntilTooLarge((t, i) => t.put(`${i}`, new Uint8Array(12 << 20)))).toBe(1)
+  const keys = (i: number) => Array.from({ length: 6_000 }, (_, n) => `${i}/${n}`)
+  expect(await stepsUntilTooLarge((t, i) => (t.put('a', ''), t.getMany(keys(i))))).toBe(2)
+  await world.run(kv.putMany(keys(0).map((key) => ({ key, value: '' }))))
+  expect(await stepsUntilTooLarge((t, i) => (t.put('a', ''), t.count({ end: `1${i}` })))).toBe(2)
+})
+
+test('the gets of one turn are one query, which does not wait for the snapshot', async () => {
+  const { world, db, kv } = setUp()
+  const read = db.clerk.readAnswer.bind(db.clerk)
+  const spy = vi
+    .spyOn(db.clerk, 'readAnswer')
+    .mockImplementationOnce(() => new Promise(() => undefined))
+    .mockImplementation(read)
+  await world.run(kv.transact((t) => Promise.all(Array.from({ length: 100 }, (_, i) => t.update(`${i}`, () => '')))))
+  expect([spy.mock.calls.length, await world.run(kv.count())]).toEqual([2, 100])
+})
+
+test('without a key history, the reads of a transaction stay linear after an unrelated write', async () => {
+  const { world, db, kv, other } = setUp(1, 0)
+  const keys = Array.from({ length: 200 }, (_, i) => `key/${1_000 + i}`)
+  const spy = vi.spyOn(db.clerk, 'readAnswer')
+  const reading = kv.transact(async (t) => {
+    await t.get('first')
+    await other.putMany(keys.map((key) => ({ key, value: '' })))
+    for (const key of keys) await t.getMany([key, `no/${key}`])
+  })
+  await world.run(reading)
+  expect(spy.mock.calls.reduce((bytes, [query]) => bytes + query.length, 0)).toBeLessThan(40 * keys.length)
+})

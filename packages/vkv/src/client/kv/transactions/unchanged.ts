@@ -42,14 +42,17 @@ export function unchanged(
   )
 }
 
-type CountedRange = UnchangedRange & { readonly keys: number }
+export type CountedRange = UnchangedRange & { readonly keys: number }
 
 function isCounted(range: UnchangedRange): range is CountedRange {
   return range.keys !== undefined
 }
 
 function comparisonsOf(ranges: readonly CountedRange[], budget: Budget): Comparison[] {
-  if (ranges.reduce((sum, { keys }) => sum + keys, 0) > MAX_UNCHANGED_KEYS) throw tooMany(budget)
+  checkRangeKeys(
+    ranges.reduce((sum, { keys }) => sum + keys, 0),
+    budget,
+  )
   return ranges.map(({ span, since, keys }) => {
     const { start, behindStart, end } = boundsOf(span)
     return { key: start, relation: RANGE_UNCHANGED, behindStart, end, since, keys }
@@ -76,6 +79,11 @@ async function countAt(clerk: ClerkLike, span: KeySpan, at: Index, remaining: nu
     rest = page.next === undefined ? undefined : { ...rest, after: page.next }
   }
   return keys
+}
+
+/** Throws TOO_LARGE if the ranges of one transaction cannot hold this many keys. */
+export function checkRangeKeys(keys: number, budget: Budget): void {
+  if (keys > MAX_UNCHANGED_KEYS) throw tooMany(budget)
 }
 
 function tooMany(budget: Budget): CoppiceError {

@@ -82,6 +82,11 @@ export class UpdateLine {
     return this.#base
   }
 
+  /** Whether another client has won the last round. */
+  get isContested(): boolean {
+    return this.#lostRounds > 0
+  }
+
   /** Returns a logical time that is later than every reply so far. */
   now(): number {
     return ++this.#moment

@@ -1,14 +1,19 @@
-// Keeps one connection's requests for a semaphore in the order of the calls. The store serves requests in the order in
-// which it has queued them, but a call may need several requests to get there. A call therefore sends nothing until
-// every earlier call has ended, or has sent the request that the store grants or queues.
+// Lines in which one connection's calls for the same name take turns, oldest first.
+//
+// A semaphore serves requests in the order in which the store has queued them, but a call may need several requests to get
+// there. A call therefore sends nothing until every earlier call has ended, or has sent the request that the store grants
+// or queues. Transactions that write the same key take turns so that they do not make each other run again.
 import type { ClerkLike } from '@coppice/clerk/core'
-import type { Budget } from '../calls/budget.ts'
-import { perClerk } from '../calls/per-clerk.ts'
+import type { Budget } from './budget.ts'
+import { perClerk } from './per-clerk.ts'
 
-/** The calls that hold up later ones, by semaphore, oldest first. No line is empty. */
+/** The calls that hold up later ones, by name, oldest first. No line is empty. */
 type Lines = Map<string, Turn[]>
 
 const turnsOf = perClerk((): { readonly lines: Lines; calls: number } => ({ lines: new Map(), calls: 0 }))
+
+/** Whether a call holds its turn for this name. */
+export const hasLine = (clerk: ClerkLike, name: string): boolean => turnsOf(clerk).lines.has(name)
 
 /** The place of one call among the calls of its connection for the same name. */
 export class Turn {
