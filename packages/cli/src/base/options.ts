@@ -112,3 +112,9 @@ export function sizeOption(text: string): ClusterSize {
   if (size !== undefined) return size
   throw new InvalidArgumentError('The size is 1, 3, 5 or 7. An even number survives no more failures than one less.')
 }
+
+/** The flag of every command that brings back saved keys. */
+export const KEEP_EXPIRED = [
+  '--keep-expired',
+  'ignore the time since the data was saved: keys get the ttl that they had left then',
+] as const

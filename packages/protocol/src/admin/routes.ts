@@ -92,7 +92,7 @@ export const ROUTES = {
   '/groups': { ...READ, reply: server.hostedGroups },
   '/groups/host': { ...GROUP_CHANGE, audit: 'group.host', reply: server.changedGroup },
   '/groups/upload': { ...GROUP_CHANGE, reply: server.changedGroup },
-  '/groups/restore': { ...GROUP_CHANGE, audit: 'group.restore', reply: server.changedGroup },
+  '/groups/restore': { ...GROUP_CHANGE, audit: 'group.restore', reply: server.restoredGroup },
   '/groups/drop': { ...GROUP_CHANGE, audit: 'group.drop', reply: server.droppedGroup },
 
   // The data of a state machine. Each query and change runs with the caller's token.

@@ -195,5 +195,7 @@ export const hostedGroups = z.array(
   object(() => ({ group: text, machine: z.optional(text), wanted: z.optional(figure), problem: z.optional(text) })),
 )
 export const changedGroup = object(() => ({ group: text }))
+/** `expired` counts the keys that have expired since the backup. */
+export const restoredGroup = object(() => ({ group: text, expired: z.optional(figure) }))
 /** `data` is the directory to which the server has moved the group's data. */
 export const droppedGroup = object(() => ({ group: text, data: text }))

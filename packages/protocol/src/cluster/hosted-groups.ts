@@ -23,6 +23,8 @@ const hostSchema = z.strictObject({
   ...specFields,
   /** If true, the server only checks whether it could host the group. */
   check: z.optional(z.boolean()),
+  /** If true, a restore ignores the time since the backup. */
+  keepExpired: z.optional(z.boolean()),
 })
 const dropSchema = z.strictObject({ group: nodeIdSchema })
 

@@ -15,6 +15,7 @@ import type { Lifetimes } from './store/lifetimes/lifetimes.ts'
 import type { SessionTable } from './store/lifetimes/session-table.ts'
 import type { MergeTable } from './store/merge-table.ts'
 import { queueNames, summaryOf } from './store/queues/read-queues.ts'
+import { skipTime } from './store/skip-time.ts'
 import {
   ETCD_FORMAT,
   FIRST_FORMAT,
@@ -90,6 +91,10 @@ export abstract class KvState extends KvRules {
     },
     // A loaded store derives etcd's revision from the last delete. The revision thus exceeds all that clients have seen.
     onRestored: (index) => this.store.keys.setDeletedFloor(index),
+    skipTime: (index, ms, elapsedMs) => {
+      this.lastIndex = index
+      return skipTime(this.store, index, ms, elapsedMs)
+    },
     importHistory: (changes) => {
       const history = this.#import
       this.#import = undefined

@@ -7,6 +7,7 @@ import { credentialsIn, newJoinLine, urlOf } from '@coppice/server/internal/secu
 import { Option, type Command } from 'commander'
 import { dismissStrandedWrites, exportStrandedWrites } from './stranded.ts'
 import { settingsFor } from '../../base/context.ts'
+import { KEEP_EXPIRED } from '../../base/options.ts'
 import { note, print, printJson } from '../../base/output.ts'
 import type { Settings } from '../../base/settings.ts'
 import { addServerSettings } from '../../settings/flags.ts'
@@ -18,7 +19,7 @@ interface RecoverFlags extends RecoveryFlags {
   readonly dismiss?: boolean
 }
 
-const RECOVERY_FLAGS = ['dryRun', 'yes', 'allowDataLoss', 'force', 'caFrom']
+const RECOVERY_FLAGS = ['dryRun', 'yes', 'allowDataLoss', 'force', 'caFrom', 'keepExpired']
 
 export function addRecover(program: Command): void {
   const recoverCommand = program
@@ -32,6 +33,7 @@ export function addRecover(program: Command): void {
     .option('--force', 'go ahead although enough config servers answer to form a quorum')
     .option('--ca-from <file>', 'on a host without a vote: take the key of the CA from this backup file or location')
     .option('--identity <file>', 'the private key of an encrypted backup file')
+    .option(...KEEP_EXPIRED)
     .option('--no-start', 'do not run the servers afterwards')
     .addOption(
       new Option('--export <dir>', 'on a fenced host: only save the writes that the new cluster lacks').conflicts(

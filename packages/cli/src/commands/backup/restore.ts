@@ -7,7 +7,7 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { MACHINE_FILE, CLUSTER_FILE } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.ts'
-import { countOption, idOption } from '../../base/options.ts'
+import { countOption, idOption, KEEP_EXPIRED } from '../../base/options.ts'
 import { note, print, printJson } from '../../base/output.ts'
 
 /** The replica with which `coppice dev` and `coppice init` begin. */
@@ -16,6 +16,7 @@ const FIRST_REPLICA = 'r1'
 interface RestoreFlags {
   readonly id?: string
   readonly above?: number
+  readonly keepExpired?: boolean
 }
 
 export function addRestore(program: Command): void {
@@ -32,6 +33,7 @@ export function addRestore(program: Command): void {
     )
     .option('--machine <file>', "the module of the first group's state machine (default: the code in the file)")
     .option('--hold-version <release>', 'create a store that this release can open, which is 0.11.0')
+    .option(...KEEP_EXPIRED)
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--cluster <id>', 'the history to take from a directory of backups that holds several')
     .addHelpText(
@@ -56,12 +58,18 @@ Examples:
       if (!isName(id)) throw new ExitError(EXIT.usage, `"${id}" is not a valid replica id: give one with --id`)
       refuseSecondCluster(dirname(directory))
       const { describeRestored, lostIn, restoreInto } = await import('@coppice/server/internal/backup/operations')
-      const restored = await restoreInto(settings, path, { id, directory, above: flags.above })
+      const restored = await restoreInto(settings, path, {
+        id,
+        directory,
+        above: flags.above,
+        keepExpired: flags.keepExpired,
+      })
       const { group, index, backup } = restored[0]!
       const { cluster, index: backupIndex } = backup
       const groups = restored.map((each) => each.group)
-      if (settings.output === 'json')
-        return printJson({ id, directory, cluster, group, backupIndex, index, groups, ...lostField(lostIn(restored)) })
+      const expired = restored.reduce((sum, each) => sum + each.expired, 0)
+      const result = { id, directory, cluster, group, backupIndex, index, groups, expired }
+      if (settings.output === 'json') return printJson({ ...result, ...lostField(lostIn(restored)) })
       print(`${directory}: ${describeRestored(restored)}`)
       note(
         `Start the new config servers ("coppice server configsvc") with --restored-from ${cluster}, so that metrics keep their cluster label.`,

@@ -11,7 +11,7 @@ import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
 import { shellOption } from '../../base/command-line.ts'
 import { settingsFor } from '../../base/context.ts'
-import { countOption, delayOption, zonesOption } from '../../base/options.ts'
+import { countOption, delayOption, zonesOption, KEEP_EXPIRED } from '../../base/options.ts'
 import { note, paint, print, printJson } from '../../base/output.ts'
 import type { Settings } from '../../base/settings.ts'
 import { HELD_DIR } from '../../dev/breaking.ts'
@@ -41,6 +41,7 @@ interface DevFlags {
   readonly restartAfter: number
   readonly demo?: boolean
   readonly restore?: string
+  readonly keepExpired?: boolean
 }
 
 export function addDev(program: Command): void {
@@ -59,6 +60,7 @@ export function addDev(program: Command): void {
     .option('--restart-after <duration>', 'delay before a process that died is restarted', delayOption, 2_000)
     .option('--demo', 'also run the bank demo')
     .option('--restore <file>', 'start a new cluster from a backup file; - reads stdin')
+    .option(...KEEP_EXPIRED)
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--cluster <id>', 'the history to take from a directory of backups that holds several')
     .addHelpText(
@@ -99,7 +101,7 @@ async function runDev(command: Command): Promise<void> {
   const layout = await layoutFor(dataDir, flags, settings.group)
   if (flags.restore !== undefined) {
     const { id } = layout.replicas[0]!
-    const target = { id, directory: join(dataDir, id), group: layout.group }
+    const target = { id, directory: join(dataDir, id), group: layout.group, keepExpired: flags.keepExpired }
     const { describeRestored, restoreInto } = await import('@coppice/server/internal/backup/operations')
     note(describeRestored(await restoreInto(settings, flags.restore, target)))
   }

@@ -10,7 +10,7 @@ import { FIRST_SERVERS, hasUnfinishedRestore } from '@coppice/server/internal/ho
 import { certify, applicationToken, firstToken, newJoinLine, urlOf } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { settingsFor } from '../../base/context.ts'
-import { countOption, sizeOption } from '../../base/options.ts'
+import { countOption, sizeOption, KEEP_EXPIRED } from '../../base/options.ts'
 import { note, print, printJson } from '../../base/output.ts'
 import { loopbackProblem } from '../../host/address-proof.ts'
 import { newMachine } from '../../host/new-machine.ts'
@@ -24,6 +24,7 @@ interface InitFlags {
   readonly size?: ClusterSize
   readonly restore?: string[]
   readonly above?: number
+  readonly keepExpired?: boolean
   readonly force?: boolean
   readonly yes?: boolean
 }
@@ -50,6 +51,7 @@ export function addInit(program: Command): void {
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--cluster <id>', 'the history to take from a directory of backups that holds several')
     .option('--above <index>', 'with --restore: the highest index that any client may have seen', countOption(0))
+    .option(...KEEP_EXPIRED)
     .option('--force', 'with --restore: go ahead although the old cluster still answers')
     .option('--yes', 'with --restore: do not ask before the URL of applications changes')
     .addHelpText(

@@ -3,7 +3,7 @@ import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import type { ConfigState } from '@coppice/protocol'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.ts'
-import { countOption, idOption } from '../../base/options.ts'
+import { countOption, idOption, KEEP_EXPIRED } from '../../base/options.ts'
 import { note, print, printJson } from '../../base/output.ts'
 import type { Settings } from '../../base/settings.ts'
 import { groupsNow, uploadPiece } from '../../groups/ask-groups.ts'
@@ -18,12 +18,13 @@ const RESTORE_TIMEOUT_MS = 600_000
 interface CreateFlags {
   readonly members?: number
   readonly restore?: string
+  readonly keepExpired?: boolean
   readonly source?: string
   readonly machine?: string
 }
 
 async function create(settings: Settings, group: string, flags: CreateFlags): Promise<ConfigState> {
-  const { members, restore, source } = flags
+  const { members, restore, source, keepExpired } = flags
   if (restore === undefined) {
     if (source !== undefined) throw new ExitError(EXIT.usage, '--source requires --restore')
     return createGroup(settings, { group, machine: settings.machine, members })
@@ -35,6 +36,7 @@ async function create(settings: Settings, group: string, flags: CreateFlags): Pr
       machine: flags.machine ?? machine ?? settings.machine,
       members,
       formerMembers: wanted,
+      keepExpired,
       upload: (place) => upload(place.id, (isFirst, piece) => uploadPiece(settings, place, group, isFirst, piece)),
       startTimeoutMs: RESTORE_TIMEOUT_MS,
     }),
@@ -54,6 +56,7 @@ export function addGroup(program: Command): void {
     .option('--members <n>', 'a fixed number of members (default: follow the size of the cluster)', countOption(1))
     .option('--restore <file>', 'start from a backup file: a path or s3://BUCKET/KEY; - reads stdin')
     .option('--source <group>', 'with --restore: the group in the file (default: NAME, or its only group)', idOption)
+    .option(...KEEP_EXPIRED)
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--cluster <id>', 'the history to take from a directory of backups that holds several')
     .addHelpText(

@@ -4,6 +4,7 @@ import { nodeBytes } from '@coppice/runtime'
 import type { SnapshotHeader } from '../../core/stored.ts'
 import type { Journal } from '../../core/journal/journal.ts'
 import { PIECE_PRELUDE } from '../../core/journal/pieces.ts'
+import { lastEntryTime } from '../../core/services/time/timeline.ts'
 import { UnknownVersionError } from '../../core/state/versions.ts'
 import { ChunkPacker } from '../../core/storage/snapshot/chunk-packer.ts'
 import { StoredState } from '../../core/storage/stored-state.ts'
@@ -37,6 +38,8 @@ export interface LoadedBackup {
   readonly state: StoredState
   /** Undefined if the backup has all values. Otherwise the state's journal is not valid. */
   readonly loss: Loss | undefined
+  /** The wall-clock time that the state's log time stands for. */
+  readonly atMs: number
 }
 
 /** Ends the process of a user-defined state machine. */
@@ -56,7 +59,9 @@ export async function loadBackup(options: LoadOptions, files?: RestoredFiles): P
   }
   try {
     const backup = await readBackup(options.backup, taker, options.group)
-    return { backup, state: loading!.state, loss: await loading!.finish() }
+    const { state } = loading!
+    const loss = await loading!.finish()
+    return { backup, state, loss, atMs: lastEntryTime(backup, Date.parse(backup.takenAt), state.log.elapsedMs) }
   } catch (error) {
     closeMachine(loading?.state)
     if (!(error instanceof UnknownVersionError)) throw error

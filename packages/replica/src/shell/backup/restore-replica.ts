@@ -21,6 +21,8 @@ import { NO_LOSS, type Loss } from './salvage.ts'
 
 /** The maximum number of bytes that are queued for the disk at a time. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024
+/** The history of this many expired keys is written at a time. */
+const EXPIRED_PER_WRITE = 1_000
 
 /** Options of `restoreReplica`. */
 export interface RestoreReplicaOptions {
@@ -44,6 +46,8 @@ export interface RestoreReplicaOptions {
   readonly above?: Index | undefined
   /** Creates a store that this release can open, if it can read the backup. Default: no limit. */
   readonly holdVersion?: Release | undefined
+  /** Ignores the time since the backup, so that keys, tokens and delayed jobs have the time left that they had in it. */
+  readonly keepExpired?: boolean | undefined
   /** @internal */
   readonly placement?: Placement | undefined
 }
@@ -68,6 +72,8 @@ export interface RestoredReplica {
   /** The metadata of the new store. */
   readonly meta: ReplicaMeta
   readonly loss: Loss
+  /** The number of keys that have expired since the backup. */
+  readonly expired: number
 }
 
 /**
@@ -87,15 +93,17 @@ export async function restoreReplica(options: RestoreReplicaOptions): Promise<Re
 }
 
 async function createStore(
-  { backup, state, loss }: LoadedBackup,
+  loaded: LoadedBackup,
   files: RestoredFiles,
   options: RestoreReplicaOptions,
 ): Promise<RestoredReplica> {
+  const { backup, state, loss } = loaded
   const { dataDir, id, above = 0, placement: { as, within, founds, lossless } = {} } = options
   const atMs = founds === undefined ? wallMs() : foundingTime(founds.clusterId, wallMs())
   const index = firstIndexAbove(Math.max(backup.index, above), atMs, randomSeed() / 2 ** 32)
   if (index === undefined)
     throw new BackupError(`cannot be restored: ${above} is too high for log indexes to continue above it`)
+  const expired = options.keepExpired === true ? 0 : await skipToNow(loaded, index - 1, files)
   makeDirectory(dataDir)
   beginRestore(dataDir)
   const marks = await files.install(index, loss === undefined)
@@ -117,7 +125,25 @@ async function createStore(
     await store.close()
   }
   endRestore(dataDir)
-  return { backup, index, meta, loss: loss ?? NO_LOSS }
+  return { backup, index, meta, loss: loss ?? NO_LOSS, expired }
+}
+
+/**
+ * Lets the log's time catch up with the wall clock, and returns the number of keys that expire. A user-defined state
+ * machine has a clock of its own, which its primary corrects.
+ */
+async function skipToNow({ backup, state, atMs }: LoadedBackup, index: Index, files: RestoredFiles): Promise<number> {
+  const { log, machine } = state
+  if (machine.journalUser?.skipTime === undefined) return 0
+  // This host's clock may be behind.
+  const nowMs = Math.max(wallMs(), Date.parse(backup.takenAt))
+  const ms = Math.floor(nowMs - atMs)
+  log.elapsedMs += ms
+  let expired = 0
+  for (const _ of machine.journalUser.skipTime(index, ms, log.elapsedMs))
+    if (++expired % EXPIRED_PER_WRITE === 0) await files.write()
+  await files.write()
+  return expired
 }
 
 async function write(

@@ -23,11 +23,12 @@ export function groupRoutes(process: () => ReplicaProcess | undefined): Readonly
       await begun().upload(group, url.searchParams.has('first'), request)
       return { group }
     },
-    '/groups/restore': changing(groupToHostIn, async ({ group, machine, wanted }) => {
-      await begun().restore(group, { machine, wanted })
-      return { group }
-    }),
-    '/groups/host': changing(groupToHostIn, async ({ group, check = false, ...spec }) => {
+    '/groups/restore': changing(groupToHostIn, async ({ group, machine, wanted, keepExpired }) => ({
+      group,
+      expired: await begun().restore(group, { machine, wanted }, keepExpired),
+    })),
+    '/groups/host': changing(groupToHostIn, async ({ group, check = false, machine, wanted }) => {
+      const spec = { machine, wanted }
       await (check ? begun().check(group, spec) : begun().add(group, spec))
       return { group }
     }),

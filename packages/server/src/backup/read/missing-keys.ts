@@ -1,4 +1,4 @@
-// Reports the keys that a backup, a restore or a recovery lacks because their values are damaged.
+// Reports the keys that a backup, a restore or a recovery lacks because their values are damaged, or their ttl is over.
 import { isUtf8 } from 'node:buffer'
 import type { ClusterId, GroupName } from '@coppice/protocol'
 import type { Loss, LostValue } from '@coppice/replica/internal/helpers'
@@ -59,4 +59,11 @@ export function lostField(lost: readonly MissingItem[]): { lost?: readonly Missi
 export function reportMissing(lost: readonly MissingItem[]): void {
   for (const item of lost) note(describeMissing(item))
   if (lost.length > 0) process.exitCode = EXIT.incomplete
+}
+
+/** Tells the operator about the keys that a restore has left out because their ttl is over. */
+export function noteExpired(group: string, expired: number): void {
+  if (expired === 0) return
+  const keys = expired === 1 ? `1 key of group ${group} has` : `${expired} keys of group ${group} have`
+  note(`${keys} expired in the meantime; --keep-expired would keep such keys`)
 }

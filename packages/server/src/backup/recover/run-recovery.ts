@@ -27,6 +27,7 @@ export interface RecoveryFlags {
   readonly allowDataLoss?: boolean
   readonly force?: boolean
   readonly caFrom?: string
+  readonly keepExpired?: boolean
 }
 
 export interface Recovery {
@@ -109,6 +110,7 @@ async function recover(
     await prepareRecovery(plan, {
       mergeables,
       holdVersion: settings.holdVersion,
+      keepExpired: flags.keepExpired,
       createsCa: ca?.source === 'new',
     })
   }

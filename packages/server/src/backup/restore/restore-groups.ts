@@ -19,6 +19,7 @@ import { endProgress, note, showProgress } from '../../base/note.ts'
 import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../../machines/archive.ts'
 import { fileIn } from '../../machines/make-group.ts'
 import { loadMachine } from '../../machines/own-machine.ts'
+import { noteExpired } from '../read/missing-keys.ts'
 
 /**
  * The subdirectory into which a restore writes first, so that a corrupt backup file leaves the data directory
@@ -42,6 +43,7 @@ export interface RestoreOptions {
   readonly mergeables?: readonly Mergeable[] | undefined
   readonly above?: Index | undefined
   readonly holdVersion?: Release | undefined
+  readonly keepExpired?: boolean | undefined
   /**
    * The id of the new cluster, if the config service's initial state is created together with the replica's data (P8).
    */
@@ -58,6 +60,7 @@ export interface RestoredGroup {
   readonly index: Index
   readonly meta: ReplicaMeta
   readonly loss: Loss
+  readonly expired: number
 }
 
 /** Restores groups into a directory that holds no replica data yet. Either all groups are restored, or none. */
@@ -135,6 +138,7 @@ export async function restoreGroups(
       machine,
       above,
       holdVersion: options.holdVersion,
+      keepExpired: options.keepExpired,
       report: note,
       onProgress: showProgress,
       placement,
@@ -144,6 +148,7 @@ export async function restoreGroups(
         wanted: settings.wanted,
         machine: settings.machine ?? (code && archiveNameOf(group)),
       })
+    noteExpired(group, replica.expired)
     restored.push({ group, settings, ...replica })
   }
   return restored

@@ -19,6 +19,7 @@ import { describeRestored, restoreFiles, type RestoreSettings } from './restore-
 export interface RestoreHostOptions {
   readonly paths: readonly string[]
   readonly above?: number | undefined
+  readonly keepExpired?: boolean | undefined
   readonly force?: boolean | undefined
   readonly yes?: boolean | undefined
 }
@@ -27,7 +28,7 @@ export function restoreHost(
   settings: RestoreSettings,
   dataDir: string,
   host: Machine,
-  { paths, above, force, yes }: RestoreHostOptions,
+  { paths, above, keepExpired, force, yes }: RestoreHostOptions,
 ): Promise<void> {
   const { configServer, replica, zone } = host
   return withBackups(settings, paths, { address: configServer.address }, async (files) => {
@@ -42,7 +43,8 @@ export function restoreHost(
       : undefined
     if (manifest?.authority === undefined && manifest?.ca.length !== 0 && yes !== true) await confirmNewUrl(settings)
     const clusterId = successorId(successor ?? head.cluster, Date.now(), Math.random())
-    const target = { id: replica.id, directory: join(dataDir, replica.id), group: DEFAULT_GROUP, above, clusterId }
+    const directory = join(dataDir, replica.id)
+    const target = { id: replica.id, directory, group: DEFAULT_GROUP, above, keepExpired, clusterId }
     const restored = await restoreFiles(settings, files, target)
     const configDir = join(dataDir, configServer.id)
     const groups = foundedGroups(

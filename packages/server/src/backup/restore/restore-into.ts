@@ -26,6 +26,7 @@ export interface RestoreTarget {
   /** The group that the replica is started for. Default: the first group of the file. */
   readonly group?: string
   readonly above?: number | undefined
+  readonly keepExpired?: boolean | undefined
   readonly clusterId?: ClusterId
 }
 

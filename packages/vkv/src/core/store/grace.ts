@@ -56,6 +56,16 @@ export class Grace {
     this.#save(index, withTrouble(this.#times, now, stalledAt, short))
   }
 
+  /** Moves the recorded trouble with a clock that skips `ms`. The skipped time is no serving time. */
+  skip(index: Index, ms: Millis): void {
+    if (this.#table.find(TROUBLE, 0, 1) === 0) return
+    const moved = FIELDS.map((field) => {
+      const time = this.#times[field]
+      return [field, time === 0 && field !== 'outageMs' ? 0 : time + ms]
+    })
+    this.#save(index, Object.fromEntries(moved) as TroubleTimes)
+  }
+
   /** The value for the row of a lock that is taken or renewed. */
   rowOf(ttlMs: Millis): Uint8Array {
     return this.isEnabled ? encode([ttlMs]) : EMPTY_BYTES

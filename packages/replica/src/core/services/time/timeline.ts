@@ -1,7 +1,7 @@
 // Relates log time to real time (docs/design/time.md). Log time pauses only between two epochs, so one offset dates all entries
 // of an epoch. A replica measures the offsets of its own epochs, and gets the others together with their entries.
 import { GENESIS_NEXT, MAX_TIMELINE_SPANS } from '@coppice/protocol'
-import type { Index, Lineage, Millis, TimelineSpan } from '@coppice/protocol'
+import type { BackupHead, Index, Lineage, Millis, TimelineSpan } from '@coppice/protocol'
 import type { Chronology, Uncounted } from '../../journal/chronology.ts'
 
 /** Offsets that differ by less are taken as equal, because messages and clock readings are delayed. */
@@ -102,6 +102,19 @@ export function restoredTimeline(
   const { timeline = [], lineage, index } = backup
   const kept = withEnds(timeline, lineage).map((span) => ({ ...span, epoch: 0, to: Math.min(span.to, index) }))
   return withSkip(kept, index, start)
+}
+
+/**
+ * Returns the wall-clock time at which a backup's last entry was written, whose log time is `elapsedMs`. An idle group
+ * writes no entries, so that can be long before the backup was taken. Without a timeline, it is taken to be no earlier.
+ */
+export function lastEntryTime(
+  { timeline = [], lineage, index }: BackupHead,
+  takenAtMs: Millis,
+  elapsedMs: Millis,
+): Millis {
+  const span = withEnds(timeline, lineage).find(({ to, originMs }) => to >= index && originMs !== undefined)
+  return Math.min(takenAtMs, (span?.originMs ?? Infinity) + elapsedMs)
 }
 
 /** Adds that a log which ended at `end` continues at `start`. */

@@ -9,6 +9,9 @@ import { WRITE_FENCED } from '../../wire/replies/replies.ts'
 /** The names of the bank's locks begin with this. */
 export const BANK_LOCK_PREFIX = 'bank/'
 
+/** The offset of the expiry in a record. */
+export const LOCK_EXPIRY_AT = 8
+
 const FLAG_INHERITED = 1
 const FLAG_GRANTED = 2
 const FLAG_PERMIT = 4
