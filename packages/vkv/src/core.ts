@@ -74,12 +74,16 @@ export type { ListLocksOptions } from './client/locks/list-locks.ts'
 export type { LockInfo, SemaphoreInfo } from './client/locks/lock-info.ts'
 export type { ReleaseOptions } from './client/locks/take-over.ts'
 export type { Session } from './client/sessions/session.ts'
-export type { Job, JobHandler } from './client/queues/attempt.ts'
+export type { FailedJob, Job, JobHandler } from './client/queues/job.ts'
+export type { QueueLimit } from './client/queues/queue-limit.ts'
 export type { JobChange, JobOptions, QueuePart } from './client/queues/job-steps.ts'
 export type {
+  ClearOptions,
   JobCounts,
   JobInfo,
   JobInput,
+  JobList,
+  ListJobsOptions,
   ListQueuesOptions,
   Queue,
   QueueInfo,

@@ -11,7 +11,7 @@ import type { HeldLocks, LocksOptions } from './client/locks/several-locks.ts'
 import type { KvPorts } from './client/ports.ts'
 import type { Session as PortableSession } from './client/sessions/session.ts'
 import type { SessionOptions } from './client/sessions/sessions.ts'
-import type { Job as PortableJob } from './client/queues/attempt.ts'
+import type { Job as PortableJob } from './client/queues/job.ts'
 import type { JobInput, Queue as PortableQueue, QueueOptions } from './client/queues/queue.ts'
 import type { Semaphore, SemaphoreOptions } from './client/recipes/semaphore.ts'
 import { deadlineAbortController } from './shell/deadline-signal.ts'
@@ -61,9 +61,20 @@ export type {
   WriteOptions,
   WrittenEntry,
 } from './client/kv/kv.ts'
-export type { JobHandler } from './client/queues/attempt.ts'
+export type { FailedJob, JobHandler } from './client/queues/job.ts'
+export type { QueueLimit } from './client/queues/queue-limit.ts'
 export type { JobChange, JobOptions, QueuePart } from './client/queues/job-steps.ts'
-export type { JobCounts, JobInfo, JobInput, ListQueuesOptions, QueueInfo, QueueOptions } from './client/queues/queue.ts'
+export type {
+  ClearOptions,
+  JobCounts,
+  JobInfo,
+  JobInput,
+  JobList,
+  ListJobsOptions,
+  ListQueuesOptions,
+  QueueInfo,
+  QueueOptions,
+} from './client/queues/queue.ts'
 export type { Worker, WorkOptions } from './client/queues/worker.ts'
 export type { Quota, Quotas } from './client/quotas.ts'
 export type { SessionInfo, SessionOptions } from './client/sessions/sessions.ts'

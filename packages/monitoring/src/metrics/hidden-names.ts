@@ -56,8 +56,8 @@ function hiddenQuotas(limits: readonly LimitUse[]): LimitUse[] {
 
 function asOne(queues: readonly QueueStats[]): QueueStats[] {
   if (queues.length === 0) return []
-  const sum = (state: 'ready' | 'delayed' | 'running' | 'dead'): number =>
-    queues.reduce((total, queue) => total + queue[state], 0)
+  const sum = (field: Exclude<keyof QueueStats, 'name' | 'isPaused'>): number =>
+    queues.reduce((total, queue) => total + queue[field], 0)
   const oldestReadyMs = Math.max(...queues.map((queue) => queue.oldestReadyMs))
   return [
     {
@@ -67,6 +67,12 @@ function asOne(queues: readonly QueueStats[]): QueueStats[] {
       running: sum('running'),
       dead: sum('dead'),
       oldestReadyMs,
+      workers: sum('workers'),
+      isPaused: queues.every(({ isPaused }) => isPaused),
+      started: sum('started'),
+      waitedMs: sum('waitedMs'),
+      completed: sum('completed'),
+      failed: sum('failed'),
     },
   ]
 }

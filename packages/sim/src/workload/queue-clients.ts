@@ -1,7 +1,8 @@
-// Producers and workers of two queues. Workers fail, time out, pause, drain and crash. The model in the state machine
-// checks the store; these clients check what a program sees (PROTOCOL 9, rules Q1 to Q7):
+// Producers and workers of two queues. Workers fail, postpone, time out, pause, drain, close and crash. The model in the state machine
+// checks the store; these clients check what a program sees (PROTOCOL 9, rules Q1 to Q11):
 // - A job runs only with the data that was enqueued, and completes at most once.
-// - An attempt's signal is aborted before the next attempt starts.
+// - An attempt's signal is aborted before the next attempt with its id starts.
+// - No more handlers start in any period than the rate allows.
 // - Once everything has healed, every job that nobody has cancelled or replaced is completed.
 import { Db, type Job, type Queue } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.ts'
@@ -10,9 +11,13 @@ import { outcomeOf } from './calls.ts'
 import type { ClientTasks } from './client-tasks.ts'
 
 const QUEUES = ['mail', 'mail/urgent']
+/** The first queue has a changing number of places, and the second one this rate. Nobody works on the cleared queue. */
+const RATE = { max: 5, per: 300 }
+const CLEARED = 'trash'
 const WORKERS = 4
 const TTL_MS = 1_000
-const OPTIONS = { attempts: 3, backoff: (attempt: number): number => 40 * (attempt - 1) }
+const FATAL = new Error('no attempt can succeed')
+const OPTIONS = { attempts: 3, backoff: (attempt: number, error: unknown) => error !== FATAL && 40 * (attempt - 1) }
 /** The store must refuse this id, because it could still generate it. */
 const FUTURE_ID = `@${2 ** 40}.0`
 const ANY_VALUE = { parse: (value: unknown): unknown => value }
@@ -26,14 +31,19 @@ interface Enqueued {
   readonly padding: string
   /** True if the job has an id that other jobs replace or cancel. */
   readonly isShared: boolean
-  /** The number of attempts that have started. */
-  starts: number
+  /** Whether the queue had its rate before this job. */
+  readonly isRated: boolean
 }
 
 export class QueueClients {
   readonly #tasks: ClientTasks
   readonly #jobs: Enqueued[] = []
+  /** The number of attempts that have started, by queue and id. */
+  readonly #starts = new Map<string, number>()
+  /** When the handlers under the rate have started. Undefined until it is set. */
+  #ratedAt: number[] | undefined
   #names = 0
+  #isFinishing = false
   /** The number of jobs that `job.complete` has completed, and of the attempts that have lost their jobs. */
   completed = 0
   lost = 0
@@ -49,7 +59,9 @@ export class QueueClients {
       this.#tasks.run(host, async () => {
         while (!this.#tasks.stopping) {
           await host.sleep(host.random.exponential(80))
-          await this.#produce(host, db, db.queue<Data>(name)).catch(outcomeOf)
+          await this.#produce(host, db, db.queue<Data>(name, { attempts: host.random.pick([undefined, 2, 5]) })).catch(
+            outcomeOf,
+          )
         }
         await db.close()
       })
@@ -58,6 +70,7 @@ export class QueueClients {
 
   /** Empties the queues, and compares the jobs that were enqueued with those that were completed. */
   finish(boundMs: number): void {
+    this.#isFinishing = true
     const { host, db } = this.#connect('finisher')
     this.#tasks.run(host, async () => {
       for (const name of QUEUES) {
@@ -66,6 +79,8 @@ export class QueueClients {
           concurrency: 32,
         })
         for (let waitedMs = 0; ; waitedMs += 200) {
+          // A producer may still set a limit.
+          await queue.limit(null, { timeout: boundMs })
           for await (const { id } of queue.dead({ timeout: boundMs })) await queue.retry(id, { timeout: boundMs })
           const counts = await queue.counts({ timeout: boundMs })
           if (Object.values(counts).every((count) => count === 0)) break
@@ -96,26 +111,43 @@ export class QueueClients {
       for await (const { id } of queue.dead()) await queue.retry(id)
       return undefined
     }
+    if (dice < 0.3) return this.#operate(random, db, queue)
     const txn = db.kv.txn().dynamic()
     if (random.chance(0.1)) txn.if('missing', { exists: true })
     for (let i = random.pick([0, 0, 0, 3]); i >= 0; i--) {
       const isShared = i === 0 && random.chance(0.3)
       const padding = 'x'.repeat(random.pick([0, 0, 700]))
-      const number = this.#jobs.push({ padding, isShared, starts: 0 }) - 1
+      const number =
+        this.#jobs.push({ padding, isShared, isRated: queue.name === QUEUES[1] && this.#ratedAt !== undefined }) - 1
       const unsharedId = number % 32 === 31 ? FUTURE_ID : undefined
-      const options = { id: isShared ? sharedId : unsharedId, delay: random.pick([0, 0, 0, 30, 400]) }
+      const ifAbsent = isShared && random.chance(0.3)
+      const options = { id: isShared ? sharedId : unsharedId, ifAbsent, delay: random.pick([0, 0, 0, 30, 400]) }
       txn.increment(`made/${number}`).enqueue(queue, { number, padding }, options)
     }
     return txn.commit()
   }
 
-  /** Runs a worker until it drains or crashes, and then starts another. */
+  async #operate(random: ClientHost['random'], db: Db, queue: Queue<Data>): Promise<unknown> {
+    if (queue.name === QUEUES[0])
+      return queue.changeLimit(
+        random.pick(['pause', 'resume', 'resume', 'remove', 'remove', { running: random.int(4) }]),
+      )
+    await queue.limit({ rate: RATE })
+    this.#ratedAt ??= []
+    const cleared = db.queue(CLEARED)
+    await cleared.enqueue(0, { id: String(random.int(5)), delay: random.pick([0, 500, 5_000]) })
+    return cleared.clear({ state: random.pick(['ready', 'delayed']), olderThan: random.pick([0, 1_000, 3_000]) })
+  }
+
+  /** Runs a worker until it drains, closes or crashes, and then starts another. */
   #spawnWorker(name: string): void {
     const { host, db } = this.#connect('worker')
     const { random } = host
     this.#tasks.run(host, async () => {
       const options = { concurrency: random.pick([1, 4]), ttl: TTL_MS, timeout: 600 }
-      const worker = db.queue<Data>(name, OPTIONS).work((job) => this.#watched(this.#handle(host, db, job)), options)
+      const worker = db
+        .queue<Data>(name, OPTIONS)
+        .work((job) => this.#watched(this.#handle(host, db, name, job)), options)
       for (let dice = 1; dice > 0.15 && !this.#tasks.stopping; dice = random.next()) {
         if (dice < 0.25) host.pause(random.between(0, 3 * TTL_MS))
         await host.sleep(random.exponential(400))
@@ -123,7 +155,7 @@ export class QueueClients {
       check(worker.error === undefined, 'queue', () => `a worker has ended: ${worker.error!.message}`)
       if (!this.#tasks.stopping) this.#spawnWorker(name)
       if (random.chance(0.5)) this.#tasks.kill(host)
-      else await drain(host, db)
+      else await settle(host, db.drain({ timeout: random.pick([Infinity, 50]) }))
     })
   }
 
@@ -135,21 +167,34 @@ export class QueueClients {
     })
   }
 
-  async #handle(host: ClientHost, db: Db, job: Job<Data>): Promise<void> {
+  async #handle(host: ClientHost, db: Db, queue: string, job: Job<Data>): Promise<void> {
     const { number, padding } = job.data
     const known = this.#jobs[number]!
     check(padding === known.padding, 'queue', () => `job ${number} has other data than was enqueued`)
-    const start = ++known.starts
+    if (known.isRated) this.#countStart()
+    const name = `${queue} ${job.id}`
+    const start = (this.#starts.get(name) ?? 0) + 1
+    this.#starts.set(name, start)
     await host.sleep(host.random.pick([0, 0, 20, 200, 200, 900]))
-    check(
-      known.starts === start || job.signal.aborted,
-      'queue',
-      () => `job ${number} runs twice, and no signal is aborted`,
-    )
-    if (job.signal.aborted) this.lost++
-    // An attempt that has lost its job may well return early.
-    if (job.signal.aborted && host.random.chance(0.5)) return
-    if (host.random.chance(0.25)) throw new Error('the handler has failed')
+    const isAlone = this.#starts.get(name) === start
+    check(isAlone || job.signal.aborted, 'queue', () => `job ${job.id} runs twice, and no signal is aborted`)
+    if (host.random.chance(0.5) && job.signal.aborted) {
+      this.lost++
+      // An attempt that has lost its job may well return early.
+      if (host.random.chance(0.5)) return
+    }
+    const dice = host.random.next()
+    if (dice < 0.25) throw dice < 0.02 ? FATAL : new Error('the handler has failed')
+    if (dice < 0.3) return job.postpone(host.random.pick([0, 30, 30]))
+    if (dice < 0.35) return void (await job.complete(db.kv.txn().if('missing', { exists: true })))
+    if (dice < 0.45) {
+      const before = await job.transact(async (t) => {
+        const done = await t.get(`done/${number}`)
+        t.put(`done/${number}`, '1')
+        return done
+      })
+      return check(before === undefined, 'queue', () => `job ${number} was completed twice`)
+    }
     if (number % 4 === 0) {
       // The client evaluates this condition, which fails, so the job must keep running.
       const txn = db.kv.typed(ANY_VALUE).txn().if('missing', { value: 1 })
@@ -160,6 +205,17 @@ export class QueueClients {
     this.completed++
   }
 
+  /** The clocks of the servers may run fast. */
+  #countStart(): void {
+    const { now } = this.#tasks.cluster.kernel
+    const recent = (this.#ratedAt = [...this.#ratedAt!.filter((at) => at > now - 0.9 * RATE.per), now])
+    check(
+      this.#isFinishing || recent.length <= RATE.max,
+      'queue',
+      () => `handlers have started at ${recent.join(', ')}`,
+    )
+  }
+
   #connect(role: string): { host: ClientHost; db: Db } {
     const { host, clerk } = this.#tasks.connect(`${role}${++this.#names}`)
     return { host, db: new Db(clerk, { text: this.#tasks.cluster.text }) }
@@ -167,9 +223,9 @@ export class QueueClients {
 }
 
 /** A drain's last chain of promises is longer than the kernel runs after one event, and no other client may be left. */
-async function drain(host: ClientHost, db: Db): Promise<void> {
+async function settle(host: ClientHost, draining: Promise<void>): Promise<void> {
   const state = { isDone: false }
-  const drained = db.drain().finally(() => (state.isDone = true))
+  const drained = draining.finally(() => (state.isDone = true))
   drained.catch(() => undefined)
   while (!state.isDone) await host.sleep(100)
   await drained

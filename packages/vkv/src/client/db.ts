@@ -144,7 +144,7 @@ export class Db {
     return new Queue(this.kv, this.ports, name, options)
   }
 
-  /** Lists the queues that have jobs, in the order of their names. */
+  /** Lists the queues that have jobs, workers or a limit, in the order of their names. */
   queues(options?: ListQueuesOptions): AsyncGenerator<QueueInfo, void, undefined> {
     return listQueues(this.clerk, this.ports, options)
   }

@@ -14,7 +14,7 @@ import { largeValuesOf } from './store/large-values.ts'
 import type { Lifetimes } from './store/lifetimes/lifetimes.ts'
 import type { SessionTable } from './store/lifetimes/session-table.ts'
 import type { MergeTable } from './store/merge-table.ts'
-import { queueNames, summaryOf } from './store/queues/read-queues.ts'
+import { queueNames, queuesIn } from './store/queues/read-queues.ts'
 import { skipTime } from './store/skip-time.ts'
 import {
   ETCD_FORMAT,
@@ -30,6 +30,7 @@ import type { Table } from './table/table.ts'
 import {
   SINCE_ETCD,
   SINCE_GRACE,
+  SINCE_JOB_RULES,
   SINCE_LEASE_GRACE,
   SINCE_ENDED_TOKENS,
   SINCE_ORDER_MARKS,
@@ -193,8 +194,8 @@ export abstract class KvState extends KvRules {
     const { jobs } = this.store
     const now = Math.max(this.store.elapsedMs, Math.floor(elapsedMs))
     const queues: QueueStats[] = []
-    for (const name of queueNames(jobs)) {
-      queues.push({ ...summaryOf(jobs, name, now), name: this.bytes.utf8(name, 0, name.length) })
+    for (const { name, limit: _, ...queue } of queuesIn(jobs, now)) {
+      queues.push({ ...queue, ...jobs.counters.of(name), name: this.bytes.utf8(name, 0, name.length) })
       if (queues.length === MAX_MEASURED_QUEUES) break
     }
     return queues
@@ -306,6 +307,7 @@ export abstract class KvState extends KvRules {
   }
 
   #useRules(): void {
+    this.store.jobs.isExtended = this.registry.has(SINCE_JOB_RULES)
     this.store.readsOrderMarks = this.registry.has(SINCE_ORDER_MARKS)
     this.store.ttlUnbinds = this.registry.has(SINCE_OWN_LIFETIMES)
     this.store.locks.knowsPlain = this.registry.has(SINCE_SHORT_GRACE)

@@ -10,9 +10,10 @@ import { putDirectly } from './etcd/direct-put.ts'
 import { applyDeleteRange } from './native/apply-delete-range.ts'
 import { applyExpire } from './native/apply-expire.ts'
 import { applyIncrement } from './native/apply-increment.ts'
+import { applyClear, applyLimit, isOfKnownQueue } from './native/apply-queue.ts'
 import { applyTxn } from './native/apply-txn.ts'
 import { applyWrite } from './native/apply-write.ts'
-import { isSmallCompletion, mayGrow } from './native/job-steps.ts'
+import { freesWhatItAdds, isSmallCompletion, mayGrow } from './native/job-steps.ts'
 import type { Merges } from './native/merges/apply-merge.ts'
 import { applySetQuota } from './quota-requests.ts'
 import { endSession } from './store/expiry.ts'
@@ -36,6 +37,7 @@ import {
 } from './wire/operations/operations.ts'
 import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations/operations.ts'
 import { OP_PURGE_HISTORY } from './wire/operations/purge-history.ts'
+import { OP_CLEAR_QUEUE, OP_LIMIT_QUEUE } from './wire/queues/queue-operations.ts'
 import { decodeWork, OP_WORK, workReadsTime } from './wire/queues/work.ts'
 import { OP_SET_QUOTA } from './wire/quotas.ts'
 import { QUERY_NAMES } from './wire/queries/query-names.ts'
@@ -70,7 +72,7 @@ export interface Operation {
   /** Returns why a token may not run the operation, or undefined if it may (PROTOCOL 10). */
   denial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined
   /** Whether it is accepted on nearly full servers, because it only removes something or keeps something alive. */
-  allowedWhenFull?(op: ParsedOperation, b: Uint8Array): boolean
+  allowedWhenFull?(op: ParsedOperation, b: Uint8Array, store: KeyStore): boolean
   /** Whether the effect or the reply of the operation at `start` depends on the log time. */
   readsTime?(b: Uint8Array, start: number): boolean
   /** True if it only keeps something from expiring. An overloaded primary admits it first (PROTOCOL 5 R9). */
@@ -84,8 +86,9 @@ const txn: Operation = {
   name: 'txn',
   apply: (op, index, b, store, out, changes) => applyTxn(op.txn, index, b, store, out, changes) ?? false,
   denial: denials.txnDenial,
-  allowedWhenFull: ({ txn: parsed }, b) =>
-    isSmallCompletion(parsed, b) || !(mayGrow(parsed.stepsOf('success'), b) || mayGrow(parsed.stepsOf('failure'), b)),
+  allowedWhenFull: ({ txn: parsed }, b, store) =>
+    (isSmallCompletion(parsed, b) && freesWhatItAdds(parsed, b, store)) ||
+    !(mayGrow(parsed.stepsOf('success'), b) || mayGrow(parsed.stepsOf('failure'), b)),
 }
 const openSession: Operation = {
   name: 'openSession',
@@ -183,6 +186,19 @@ const ROWS: Readonly<Record<number, Operation>> = {
     denial: denials.workDenial,
     allowedWhenFull: always,
     readsTime: workReadsTime,
+  },
+  [OP_LIMIT_QUEUE]: {
+    name: 'limitQueue',
+    apply: applyLimit,
+    denial: denials.queueDenial,
+    allowedWhenFull: isOfKnownQueue,
+  },
+  [OP_CLEAR_QUEUE]: {
+    name: 'clearQueue',
+    apply: applyClear,
+    denial: denials.queueDenial,
+    allowedWhenFull: always,
+    readsTime: always,
   },
   [OP_KEEP_ALIVE]: {
     name: 'keepAlive',

@@ -118,9 +118,7 @@ export function answerQuery(
     default: {
       const here = position ?? { nextIndex: lastIndex + 1, elapsedMs: store.elapsedMs }
       if (isQueueQuery(buffer[start]!))
-        return (
-          readQueues(store.jobs, buffer, start, Math.max(store.elapsedMs, Math.floor(here.elapsedMs)), out) ?? lastIndex
-        )
+        return readQueues(store, buffer, start, Math.max(store.elapsedMs, Math.floor(here.elapsedMs)), out) ?? lastIndex
       if (isPastQuery(buffer[start]!)) return readPast(store, buffer, start, here, out)
       // The request refers to its bytes, which must outlive a pause.
       const request = parseEtcdRequest(copyOfRange(buffer, start, end), 0, end - start)

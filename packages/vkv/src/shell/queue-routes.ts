@@ -3,8 +3,8 @@ import type { DeadJobEntry, Listing, QueueEntry } from '@coppice/monitoring'
 import type { ReadAs } from '@coppice/replica/server'
 import { HttpError, routesOf, type Route, type Call } from '@coppice/runtime/server'
 import { MAX_QUEUE_NAME_BYTES } from '../core/wire/queues/job-names.ts'
-import { decodeDeadJobs, decodeQueues, encodeQueueQuery } from '../core/wire/queues/queue-queries.ts'
-import { QUERY_DEAD_JOBS, QUERY_QUEUES } from '../core/wire/queues/queue-queries.ts'
+import { decodeJobs, decodeQueues, encodeQueueQuery } from '../core/wire/queues/queue-queries.ts'
+import { QUERY_JOBS, QUERY_QUEUES } from '../core/wire/queues/queue-queries.ts'
 import { readerOf, type Read } from './key-queries.ts'
 
 /** The maximum number of entries in a response, which is meant for people to read. */
@@ -36,7 +36,7 @@ async function queues(read: Read, prefix: Uint8Array): Promise<Listing<QueueEntr
 async function deadJobs(read: Read, queue: Uint8Array): Promise<Listing<DeadJobEntry>> {
   const entries: DeadJobEntry[] = []
   for (let cursor: Uint8Array = new Uint8Array(); ;) {
-    const page = decodeDeadJobs(await read(encodeQueueQuery(QUERY_DEAD_JOBS, queue, false, cursor)))
+    const page = decodeJobs(await read(encodeQueueQuery(QUERY_JOBS, queue, false, cursor, 'dead')))
     entries.push(...page.map(({ id, attempt, error }) => ({ id: textOf(id), attempts: attempt, error: textOf(error) })))
     if (page.length === 0 || entries.length > MAX_ENTRIES) return listingOf(entries)
     cursor = page.at(-1)!.cursor

@@ -1,32 +1,12 @@
 // The queue's client and core together, in virtual time.
 import { CompactedError, CoppiceError } from '@coppice/protocol'
-import { Db, type Job } from '@coppice/vkv/core'
+import type { Job } from '@coppice/vkv/core'
 import { encodeTxn, OP_TXN, OP_WORK, STEP_CANCEL, workDone } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
 import * as z from 'zod'
-import { World } from '../../support/memory-clerk.ts'
+import { all, NONE, setUp, untilAborted } from '../../support/queues.ts'
 
 const CANCEL_A = { kind: STEP_CANCEL, key: Buffer.from('mail\0a') } as const
-
-function setUp(seed = 1) {
-  const world = new World(seed, [])
-  const connect = () => {
-    const clerk = world.client()
-    return { clerk, db: new Db(clerk, world.ports) }
-  }
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise)
-  const sleep = (ms: number) => new Promise<void>((resolve) => void world.after(ms, resolve))
-  return { world, connect, run, sleep, ...connect() }
-}
-
-const untilAborted = ({ signal }: Job) => new Promise<void>((resolve) => signal.addEventListener('abort', resolve))
-const NONE = { ready: 0, delayed: 0, running: 0, dead: 0 }
-
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const found: T[] = []
-  for await (const item of items) found.push(item)
-  return found
-}
 
 test('a job exists exactly if its transaction commits, and the same id replaces it', async () => {
   const { db, run } = setUp()
@@ -36,7 +16,7 @@ test('a job exists exactly if its transaction commits, and the same id replaces 
   const { results } = await run(db.kv.txn().put('k', 'v').enqueue(queue, 1, { id: 'a' }).enqueue(queue, 2).commit())
   expect(results[1]).toEqual({ id: 'a', existed: false })
   const { id } = results[2]!
-  expect(await run(queue.get(id))).toEqual({ id, state: 'ready', data: 2, attempt: 0 })
+  expect(await run(queue.get(id))).toEqual({ id, state: 'ready', data: 2, attempt: 0, ageMs: expect.any(Number) })
   await run(queue.enqueue(3, { id: 'a', delay: '1m' }))
   expect(await run(queue.get('a'))).toMatchObject({ state: 'delayed', data: 3 })
   expect(await run(queue.counts())).toEqual({ ...NONE, ready: 1, delayed: 1 })
@@ -127,7 +107,8 @@ test('a job is dead after its last attempt, and keeps its error until it is retr
     ['bad', 3],
   ])
   expect([times[1]! - times[0]! > 1_000, times[2]! - times[1]! > 2_000]).toEqual([true, true])
-  const dead = { id: 'a', state: 'dead', data: 'bad', attempt: 3, error: '€'.repeat(341) }
+  const error = expect.stringMatching(/^Error: €{253}…\n {4}at .*queue\.test\.ts:\d+:\d+$/)
+  const dead = { id: 'a', state: 'dead', data: 'bad', attempt: 3, error, ageMs: expect.any(Number) }
   expect([await run(queue.get('a')), await run(all(queue.dead()))]).toEqual([dead, [dead]])
   isBroken = false
   expect([await run(queue.retry('a')), await run(queue.retry('missing'))]).toEqual([true, false])
@@ -184,19 +165,19 @@ test('a worker that has died while it waited delays one job, and uses no attempt
   expect(starts[2]).toEqual([1, 1])
 })
 
-test.each(['cancelled', 'replaced'])('a running job that is %s is aborted, and cannot be completed', async (how) => {
+test('a running job that is cancelled is aborted, and cannot be completed', async () => {
   const { world, db, clerk, run } = setUp()
   const queue = db.queue('mail')
   const jobs: Job[] = []
-  queue.work((job) => (jobs.push(job), job.data === 'new' || untilAborted(job)))
-  const end = (id: string) => run<unknown>(how === 'cancelled' ? queue.cancel(id) : queue.enqueue('new', { id }))
+  queue.work((job) => (jobs.push(job), untilAborted(job)))
+  const end = (id: string) => run(queue.cancel(id))
   await run(queue.enqueue('old', { id: 'a' }))
   await world.pass(500)
   await end('a')
   await run(queue.idle())
   await world.pass(500)
   expect(jobs[0]!.signal.reason).toMatchObject({ code: 'FENCED' })
-  expect(jobs.map(({ data }) => data)).toEqual(how === 'cancelled' ? ['old'] : ['old', 'new'])
+  expect(jobs.map(({ data }) => data)).toEqual(['old'])
 
   // The store refuses the completion even if the worker has not heard of the change, and the worker finds out after a purge.
   await run(queue.enqueue('old', { id: 'b' }))
@@ -280,7 +261,7 @@ test('a drain takes no new job, and waits for the running ones', async () => {
 test('a drain ends, and gives back its job, if the session was suspended meanwhile', async () => {
   const { world, db, clerk, run, sleep } = setUp()
   const queue = db.queue('mail')
-  const worker = queue.work(() => sleep(60_000))
+  const worker = queue.work(({ signal }) => sleep(60_000).then(() => signal.aborted), { ttl: '10s' })
   await run(queue.enqueue(1, { id: 'a' }))
   await world.pass(500)
   let isClosed = false
@@ -367,46 +348,29 @@ test('the lists of queues and of dead jobs have several pages', async () => {
   await run(txn.commit())
   const listed = await run(all(db.queues({ prefix: 'q/' })))
   expect(listed.map(({ name }) => name)).toEqual(names.toSorted())
-  expect(listed[0]).toEqual({ ...NONE, name: 'q/0', ready: 1, oldestReadyMs: expect.any(Number) })
+  expect(listed[0]).toEqual({
+    ...NONE,
+    name: 'q/0',
+    ready: 1,
+    oldestReadyMs: expect.any(Number),
+    workers: 0,
+    paused: false,
+  })
   queue.work(() => Promise.reject(new Error('no')), { concurrency: 1_000 })
   await run(queue.idle())
   expect((await run(queue.dead().toArray())).map(({ id }) => id)).toEqual(names)
 })
 
 test('jobs count towards a quota, which refuses new ones and lets the queue empty', async () => {
-  const { world, db, clerk, run } = setUp()
+  const { db, run } = setUp()
   const queue = db.queue('app/mail')
   for (let i = 0; i < 50; i++) await run(queue.enqueue(i, { id: 'job' + String(i + 10) }))
   await run(db.quotas.set('app/', 1_000))
-  clerk.onSubmit = (b) => {
-    const message = world.driven.machine.quotaRefusal(b, 0, b.length)
-    return message === undefined ? undefined : new CoppiceError(message, { code: 'NO_SPACE', outcome: 'not-applied' })
-  }
   await expect(run(queue.enqueue(1))).rejects.toThrow(`uses ${50 * (100 + 14) + 90} bytes`)
   queue.work((job) => job.complete(db.kv.txn().increment('app/sum')))
   await run(queue.idle())
   expect(await run(db.kv.get('app/sum'))).toBe('50')
   await run(queue.enqueue(1))
-})
-
-test('a full group admits all that a queue needs to empty, and no new job', async () => {
-  const { world, db, clerk, run } = setUp()
-  const queue = db.queue('mail', { backoff: 0 })
-  for (const id of ['a', 'b', 'c']) await run(queue.enqueue(id, { id }))
-  const full = new CoppiceError('full', { code: 'NO_SPACE', outcome: 'not-applied' })
-  clerk.onSubmit = (b) => (world.driven.machine.allowedWhenFull(b, 0, b.length) ? undefined : full)
-  await expect(run(queue.enqueue(1))).rejects.toBe(full)
-  await run(queue.cancel('c'))
-  queue.work((job) =>
-    job.complete(
-      db.kv
-        .txn()
-        .increment('sum')
-        .put('log', 'x'.repeat(job.attempt === 1 ? 2_000 : 1)),
-    ),
-  )
-  await run(queue.idle())
-  expect([await run(db.kv.get('sum')), await run(queue.counts())]).toEqual(['2', NONE])
 })
 
 test('bad names, options and data are refused before anything is sent', async () => {
@@ -424,8 +388,22 @@ test('bad names, options and data are refused before anything is sent', async ()
     [() => queue.enqueue(data, { id: '' }), /id of a job is empty/],
     [() => queue.enqueue(data, { id: 7 as never }), /expected a string/],
     [() => queue.enqueue(data, { id: 'i'.repeat(257) }), /limit of 256/],
-    [() => queue.enqueue(data, { delay: -1 }), /delay/],
+    [() => queue.enqueue(data, { delay: NaN }), /delay/],
     [() => queue.enqueue(data, { delay: Infinity }), /ten years/],
+    [() => queue.enqueue(data, { ifAbsent: true }), /needs an id/],
+    [() => queue.enqueue(data, { id: 'a', ifAbsent: undefined }), /ifAbsent/],
+    [() => queue.limit(undefined as never), /or null/],
+    [() => queue.limit({}), /give running or rate/],
+    [() => queue.limit({ running: -1 }), /running must be/],
+    [() => queue.limit({ rate: { max: 0, per: '1s' } }), /max must be/],
+    [() => queue.limit({ rate: { max: 1, per: 0 } }), /at least 1 ms/],
+    [() => queue.limit({ rate: { max: 1, per: -1 } }), /not a valid duration/],
+    [() => queue.limit({ rate: { max: 1, duration: 5 } as never }), /unknown option "duration"/],
+    [() => queue.clear(undefined as never), /state must be/],
+    [() => queue.clear({ state: 'running' as never }), /cancel it/],
+    [() => queue.clear({ state: 'dead', olderThan: undefined as never }), /olderThan/],
+    [() => queue.jobs({ state: 'failed' as never }).next(), /state must be/],
+    [() => queue.work(() => 0, { onError: 1 as never }), /onError/],
     [() => db.queue('q').enqueue(undefined), /JSON/],
     [() => db.queue('q').enqueue(Uint8Array.of(1)), /must be JSON/],
     [() => queue.work(() => 0, { concurrency: 1_001 }), /concurrency must be/],

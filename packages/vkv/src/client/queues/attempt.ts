@@ -1,234 +1,276 @@
-// One attempt at a job in a worker: the handler's call, its signal and its timeout, and the outcome for the store.
-import { CoppiceError, type AbortSignalLike, type Index, type Millis } from '@coppice/protocol'
-import { callName } from '@coppice/clerk/core'
+// One attempt at a job in a worker: the handler's call, its signal and its timeout, and the outcome for the store
+// (PROTOCOL 9, rules Q4 and Q7).
+import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS } from '@coppice/protocol'
+import type { AbortSignalLike, Duration, Index, Millis } from '@coppice/protocol'
 import { STEP_COMPLETE } from '../../core/wire/operations/step-cursor.ts'
-import { jobName, MAX_JOB_ERROR_BYTES } from '../../core/wire/queues/job-names.ts'
-import { JOB_DONE, JOB_FAILED, JOB_RELEASED, type Claim, type JobReport } from '../../core/wire/queues/work.ts'
+import { jobName, MAX_JOB_ERROR_BYTES, shortened } from '../../core/wire/queues/job-names.ts'
+import { JOB_DONE, JOB_FAILED, JOB_GIVEN_UP, JOB_POSTPONED, JOB_RELEASED } from '../../core/wire/queues/work.ts'
+import type { Claim, JobReport, RetryPolicy } from '../../core/wire/queues/work.ts'
 import { plainAbort } from '../calls/abort.ts'
-import { Txn, type TxnResult } from '../kv/transactions/txn.ts'
+import type { Transaction } from '../kv/transactions/transact.ts'
+import { Txn, type TxnPart } from '../kv/transactions/txn.ts'
 import type { AbortHandle, KvPorts } from '../ports.ts'
 import type { Session } from '../sessions/session.ts'
-import { invalid, kindOf } from '../values/codecs.ts'
-import type { QueuePart } from './job-steps.ts'
-
-/** A job that a worker runs. */
-export interface Job<T = unknown, Signal = AbortSignalLike> {
-  readonly id: string
-  readonly data: T
-  /** The number of this attempt, which begins at 1. */
-  readonly attempt: number
-  /**
-   * Aborted when the job has timed out, was cancelled or replaced, or when its worker may have lost it. The attempt cannot
-   * complete the job after that.
-   */
-  readonly signal: Signal
-  /**
-   * Commits the transaction and completes the job, or does neither. The call waits through outages. If a condition of the
-   * transaction fails, the result has `ok: false`, and the job is still running. Errors: those of `commit`, and FENCED if
-   * this attempt no longer has the job.
-   */
-  complete<K, V, Then extends readonly unknown[] = [], Else extends readonly unknown[] = [], W = never>(
-    txn?: Txn<K, V, Then, Else, W>,
-  ): Promise<TxnResult<Then, Else>>
-}
-
-/** The function that runs a job. Its result is ignored. */
-export type JobHandler<T, Signal = AbortSignalLike> = (job: Job<T, Signal>) => unknown
+import { invalid } from '../values/codecs.ts'
+import { Completion } from './completion.ts'
+import { errorText } from './error-text.ts'
+import type { FailureLog } from './failure-log.ts'
+import { pauseMs, type QueuePart } from './job-steps.ts'
+import { RunningJob, type JobCalls, type JobHandler } from './job.ts'
+import { workerDied } from './retries.ts'
+import type { TimeSkips } from './time-skips.ts'
 
 /** The settings and services that the attempts of one worker share. */
 export interface AttemptRules {
   readonly part: QueuePart<unknown>
+  readonly kv: TxnPart<string, string>
   readonly ports: KvPorts
   readonly handler: JobHandler<unknown>
   readonly timeoutMs: Millis
-  backoffMs(attempt: number): Millis
+  readonly policy: RetryPolicy
+  readonly log: FailureLog
+  readonly skips: TimeSkips
+  /** Runs the application's code in the async context of the call that has started the worker. */
+  inContext(run: () => void): void
+  backoffMs(attempt: number, error: unknown): Millis | false
   /** Returns the signal for a new call. It is aborted when a closing worker gives up on reaching the store. */
   readonly abandoned: () => AbortSignalLike
 }
 
-/** Called once, when the attempt has ended. There is no report if the store has already ended the claim. */
-type OnEnd = (attempt: Attempt, report: JobReport | undefined) => void
+/** The worker's exchange with the store. */
+export interface AttemptOwner {
+  readonly rules: AttemptRules
+  readonly session: Session
+  /** Called at most once for each attempt. */
+  report(attempt: Attempt, report: JobReport): void
+  /** Resolves when the store has the reports so far, or the session has ended. */
+  reported(): Promise<void>
+  /** Called once, when the handler has ended or timed out. */
+  onEnd(attempt: Attempt): void
+}
 
-export class Attempt {
+export class Attempt implements JobCalls {
   readonly claim: Claim
   readonly token: Index
-  /** False once the store is known to have ended the claim. */
-  isHeld = true
+  readonly #owner: AttemptOwner
   readonly #rules: AttemptRules
-  readonly #session: Session
-  /** The session's signal at the time of the claim. A session that resumes has a new one. */
-  readonly #sessionSignal: AbortSignalLike
-  #onEnd: OnEnd | undefined
-  /** Few handlers use their signal, so it is created on demand. */
+  readonly #skippedMs: Millis
+  #data: unknown
+  /** Few handlers use their signal or complete their job themselves, so these are created on demand. */
   #abort: AbortHandle | undefined
+  #completion: Completion | undefined
+  /** Why the attempt cannot complete its job any more. */
   #reason: unknown
-  #completion: Promise<unknown> | undefined
-  #isCompleted = false
+  /** Whether the store has ended the claim. */
+  #isRevoked = false
+  /** Whether the session has been suspended, by trouble that is not the job's. */
+  #wasInterrupted = false
+  #isReplaced = false
+  #isReported = false
+  #hasEnded = false
   #cancelTimer: (() => void) | undefined
 
-  constructor(rules: AttemptRules, session: Session, claim: Claim, token: Index, onEnd: OnEnd) {
-    this.#rules = rules
-    this.#session = session
-    this.#sessionSignal = session.signal
+  constructor(owner: AttemptOwner, claim: Claim, token: Index) {
+    this.#owner = owner
+    this.#rules = owner.rules
+    this.#skippedMs = owner.rules.skips.partOf(claim.extension?.waitedMs ?? 0)
     this.claim = claim
     this.token = token
-    this.#onEnd = onEnd
   }
 
-  /** Reading it checks the session's deadline. */
-  get isAborted(): boolean {
-    if (this.#reason === undefined && this.#sessionSignal.aborted) this.abort(this.#sessionSignal.reason)
-    return this.#reason !== undefined
+  /** Whether the attempt has an outcome. Its handler may still run. */
+  get isSettled(): boolean {
+    return this.#isReported || this.#completion?.isDone === true
   }
 
+  get isLast(): boolean {
+    return this.claim.attempt >= this.#attempts
+  }
+
+  /** Reading `aborted` checks the session's deadline. */
   get signal(): AbortSignalLike {
-    this.#abort ??= (this.#rules.ports.newAbort ?? plainAbort)(() => void this.isAborted)
-    if (this.isAborted) this.#abort.abort(this.#reason)
+    if (this.#abort === undefined) {
+      const { session } = this.#owner
+      this.#abort = (this.#rules.ports.newAbort ?? plainAbort)(() => void session.valid)
+      if (this.#reason !== undefined) this.#abort.abort(this.#reason)
+      else if (!session.valid) this.interrupt(session.signal.reason)
+    }
     return this.#abort.signal
   }
 
-  abort(reason: unknown): void {
-    if (this.#reason !== undefined || this.#isCompleted || this.#onEnd === undefined) return
-    this.#reason = reason
-    this.#abort?.abort(reason)
+  /** Records that the session is no longer valid. Only a handler that has its signal can stop early because of that. */
+  interrupt(reason: unknown): void {
+    this.#wasInterrupted = true
+    if (this.#abort !== undefined) this.#stop(reason)
   }
 
   /** Records that the store has taken the job away. A completion that is on its way may be the cause, and will tell. */
-  lose(isCertain: boolean): void {
-    if (!isCertain && this.#completion !== undefined) return
-    this.isHeld = false
-    this.abort(this.#fenced('it was cancelled or replaced, or its worker has lost it'))
+  revoke(isCertain: boolean): void {
+    if (!isCertain && this.#completion?.pending !== undefined) return
+    this.#isRevoked = true
+    this.#stop(this.#fenced('it was cancelled or replaced, or its worker has lost it'))
   }
 
-  /** Calls the handler. The result never rejects. */
-  async run(payload: Uint8Array): Promise<void> {
-    if (this.isAborted) return this.release()
-    const { part, ports, handler, timeoutMs } = this.#rules
+  onReplaced(): void {
+    this.#isReplaced = true
+  }
+
+  /** Records that the session has ended before the store had this attempt's outcome. */
+  lose(error: CoppiceError, isGivenBack: boolean): void {
+    if (this.#isRevoked) return
+    this.#isRevoked = true
+    this.#stop(error)
+    if (isGivenBack) this.#tell(error, false, 'goes back to its queue')
+    else this.#tell(error, this.isLast && !this.#isReplaced, `was lost in ${this.#shownAttempt}`)
+  }
+
+  /** Calls the handler. `isLossKnown` says whether this worker has already told of the previous attempt's loss. */
+  start(payload: Uint8Array, isLossKnown: boolean): void {
+    if (this.#reason !== undefined || !this.#owner.session.valid) return this.release()
+    this.#rules.inContext(() => void this.#callHandler(payload, isLossKnown))
+  }
+
+  /** Ends the attempt. Unless it has an outcome, its handler has not started, or its claim has ended. */
+  release(): void {
+    this.#report(JOB_RELEASED)
+    this.#end()
+  }
+
+  fail(error: unknown): void {
+    if (this.#hasEnded) return
+    const refusal = this.#completion?.refusal
+    const isFinal = refusal?.isFinal === true
+    if (this.isSettled) this.#tell(error, false, 'has a handler that failed after it had ended the attempt')
+    else if (this.#isRevoked) return this.release()
+    else if (this.#isReplaced) this.#tell(error, false, 'has failed after another job had replaced it')
+    else if (!isFinal && (this.#wasInterrupted || this.#lacksSpace(refusal?.error))) this.#giveBack(error)
+    else this.#reportFailure(error, isFinal)
+    this.release()
+  }
+
+  transact<Result>(f: (t: Transaction) => Result | Promise<Result>): Promise<Result> {
+    return this.#completing().transact(f)
+  }
+
+  complete(txn: unknown): Promise<never> {
+    return this.#completing().complete(txn as never) as never
+  }
+
+  async postpone(delay: Duration): Promise<void> {
+    const delayMs = pauseMs(delay, 'postpone')
+    if (this.#completion?.pending !== undefined) throw invalid('postpone: the job is already being completed')
+    this.#check('postpone')
+    if (this.claim.extension === undefined) throw invalid('postpone: the group must first switch to data format vkv/14')
+    this.#report(JOB_POSTPONED, delayMs)
+    await this.#owner.reported()
+  }
+
+  /** The result never rejects. */
+  async #callHandler(payload: Uint8Array, isLossKnown: boolean): Promise<void> {
+    const { part, handler, timeoutMs, log } = this.#rules
+    const [id, { attempt, extension }] = [this.#id, this.claim]
     if (timeoutMs < Infinity) this.#cancelTimer = part.clerk.clock.after(timeoutMs, () => this.#timeOut())
     try {
-      const data = part.view.decode(part.name, payload)
-      await handler(new RunningJob(this, ports.text.decode(this.claim.id), data))
-      // The handler has not awaited it, but the job must not be completed without its writes.
-      if (this.#completion !== undefined) await this.#completion
-      // A handler may return early because of its signal.
-      this.#end(this.isAborted ? JOB_RELEASED : JOB_DONE)
+      const data = (this.#data = part.view.decode(part.name, payload))
+      // A worker that has died could not tell of its attempts.
+      if (extension?.followsLoss === true && !isLossKnown)
+        log.tell(workerDied(), { id, data, attempt: attempt - 1, isDead: false }, `was lost in attempt ${attempt - 1}`)
+      const result = await handler(new RunningJob(this, id, data, attempt))
+      while (this.#completion?.pending !== undefined) await this.#completion.pending
+      if (result instanceof Txn && !result.wasSent)
+        throw invalid('the handler returned a transaction that was never committed; pass it to job.complete')
+      if (this.#completion?.refusal !== undefined && !this.isSettled) throw this.#completion.refusal.error
+      // The handler may have returned early because of its signal.
+      if (this.#abort?.signal.aborted === true && !this.isSettled) throw this.#reason
+      this.#report(JOB_DONE)
+      this.#end()
     } catch (error) {
       this.fail(error)
     }
   }
 
-  release(): void {
-    this.#end(JOB_RELEASED)
+  get #id(): string {
+    return this.#rules.ports.text.decode(this.claim.id)
   }
 
-  fail(error: unknown): void {
-    // A session that resumes has been suspended by trouble of the cluster or the network, which uses no attempt.
-    if (this.isAborted) return this.release()
-    const { part, ports } = this.#rules
-    if (this.#isCompleted) {
-      const call = callName('work', ports.text.decode(part.name))
-      part.clerk.diagnostics?.warn(`${call}: a handler has failed after it had completed its job: ${messageOf(error)}`)
-    }
-    this.#end(JOB_FAILED, error)
+  get #attempts(): number {
+    return this.claim.extension?.attempts ?? this.#rules.policy.attempts
   }
 
-  async complete(given: Txn<unknown, unknown> | undefined): Promise<TxnResult<[], []>> {
-    const { part, ports, abandoned } = this.#rules
-    if (given !== undefined && typeof given?.completing !== 'function')
-      throw invalid(`complete: expected a transaction that is not committed yet, not ${kindOf(given)}`)
-    if (this.#isCompleted || this.#completion !== undefined)
-      throw invalid('complete: the job is already being completed, or has been')
-    if (this.isAborted) throw this.#fenced('its signal is aborted', this.#reason)
-    if (this.#onEnd === undefined) throw this.#fenced('its handler has already ended')
-    const txn = given ?? new Txn(ports, { clerk: part.clerk, view: part.view, guards: [] })
-    const step = {
-      kind: STEP_COMPLETE,
-      key: jobName(part.name, this.claim.id),
-      session: this.#session.id,
-      token: this.token,
-    } as const
-    const completion = txn
-      .completing(part.clerk, step)
-      .commit({ timeout: Infinity, failFast: false, signal: abandoned() })
-    this.#completion = completion
-    try {
-      const result = await completion
-      this.#isCompleted = result.ok
-      return result
-    } finally {
-      this.#completion = undefined
-      if (this.#isCompleted) this.isHeld = false
-    }
+  get #shownAttempt(): string {
+    return `attempt ${this.claim.attempt} of ${this.#attempts}`
+  }
+
+  #completing(): Completion {
+    const { ports, kv, part, abandoned } = this.#rules
+    const key = jobName(part.name, this.claim.id)
+    const step = { kind: STEP_COMPLETE, key, session: this.#owner.session.id, token: this.token } as const
+    return (this.#completion ??= new Completion({ ports, kv, step, abandoned, check: (what) => this.#check(what) }))
+  }
+
+  #check(what: string): void {
+    if (this.#abort?.signal.aborted === true || this.#reason !== undefined)
+      throw this.#fenced('its signal is aborted', this.#reason)
+    if (this.#hasEnded) throw this.#fenced('its handler has already ended')
+    if (this.isSettled) throw invalid(`${what}: the job has already been completed or postponed`)
+  }
+
+  #stop(reason: unknown): void {
+    if (this.#reason !== undefined || this.#hasEnded || this.#completion?.isDone === true) return
+    this.#reason = reason
+    this.#rules.inContext(() => this.#abort?.abort(reason))
   }
 
   #timeOut(): void {
-    if (this.isAborted) return this.release()
     const message = `the job has run for longer than its timeout of ${this.#rules.timeoutMs} ms`
     const error = new CoppiceError(message, { code: 'TIMEOUT', outcome: 'unknown' })
-    this.abort(error)
-    this.#end(JOB_FAILED, error)
+    // Earlier trouble does not excuse a handler that has not stopped for it.
+    this.#wasInterrupted = !this.#owner.session.valid
+    this.#stop(error)
+    this.fail(error)
   }
 
-  #end(outcome: number, error?: unknown): void {
-    const onEnd = this.#onEnd
-    if (onEnd === undefined) return
-    this.#onEnd = undefined
+  /** Before vkv/14, the store would run the job again at once, so such an attempt fails instead. */
+  #lacksSpace(error: unknown): boolean {
+    return error instanceof CoppiceError && error.code === 'NO_SPACE' && this.claim.extension !== undefined
+  }
+
+  #giveBack(error: unknown): void {
+    if (this.claim.extension === undefined) this.#report(JOB_RELEASED)
+    else this.#report(JOB_POSTPONED, 0)
+    this.#tell(error, false, 'goes back to its queue')
+  }
+
+  #reportFailure(error: unknown, isFinal: boolean): void {
+    const backoffMs = this.isLast || isFinal ? false : this.#rules.backoffMs(this.claim.attempt, error)
+    const text = shortened(this.#rules.ports.text.encode(errorText(error)), MAX_JOB_ERROR_BYTES)
+    // Before vkv/14, a worker cannot give up on a job, but it can keep it from running again.
+    if (backoffMs === false && this.claim.extension === undefined) this.#report(JOB_FAILED, MAX_TTL_MS, text)
+    else this.#report(backoffMs === false ? JOB_GIVEN_UP : JOB_FAILED, backoffMs || 0, text)
+    const next = backoffMs === false ? 'is dead' : `runs again in ${backoffMs} ms`
+    this.#tell(error, backoffMs === false, `has failed in ${this.#shownAttempt}, and ${next}`)
+  }
+
+  #report(outcome: number, afterMs?: Millis, error: Uint8Array = EMPTY_BYTES): void {
+    if (this.isSettled) return
+    this.#isReported = true
+    const retry = afterMs === undefined ? undefined : { pauseMs: afterMs, error, earlierMs: this.#skippedMs }
+    this.#owner.report(this, { outcome, token: this.token, id: this.claim.id, retry })
+  }
+
+  #end(): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
     this.#cancelTimer?.()
-    if (!this.isHeld) return onEnd(this, undefined)
-    const { attempt, id } = this.claim
-    const failure =
-      outcome === JOB_FAILED
-        ? {
-            backoffMs: this.#rules.backoffMs(attempt),
-            error: shortened(this.#rules.ports.text.encode(messageOf(error))),
-          }
-        : undefined
-    onEnd(this, { outcome, token: this.token, id, failure })
+    this.#owner.onEnd(this)
+  }
+
+  #tell(error: unknown, isDead: boolean, what: string): void {
+    this.#rules.log.tell(error, { id: this.#id, data: this.#data, attempt: this.claim.attempt, isDead }, what)
   }
 
   #fenced(why: string, cause?: unknown): CoppiceError {
-    const id = JSON.stringify(this.#rules.ports.text.decode(this.claim.id))
-    return new CoppiceError(`this attempt cannot complete job ${id}: ${why}`, {
-      code: 'FENCED',
-      outcome: 'not-applied',
-      cause,
-    })
+    const message = `this attempt cannot complete job ${JSON.stringify(this.#id)}: ${why}`
+    return new CoppiceError(message, { code: 'FENCED', outcome: 'not-applied', cause })
   }
-}
-
-class RunningJob implements Job {
-  readonly id: string
-  readonly data: unknown
-  readonly attempt: number
-  readonly #attempt: Attempt
-
-  constructor(attempt: Attempt, id: string, data: unknown) {
-    this.id = id
-    this.data = data
-    this.attempt = attempt.claim.attempt
-    this.#attempt = attempt
-  }
-
-  get signal(): AbortSignalLike {
-    return this.#attempt.signal
-  }
-
-  // A handler may take this function out of its job.
-  get complete(): Job['complete'] {
-    return (txn) => this.#attempt.complete(txn as never) as never
-  }
-}
-
-export function messageOf(error: unknown): string {
-  const message = typeof error === 'object' ? (error as Partial<Error> | null)?.message : String(error)
-  return typeof message === 'string' && message !== ''
-    ? message
-    : `the handler threw ${kindOf(error)} without a message`
-}
-
-/** Cuts UTF-8 text between two characters. */
-function shortened(text: Uint8Array): Uint8Array {
-  let end = Math.min(text.length, MAX_JOB_ERROR_BYTES)
-  while (end < text.length && (text[end]! & 0xc0) === 0x80) end--
-  return text.subarray(0, end)
 }

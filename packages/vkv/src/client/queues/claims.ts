@@ -1,25 +1,38 @@
 // A worker's exchange with the store during one session (PROTOCOL 9, rules Q5 to Q7). One request is in flight at a time.
 // It reports on the jobs that have ended, and claims as many as there is room for. A worker that waits gets an offer
 // through its watch, so an idle worker sends nothing.
-import { isPermanent, Reader, sameBytes, whenAborted, type Change, type Index } from '@coppice/protocol'
+import { CoppiceError, isPermanent, Reader, sameBytes, whenAborted } from '@coppice/protocol'
+import type { Change, Index, Millis } from '@coppice/protocol'
 import type { WatchHandle } from '@coppice/clerk/core'
+import { byteName } from '../../core/wire/byte-name.ts'
 import { STREAM_QUEUES } from '../../core/wire/changes.ts'
 import { jobName, topicOfWorker } from '../../core/wire/queues/job-names.ts'
 import { encodeQueueQuery, QUERY_PAYLOAD } from '../../core/wire/queues/queue-queries.ts'
-import { CHANGE_JOB_OFFERED, CHANGE_JOB_REVOKED, JOB_KEPT, JOB_RELEASED } from '../../core/wire/queues/work.ts'
+import {
+  CHANGE_JOB_OFFERED,
+  CHANGE_JOB_REPLACED,
+  CHANGE_JOB_REVOKED,
+  JOB_DONE,
+  JOB_KEPT,
+  JOB_RELEASED,
+} from '../../core/wire/queues/work.ts'
 import { decodeWorkReply, encodeWork, readClaim } from '../../core/wire/queues/work.ts'
-import type { Claim, JobReport, RetryPolicy, WorkReply } from '../../core/wire/queues/work.ts'
+import type { Claim, JobReport, WorkReply } from '../../core/wire/queues/work.ts'
 import { decodeGetReply } from '../../core/wire/replies/replies.ts'
+import { heldResourcesOf } from '../calls/held-resources.ts'
 import { backOff } from '../recipes/waiting.ts'
 import type { Session } from '../sessions/session.ts'
-import { Attempt, type AttemptRules } from './attempt.ts'
+import { Attempt, type AttemptOwner, type AttemptRules } from './attempt.ts'
+import { Starter } from './starter.ts'
 
 /** The worker, which outlasts its sessions. */
 export interface ClaimsOwner {
   readonly rules: AttemptRules
-  readonly policy: RetryPolicy
+  readonly hasDefaultAttempts: boolean
   /** The attempts that have not ended, including those of earlier sessions. */
   readonly attempts: Set<Attempt>
+  /** The ids of the jobs that the worker has lost with its latest session, by their `byteName`. */
+  readonly lost: Set<string>
   readonly concurrency: number
   isClosing(): boolean
   /** Reports the first of a series of errors after which the worker tries again. */
@@ -28,104 +41,173 @@ export interface ClaimsOwner {
   onProgress(): void
 }
 
-export class Claims {
+/** The parts of a request that must be sent again if it fails. */
+interface Unsent {
+  readonly reports: JobReport[]
+  /** The attempts that have succeeded, which are lost if the session ends first. */
+  readonly done: Attempt[]
+  readonly waiters: (() => void)[]
+}
+
+/** After a group before vkv/14 has refused the extended form, the worker does without it for this long. */
+const PLAIN_MS = 60_000
+/** If a session's deadline is noticed this late, the process has not been running. */
+const BLOCKED_MS = 100
+
+const nothingUnsent = (): Unsent => ({ reports: [], done: [], waiters: [] })
+
+export class Claims implements AttemptOwner {
+  readonly rules: AttemptRules
   readonly session: Session
   readonly #owner: ClaimsOwner
+  readonly #starter: Starter
   /** The attempts of this session that have not ended. */
   readonly #attempts = new Set<Attempt>()
-  #reports: JobReport[] = []
+  #unsent = nothingUnsent()
   /** Whether the store may know the worker's claims differently, because a reply or a change may have been missed. */
   #isInDoubt = true
   #isWaiting = false
   #isScheduled = false
-  #isBusy = false
+  /** Resolves when the request in flight has ended. */
+  #sending: Promise<void> | undefined
   #failures = 0
+  #plainUntil: Millis = -Infinity
+  /** In a queue with a rate, the number of claims whose starts the store waits to hear of. */
+  #uncounted = 0
   /** The index of the latest answered request, which has taken back all earlier offers. */
   #answeredAt: Index = 0
   /** The changes that have arrived while a request was in flight, and may concern the claims in its reply. */
   #earlyChanges: Change[] = []
   #watch: WatchHandle | undefined
-  /** Settles when all attempts that wait for their payloads have started. Undefined if there are none. */
-  #starting: Promise<void> | undefined
+  #wasBlocked = false
 
   constructor(owner: ClaimsOwner, session: Session) {
     this.#owner = owner
+    this.rules = owner.rules
     this.session = session
-    const onHeld = (): void => {
-      const { signal } = session
-      whenAborted(signal, () => {
-        for (const attempt of this.#attempts) attempt.abort(signal.reason)
-      })
-    }
-    onHeld()
+    this.#starter = new Starter(owner.rules.part.clerk.clock)
+    this.#onHeld()
     session.onState((state) => {
-      if (state === 'held') onHeld()
+      if (state === 'held') this.#onHeld()
       owner.onProgress()
     })
-    whenAborted(session.ended, () => this.#watch?.close())
-    void this.#exchange()
+    let last: Promise<void> | undefined
+    session.beforeClose = async () => (this.#isConnectionClosing ? (last ??= this.#reportLast()) : undefined)
+    whenAborted(session.ended, () => {
+      this.#watch?.close()
+      if (!this.#isConnectionClosing) void this.#loseAll()
+    })
+    this.#exchange()
   }
 
   /** Whether the store knows the outcomes of all attempts that have ended, and has no claim that the worker does not know. */
   get isReported(): boolean {
-    return !this.#isBusy && !this.#isInDoubt && this.#reports.length === 0
+    return this.#sending === undefined && !this.#isInDoubt && this.#unsent.reports.length === 0
   }
 
   /** Sends a request if one is needed, after the other attempts that end in this turn of the event loop. */
   schedule(): void {
-    if (this.#isScheduled || this.#isBusy) return
+    if (this.#isScheduled || this.#sending !== undefined) return
     this.#isScheduled = true
-    this.#owner.rules.part.clerk.clock.endOfTurn(() => {
+    this.rules.part.clerk.clock.endOfTurn(() => {
       this.#isScheduled = false
-      void this.#exchange()
+      this.#exchange()
     })
   }
 
-  get #wanted(): number {
-    const { attempts, concurrency } = this.#owner
-    return this.#owner.isClosing() || !this.session.valid ? 0 : concurrency - attempts.size
+  report(attempt: Attempt, report: JobReport): void {
+    this.#unsent.reports.push(report)
+    if (report.outcome === JOB_DONE) this.#unsent.done.push(attempt)
+    this.schedule()
   }
 
-  async #exchange(): Promise<void> {
-    if (this.#isBusy || this.session.state === 'ended') return
+  reported(): Promise<void> {
+    return new Promise((resolve) => (this.session.ended.aborted ? resolve() : this.#unsent.waiters.push(resolve)))
+  }
+
+  onEnd(attempt: Attempt): void {
+    this.#attempts.delete(attempt)
+    this.#owner.attempts.delete(attempt)
+    this.#owner.onProgress()
+  }
+
+  get #isConnectionClosing(): boolean {
+    return heldResourcesOf(this.rules.part.clerk).closing
+  }
+
+  /** Without its watch, the worker would hear of no offer and no cancellation. */
+  get #wanted(): number {
+    const { attempts, concurrency } = this.#owner
+    const canRun = this.#watch !== undefined && !this.#owner.isClosing() && this.session.valid
+    return canRun ? concurrency - attempts.size : 0
+  }
+
+  #onHeld(): void {
+    const { session, rules } = this
+    const { signal } = session
+    whenAborted(signal, () => {
+      this.#wasBlocked = rules.part.clerk.clock.now() - session.validUntil > BLOCKED_MS
+      const reason = this.#wasBlocked ? this.#lossError() : signal.reason
+      for (const attempt of this.#attempts) attempt.interrupt(reason)
+    })
+  }
+
+  #exchange(): void {
+    if (this.#sending !== undefined || this.session.state === 'ended') return
     const wanted = this.#wanted
-    const isInDoubt = this.#isInDoubt
-    if (!isInDoubt && this.#reports.length === 0 && wanted > 0 === this.#isWaiting) return
-    const reports = this.#reports
+    const hasNews = this.#isInDoubt || this.#unsent.reports.length > 0 || this.#starter.unstarted < this.#uncounted
+    if (hasNews || wanted > 0 !== this.#isWaiting) this.#sending = this.#request(wanted)
+  }
+
+  async #request(wanted: number): Promise<void> {
+    const [unsent, isInDoubt, { unstarted }] = [this.#unsent, this.#isInDoubt, this.#starter]
     if (isInDoubt)
-      for (const { isHeld, token, claim } of this.#attempts)
-        if (isHeld) reports.push({ outcome: JOB_KEPT, token, id: claim.id })
-    this.#reports = []
+      for (const { isSettled, token, claim } of this.#attempts)
+        if (!isSettled) unsent.reports.push({ outcome: JOB_KEPT, token, id: claim.id })
+    this.#unsent = nothingUnsent()
     this.#isInDoubt = false
-    this.#isBusy = true
-    const reply = await this.#send(wanted, isInDoubt, reports)
-    this.#isBusy = false
-    if (reply !== undefined && !this.session.ended.aborted) this.#onReply(reply, reports)
+    const reply = await this.#send(wanted, isInDoubt, unstarted, unsent)
+    if (reply !== undefined) {
+      this.#uncounted = reply.countsStarts ? unstarted + reply.claims.length : 0
+      for (const resolve of unsent.waiters) resolve()
+    }
+    this.#sending = undefined
+    if (reply !== undefined && !this.session.ended.aborted) this.#onReply(reply, unsent.reports)
     for (const change of this.#earlyChanges.splice(0)) this.#onChange(change)
     this.#owner.onProgress()
   }
 
   /** Returns undefined if the request has failed. The next one is then prepared, or the session has ended. */
-  async #send(wanted: number, isInDoubt: boolean, reports: readonly JobReport[]): Promise<WorkReply | undefined> {
-    const { rules, policy } = this.#owner
-    const { clerk, name: queue } = rules.part
+  async #send(wanted: number, isInDoubt: boolean, unstarted: number, unsent: Unsent): Promise<WorkReply | undefined> {
+    const { part, policy, abandoned } = this.rules
+    const { clerk, name: queue } = part
+    const { reports } = unsent
+    const isExtended = clerk.clock.now() >= this.#plainUntil
+    const extension = isExtended ? { hasDefaultAttempts: this.#owner.hasDefaultAttempts, unstarted } : undefined
+    const request = {
+      session: this.session.id,
+      queue,
+      wanted,
+      policy: isInDoubt ? policy : undefined,
+      reports,
+      extension,
+    }
     try {
-      const operation = encodeWork({
-        session: this.session.id,
-        queue,
-        wanted,
-        policy: isInDoubt ? policy : undefined,
-        reports,
-      })
-      const options = { timeoutMs: Infinity, failFast: false, ordered: false, signal: rules.abandoned() }
-      const reply = decodeWorkReply(await clerk.submit(operation, options), reports.length)
-      if (reply === undefined) this.#onSessionEnd()
-      else if (!this.session.ended.aborted) this.#watch ??= this.#openWatch(reply.index + 1)
+      const options = { timeoutMs: Infinity, failFast: false, ordered: false, signal: abandoned() }
+      const bytes = await clerk.submit(encodeWork(request, this.#uncounted > 0), options)
+      const reply = decodeWorkReply(bytes, reports.length)
+      if (reply === undefined) {
+        this.#sendAgain(unsent)
+        this.#onSessionEnd()
+      } else if (!this.session.ended.aborted) this.#watch ??= this.#openWatch(reply.index + 1)
       this.#failures = 0
       return reply
     } catch (error) {
-      this.#reports.unshift(...reports.filter(({ outcome }) => outcome !== JOB_KEPT))
-      this.#isInDoubt = true
+      this.#sendAgain(unsent)
+      if (isExtended && error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') {
+        this.#plainUntil = clerk.clock.now() + PLAIN_MS
+        return undefined
+      }
       if (this.#failures === 0) this.#owner.onTrouble(error)
       if (isPermanent(error)) this.session.fail(error)
       // The pause fails only if the session ends, which makes another request needless.
@@ -134,23 +216,30 @@ export class Claims {
     }
   }
 
+  #sendAgain({ reports, done, waiters }: Unsent): void {
+    this.#unsent.reports.unshift(...reports.filter(({ outcome }) => outcome !== JOB_KEPT))
+    this.#unsent.done.push(...done)
+    this.#unsent.waiters.push(...waiters)
+    this.#isInDoubt = true
+  }
+
   #onReply({ index, wasHeld, isWaiting, claims }: WorkReply, reports: readonly JobReport[]): void {
     this.#answeredAt = index
     this.#isWaiting = isWaiting
     for (const [i, { outcome, token, id }] of reports.entries())
-      if (outcome === JOB_KEPT && !wasHeld[i]) this.#find(token, id)?.lose(false)
-    for (const claim of claims) this.#begin(claim, index)
+      if (outcome === JOB_KEPT && !wasHeld[i]) this.#find(token, id)?.revoke(false)
+    for (const claim of claims) this.#begin(claim, index, false)
   }
 
   #openWatch(from: Index): WatchHandle {
-    const { clerk, name } = this.#owner.rules.part
+    const { clerk, name } = this.rules.part
     const filter = { stream: STREAM_QUEUES, topic: topicOfWorker(name, this.session.id), exact: true, from }
     return clerk.watch(filter, {
       changes: (batch) => {
         for (const change of batch) {
           this.#watch?.consumed(change.size)
-          if (this.#isBusy) this.#earlyChanges.push(change)
-          if (!this.#isBusy || change.kind !== CHANGE_JOB_OFFERED) this.#onChange(change)
+          if (this.#sending !== undefined) this.#earlyChanges.push(change)
+          if (this.#sending === undefined || change.kind !== CHANGE_JOB_OFFERED) this.#onChange(change)
         }
       },
       end: (error) => {
@@ -164,21 +253,54 @@ export class Claims {
 
   #onChange({ kind, index, payload }: Change): void {
     const r = new Reader(payload)
-    if (kind === CHANGE_JOB_REVOKED) return this.#find(r.u53(), r.rest())?.lose(true)
+    if (kind === CHANGE_JOB_REVOKED) return this.#find(r.u53(), r.rest())?.revoke(true)
+    if (kind === CHANGE_JOB_REPLACED) return this.#find(r.u53(), r.rest())?.onReplaced()
     if (kind !== CHANGE_JOB_OFFERED) return this.#onSessionEnd()
     // A request that may have been applied has taken back the offer, or the next request will.
-    if (index <= this.#answeredAt || this.#isInDoubt || this.#isBusy) return
+    if (index <= this.#answeredAt || this.#isInDoubt || this.#sending !== undefined) return
     const claim = readClaim(r)
     const hasRoom = this.#wanted > 0
     this.#isWaiting = false
-    this.#reports.push({ outcome: hasRoom ? JOB_KEPT : JOB_RELEASED, token: index, id: claim.id })
+    this.#unsent.reports.push({ outcome: hasRoom ? JOB_KEPT : JOB_RELEASED, token: index, id: claim.id })
     // The acceptance leaves while the payload is read, so that a job that kills its worker uses an attempt.
-    if (hasRoom) this.#begin(claim, index)
-    void this.#exchange()
+    if (hasRoom) this.#begin(claim, index, true)
+    this.#exchange()
   }
 
   #onSessionEnd(): void {
     this.session.lose('it expired or was revoked in the store')
+  }
+
+  /** Before a closing connection ends the session, the store learns which jobs are done. It takes the others back. */
+  async #reportLast(): Promise<void> {
+    await new Promise<void>((resolve) => this.rules.part.clerk.clock.endOfTurn(resolve))
+    await this.#sending
+    if (this.#unsent.reports.length > 0) await this.#request(0)
+    await this.#loseAll()
+  }
+
+  async #loseAll(): Promise<void> {
+    const [error, isGivenBack, { lost }] = [this.#lossError(), this.#isConnectionClosing, this.#owner]
+    const lose = (attempt: Attempt): void => {
+      lost.add(byteName(attempt.claim.id))
+      attempt.lose(error, isGivenBack)
+    }
+    lost.clear()
+    for (const attempt of this.#attempts) if (!attempt.isSettled) lose(attempt)
+    await this.#sending
+    for (const attempt of this.#unsent.done.splice(0)) lose(attempt)
+    for (const resolve of this.#unsent.waiters.splice(0)) resolve()
+  }
+
+  #lossError(): CoppiceError {
+    if (this.#isConnectionClosing)
+      return new CoppiceError('the connection was closed', { code: 'CLOSED', outcome: 'unknown' })
+    const { ended, ttlMs } = this.session
+    const message = this.#wasBlocked
+      ? `the event loop was blocked, or the process was paused, for about the worker's ttl of ${ttlMs} ms or more; ` +
+        'compute in a worker thread, or raise the ttl'
+      : "the worker's session has ended"
+    return new CoppiceError(message, { code: 'SESSION_ENDED', outcome: 'unknown', cause: ended.reason })
   }
 
   #find(token: Index, id: Uint8Array): Attempt | undefined {
@@ -186,38 +308,28 @@ export class Claims {
     return undefined
   }
 
-  /** Starts the attempts in the order of their claims, even if some must read their payloads first. */
-  #begin(claim: Claim, token: Index): void {
-    const attempt = new Attempt(this.#owner.rules, this.session, claim, token, this.#onEnd)
+  #begin(claim: Claim, token: Index, isOffer: boolean): void {
+    const attempt = new Attempt(this, claim, token)
     this.#attempts.add(attempt)
     this.#owner.attempts.add(attempt)
-    const start = (payload: Uint8Array | undefined): void => {
-      if (payload === undefined || this.#owner.isClosing()) attempt.release()
-      else void attempt.run(payload)
-    }
-    if (claim.payload !== undefined && this.#starting === undefined) return start(claim.payload)
-    const payload = claim.payload ?? this.#read(claim).catch((error: unknown) => void attempt.fail(error))
-    const starting = Promise.all([payload, this.#starting]).then(([bytes]) => {
-      if (this.#starting === starting) this.#starting = undefined
-      start(bytes)
+    // An offer uses no attempt until it is accepted, so the last one could otherwise be exceeded.
+    const accepted = isOffer && attempt.isLast ? this.reported() : undefined
+    const payload = claim.payload ?? this.#read(claim, accepted).catch((error: unknown) => void attempt.fail(error))
+    this.#starter.add(payload, (bytes) => {
+      if (bytes === undefined || this.#owner.isClosing()) attempt.release()
+      else attempt.start(bytes, claim.extension?.followsLoss === true && this.#owner.lost.delete(byteName(claim.id)))
+      if (this.#uncounted > 0) this.schedule()
     })
-    this.#starting = starting
   }
 
-  /** Returns undefined if the job has been cancelled or replaced. */
-  async #read({ id, version }: Claim): Promise<Uint8Array | undefined> {
-    const { part, abandoned } = this.#owner.rules
+  /** Returns undefined if the job has been cancelled or replaced. It returns only after `accepted`. */
+  async #read({ id, version }: Claim, accepted: Promise<void> | undefined): Promise<Uint8Array | undefined> {
+    const { part, abandoned } = this.rules
     const query = encodeQueueQuery(QUERY_PAYLOAD, jobName(part.name, id))
     const found = decodeGetReply(
       await part.clerk.read(query, { timeoutMs: Infinity, failFast: false, signal: abandoned() }),
     )
+    await accepted
     return found?.version === version ? found.value : undefined
-  }
-
-  readonly #onEnd = (attempt: Attempt, report: JobReport | undefined): void => {
-    this.#attempts.delete(attempt)
-    this.#owner.attempts.delete(attempt)
-    if (report !== undefined) this.#reports.push(report)
-    this.#owner.onProgress()
   }
 }

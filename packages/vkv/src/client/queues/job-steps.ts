@@ -1,27 +1,32 @@
 // Turns calls on a queue into steps of a transaction. Names and payloads are checked here, before anything is sent.
-import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS, type Duration, type Millis } from '@coppice/protocol'
+import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS, plainDuration, type Duration, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { STEP_ENQUEUE, type STEP_CANCEL, type STEP_RETRY } from '../../core/wire/operations/step-cursor.ts'
 import type { Step } from '../../core/wire/operations/txn-operations.ts'
 import { generatedId, jobName, MAX_JOB_ID_BYTES } from '../../core/wire/queues/job-names.ts'
 import { durationMs } from '../calls/duration.ts'
 import type { StepList } from '../kv/transactions/txn-steps.ts'
-import { invalid, textBytes } from '../values/codecs.ts'
+import { invalid, kindOf, textBytes } from '../values/codecs.ts'
 import { ownEncoding } from '../values/filled-defaults.ts'
 import type { View } from '../values/view.ts'
 
 /** Options of a new job. */
 export interface JobOptions {
-  /** Up to 256 bytes. A job with the same id is replaced, whatever its state. Default: an id that the store chooses. */
+  /**
+   * Up to 256 bytes. A job with the same id is replaced, whatever its state. If it is running, the new job starts after that
+   * attempt, which can commit nothing. Default: an id that the store chooses.
+   */
   readonly id?: string | undefined
-  /** The job does not start before this much of the store's time has passed. Up to ten years. */
+  /** The job does not start before this much of the store's time has passed. Up to ten years. A negative one means now. */
   readonly delay?: Duration | undefined
+  /** If true, nothing changes while a ready, delayed or running job has this id. */
+  readonly ifAbsent?: boolean | undefined
 }
 
 /** The result of `enqueue` or `cancel` in a transaction. */
 export interface JobChange {
   readonly id: string
-  /** Whether the queue had a job with this id before the transaction. */
+  /** Whether the queue had a job with this id before the transaction. With `ifAbsent`, true means that no job was added. */
   readonly existed: boolean
 }
 
@@ -31,11 +36,13 @@ export interface QueuePart<T, W = never> {
   readonly name: Uint8Array
   /** @internal Encodes the payloads. */
   readonly view: View<string, T>
+  /** @internal The limit of attempts that is stored with each job. */
+  readonly attempts: number | undefined
   /** Never present. It carries the type of the payloads. */
   accepts?(data: T | W): void
 }
 
-export const JOB_OPTIONS: ReadonlySet<string> = new Set(['id', 'delay'])
+export const JOB_OPTIONS: ReadonlySet<string> = new Set(['id', 'delay', 'ifAbsent'])
 
 /** Returns the queue's part, if it belongs to this connection. */
 export function partOf<T, W>(queue: { readonly part: QueuePart<T, W> }, clerk: ClerkLike): QueuePart<T, W> {
@@ -45,17 +52,27 @@ export function partOf<T, W>(queue: { readonly part: QueuePart<T, W> }, clerk: C
   return part
 }
 
-export function addEnqueue<T>(list: StepList, part: QueuePart<T>, data: T, { id, delay }: JobOptions): void {
-  const { view } = part
+export function addEnqueue<T>(
+  list: StepList,
+  part: QueuePart<T>,
+  data: T,
+  { id, delay, ifAbsent = false }: JobOptions,
+): void {
+  const { view, attempts } = part
+  if (typeof ifAbsent !== 'boolean') throw invalid(`enqueue: ifAbsent must be true or false, not ${kindOf(ifAbsent)}`)
+  if (ifAbsent && id === undefined) throw invalid('enqueue: ifAbsent needs an id')
   const key = id === undefined ? jobName(part.name, EMPTY_BYTES) : nameOfJob(part, id)
   const value = view.value(part.name, data, 'the job')
   // A view takes bytes for the stored form, which no worker could decode.
   if (value === data) throw invalid('enqueue: the data of a job must be JSON; encode bytes as text, such as base64')
   const delayMs = delay === undefined ? 0 : pauseMs(delay, 'delay')
   const position = list.steps.length
-  list.add({ kind: STEP_ENQUEUE, key, delayMs, value: ownEncoding(value) }, (existed, version): JobChange => {
-    return { id: id ?? generatedId(version, position), existed }
-  })
+  list.add(
+    { kind: STEP_ENQUEUE, key, delayMs, ifAbsent, attempts, value: ownEncoding(value) },
+    (existed, version): JobChange => {
+      return { id: id ?? generatedId(version, position), existed }
+    },
+  )
 }
 
 export function addChange<T>(
@@ -79,9 +96,10 @@ export function withinLimit(name: Uint8Array, what: string, maxBytes: number): U
   throw new CoppiceError(message, { code: 'TOO_LARGE', outcome: 'not-applied' })
 }
 
-/** Converts a delay or a backoff to whole milliseconds, rounded up so that no job starts early. */
+/** Converts a delay to whole milliseconds, rounded up so that no job starts early. One that has already passed means now. */
 export function pauseMs(duration: Duration, what: string): Millis {
-  const ms = Math.ceil(durationMs(duration, what))
+  const plain = plainDuration(duration)
+  const ms = typeof plain === 'number' && plain < 0 ? 0 : Math.ceil(durationMs(duration, what))
   if (ms > MAX_TTL_MS) throw invalid(`${what} of ${ms} ms is above the limit of ten years`)
   return ms
 }

@@ -1,35 +1,47 @@
 // A durable queue of jobs (PROTOCOL 9). Every change of a job is a step of a transaction.
-import { backoffMs, EMPTY_BYTES, MAX_TTL_MS, type AbortSignalLike, type Duration, type Millis } from '@coppice/protocol'
+import { backoffMs, EMPTY_BYTES, type AbortSignalLike, type Duration, type Millis } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
 import { STEP_CANCEL, STEP_RETRY } from '../../core/wire/operations/step-cursor.ts'
-import { MAX_QUEUE_NAME_BYTES } from '../../core/wire/queues/job-names.ts'
-import { decodeDeadJobs, decodeJob, decodeQueues, encodeQueueQuery } from '../../core/wire/queues/queue-queries.ts'
-import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_QUEUES, type FoundJob } from '../../core/wire/queues/queue-queries.ts'
+import { JOB_STATES, MAX_QUEUE_NAME_BYTES, type JobState } from '../../core/wire/queues/job-names.ts'
+import {
+  decodeClearReply,
+  encodeClear,
+  encodeLimit,
+  type LimitChange,
+} from '../../core/wire/queues/queue-operations.ts'
+import { decodeJob, decodeJobs, decodeQueues, decodeSummary } from '../../core/wire/queues/queue-queries.ts'
+import { encodeQueueQuery, type FoundJob, type FoundQueue } from '../../core/wire/queues/queue-queries.ts'
+import { QUERY_JOB, QUERY_JOBS, QUERY_QUEUES, QUERY_SUMMARIES } from '../../core/wire/queues/queue-queries.ts'
 import { ttlLeft } from '../../core/wire/replies/replies.ts'
-import { Budget, type Options } from '../calls/budget.ts'
+import { abortCheck, Budget, type Options } from '../calls/budget.ts'
 import { durationMs } from '../calls/duration.ts'
 import { checkOptions, KNOWN } from '../calls/known-options.ts'
 import type { Kv, OnceOptions } from '../kv/kv.ts'
 import { Txn } from '../kv/transactions/txn.ts'
+import { submitOperation } from '../kv/writes/write-call.ts'
 import type { KvPorts } from '../ports.ts'
 import { invalid, textBytes } from '../values/codecs.ts'
-import { isIntegerFrom } from '../values/integers.ts'
 import type { Schema, StandardSchema, WithOptionalDefaults } from '../values/schema.ts'
-import type { JobHandler } from './attempt.ts'
 import { JOB_OPTIONS, nameOfJob, withinLimit, type JobOptions, type QueuePart } from './job-steps.ts'
+import type { JobHandler } from './job.ts'
+import { changeOf, limitOf, type QueueLimit } from './queue-limit.ts'
+import { Retries } from './retries.ts'
 import { Worker, type WorkOptions } from './worker.ts'
 
-/** Options of a queue. `attempts` and `backoff` apply to the jobs that this object's workers run. */
+/** Options of a queue. */
 export interface QueueOptions<T = unknown, Input = unknown> {
   /** Validates the data of each job when it is enqueued and before it runs, as in `kv.typed`. Default: any JSON. */
   readonly schema?: Schema<T> | StandardSchema<T, Input> | undefined
-  /** How often a job is tried before it is dead. Default 12. */
+  /**
+   * How many attempts may fail before a job is dead. It is stored with the jobs that this object enqueues. If a job and its
+   * worker both have a number, the smaller one holds. Default 12.
+   */
   readonly attempts?: number | undefined
   /**
-   * The pause after a failed attempt, or a function of that attempt's number, which begins at 1. Default: one second,
-   * doubled with each attempt, up to an hour.
+   * The pause after a failed attempt in this object's workers, or a function of that attempt's number and error. If the
+   * function returns false, the job is dead at once. Default: half a second to a second, doubled each time, up to an hour.
    */
-  readonly backoff?: Duration | ((attempt: number) => Duration) | undefined
+  readonly backoff?: Duration | ((attempt: number, error: unknown) => Duration | false) | undefined
 }
 
 /** The data that `enqueue` takes besides T: the schema's input, if fields with defaults may be missing from it. */
@@ -52,6 +64,10 @@ export interface QueueInfo extends JobCounts {
   readonly name: string
   /** How long the oldest ready job has been ready, in ms, or 0 if there is none. */
   readonly oldestReadyMs: Millis
+  readonly workers: number
+  /** True after an operator's pause, and with the limit `running: 0`. */
+  readonly paused: boolean
+  readonly limit?: QueueLimit<Millis>
 }
 
 /** A job as the store knows it. */
@@ -61,10 +77,30 @@ export interface JobInfo<T> {
   readonly data: T
   /** The number of attempts so far, including one that is running. */
   readonly attempt: number
-  /** The message of the latest failed attempt, cut to 1 KiB. */
+  /** The time that the job has spent in its state, in ms. */
+  readonly ageMs: Millis
+  /** The name, code, message, causes and first frames of the latest failed attempt's error, in up to 1 KiB. */
   readonly error?: string
   /** The remaining delay of a delayed job, in ms. */
   readonly delayMs?: Millis
+  /** The host and process that run a running job. */
+  readonly worker?: string
+}
+
+/** The jobs of a queue: `for await (const job of queue.jobs())`, or `toArray()`. */
+export type JobList<T> = AsyncGenerator<JobInfo<T>, void, undefined> & { toArray(): Promise<JobInfo<T>[]> }
+
+/** Options of `queue.jobs()`. The timeout applies to each page. */
+export interface ListJobsOptions extends Options {
+  /** Default: the ready, delayed, running and dead jobs, in this order. */
+  readonly state?: JobInfo<unknown>['state']
+}
+
+/** Options of `queue.clear()`. The timeout applies to each batch. */
+export interface ClearOptions extends Options {
+  readonly state: 'ready' | 'delayed' | 'dead'
+  /** Only the jobs that have been in that state for at least this long. */
+  readonly olderThan?: Duration
 }
 
 /** Options of `db.queues()`. */
@@ -76,47 +112,52 @@ export interface ListQueuesOptions extends Options {
 const QUEUE_OPTIONS = new Set(['schema', 'attempts', 'backoff'])
 const ENQUEUE_OPTIONS = new Set([...KNOWN.commit, ...JOB_OPTIONS])
 const LIST_OPTIONS = new Set([...KNOWN.call, 'prefix'])
-const MAX_ATTEMPTS = 1_000_000_000
+const JOBS_OPTIONS = new Set([...KNOWN.call, 'state'])
+const CLEAR_OPTIONS = new Set([...JOBS_OPTIONS, 'olderThan'])
 /** The shortest and the longest pause between two checks of `idle`. */
 const FIRST_IDLE_MS = 2
 const MAX_IDLE_MS = 50
 
-const defaultBackoff = (attempt: number): Millis => backoffMs(attempt - 1, 1_000, 3_600_000)
-
 /**
  * A queue whose jobs have data of type T. `enqueue` also takes data of type W, which may lack the fields with defaults.
- * Each job runs at least once, and completes at most once. A queue needs no setup, and exists while it has jobs.
+ * Each job runs at least once, and completes at most once. A queue needs no setup, and exists while it has jobs, workers or a limit.
  */
 export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
   readonly name: string
   /** The parts of the queue that `txn.enqueue` and `txn.cancel` use. */
   readonly part: QueuePart<T, W>
   readonly #ports: KvPorts
-  readonly #attempts: number
-  readonly #backoffMs: (attempt: number) => Millis
+  readonly #kv: Kv
+  readonly #retries: Retries
 
   /** @internal */
   constructor(kv: Kv, ports: KvPorts, name: string, options: QueueOptions<T> = {}) {
     checkOptions(options, QUEUE_OPTIONS, 'queue')
-    const { schema, attempts = 12, backoff = defaultBackoff } = options
-    if (!isIntegerFrom(1, attempts) || attempts > MAX_ATTEMPTS)
-      throw invalid(`queue: attempts must be an integer from 1 to ${MAX_ATTEMPTS}, not ${String(attempts)}`)
-    // An exponential backoff soon exceeds any limit.
-    const toMs = (pause: Duration): Millis => Math.min(Math.ceil(durationMs(pause, 'backoff')), MAX_TTL_MS)
-    if (typeof backoff !== 'function') toMs(backoff)
+    const { schema, attempts, backoff } = options
     const { clerk, view } = (schema === undefined ? kv.json<T>() : kv.typed(schema)).part
-    this.part = { clerk, view, name: withinLimit(queueName(name, ports), 'the name of a queue', MAX_QUEUE_NAME_BYTES) }
+    this.part = {
+      clerk,
+      view,
+      attempts,
+      name: withinLimit(queueName(name, ports), 'the name of a queue', MAX_QUEUE_NAME_BYTES),
+    }
     this.name = name
     this.#ports = ports
-    this.#attempts = attempts
-    this.#backoffMs = (attempt) => toMs(typeof backoff === 'function' ? backoff(attempt) : backoff)
+    this.#kv = kv
+    this.#retries = new Retries(attempts, backoff, clerk.random)
   }
 
-  /** Adds a job, and returns its id. Errors: those of any write, and an InvalidValueError for bad data. */
-  async enqueue(data: T | W, options: JobOptions & Options & OnceOptions = {}): Promise<string> {
+  /**
+   * Adds a job, and returns its id. With `ifAbsent`, it returns undefined if another job has that id. Errors: those of any
+   * write, and an InvalidValueError for bad data.
+   */
+  enqueue(data: T | W, options?: JobOptions & Options & OnceOptions & { readonly ifAbsent?: false }): Promise<string>
+  enqueue(data: T | W, options: JobOptions & Options & OnceOptions): Promise<string | undefined>
+  async enqueue(data: T | W, options: JobOptions & Options & OnceOptions = {}): Promise<string | undefined> {
     checkOptions(options, ENQUEUE_OPTIONS, 'enqueue')
-    const { id, delay, ...call } = options
-    return (await this.#txn('enqueue').enqueue<T, W>(this, data, { id, delay }).commit(call)).results[0]!.id
+    const { id, delay, ifAbsent = false, ...call } = options
+    const { results } = await this.#txn('enqueue').enqueue<T, W>(this, data, { id, delay, ifAbsent }).commit(call)
+    return ifAbsent && results[0]!.existed ? undefined : results[0]!.id
   }
 
   /** Deletes a job in any state, and returns whether it existed. A running job's signal is aborted. */
@@ -137,14 +178,24 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
 
   /** Returns the numbers of jobs in each state, at one moment. */
   async counts(options?: Options): Promise<JobCounts> {
-    const query = encodeQueueQuery(QUERY_QUEUES, this.part.name, true, EMPTY_BYTES)
-    const { ready, delayed, running, dead } = decodeQueues(await this.#read('counts', query, options)).queues[0]!
+    const query = encodeQueueQuery(QUERY_SUMMARIES, this.part.name, true, EMPTY_BYTES)
+    const { ready, delayed, running, dead } = decodeSummary(await this.#read('counts', query, options))
     return { ready, delayed, running, dead }
   }
 
-  /** The dead jobs, in the order in which they died: `for await (const job of queue.dead())`, or `toArray()`. */
-  dead(options?: Options): AsyncGenerator<JobInfo<T>, void, undefined> & { toArray(): Promise<JobInfo<T>[]> } {
-    const jobs = () => this.#dead(true, options, (found) => this.#withData(found))
+  /** @internal Returns undefined if the queue has no jobs, workers or limit. */
+  async info(options?: Options): Promise<QueueInfo | undefined> {
+    const query = encodeQueueQuery(QUERY_QUEUES, this.part.name, true, EMPTY_BYTES)
+    const [found] = decodeQueues(await this.#read('queues', query, options)).queues
+    return found && queueInfoOf(found, this.#ports)
+  }
+
+  /**
+   * Lists ready and delayed jobs in the order in which they will start, running ones by worker, and dead ones in the order in
+   * which they died. It reads page by page, so a job that changes meanwhile may be missed, or listed twice.
+   */
+  jobs(options: ListJobsOptions = {}): JobList<T> {
+    const jobs = () => this.#jobs(true, options, (found) => this.#withData(found))
     const toArray = async (): Promise<JobInfo<T>[]> => {
       const all: JobInfo<T>[] = []
       for await (const job of jobs()) all.push(job)
@@ -153,18 +204,57 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
     return Object.assign(jobs(), { toArray })
   }
 
-  /** @internal Like `dead`, for tools that do not show the data. */
-  deadWithoutData(options?: Options): AsyncGenerator<Omit<JobInfo<T>, 'data'>, void, undefined> {
-    return this.#dead(false, options, (found) => this.#infoOf(found))
+  /** Short for `jobs({ state: 'dead' })`. */
+  dead(options?: Options): JobList<T> {
+    return this.jobs({ ...options, state: 'dead' })
+  }
+
+  /** @internal Like `jobs`, for tools that do not show the data. */
+  jobsWithoutData(options: ListJobsOptions): AsyncGenerator<Omit<JobInfo<T>, 'data'>, void, undefined> {
+    return this.#jobs(false, options, (found) => this.#infoOf(found))
+  }
+
+  /**
+   * Deletes the jobs of one state, and returns their number. It works in batches, so an error can leave some of them. A job
+   * that is enqueued, replaced or retried after the first batch survives.
+   */
+  async clear(options: ClearOptions): Promise<number> {
+    checkOptions(options, CLEAR_OPTIONS, 'clear')
+    const state = checkedState('clear', options?.state, ['ready', 'delayed', 'dead'])
+    const olderThanMs = 'olderThan' in options ? durationMs(options.olderThan!, 'olderThan') : 0
+    const minAgeMs = Math.min(Math.ceil(olderThanMs), Number.MAX_SAFE_INTEGER)
+    let total = 0
+    let cursor: Uint8Array = EMPTY_BYTES
+    do {
+      const operation = encodeClear({ queue: this.part.name, state, minAgeMs, cursor })
+      const batch = decodeClearReply(await this.#write('clear', operation, options))
+      total += batch.deleted
+      cursor = batch.cursor
+    } while (cursor.length > 0)
+    return total
+  }
+
+  /**
+   * Replaces the limit that all workers of the queue share, or removes it. Jobs that it holds back stay ready, and running
+   * ones go on. Setting a limit does not lift an operator's pause, but `null` does.
+   */
+  async limit(limit: QueueLimit | null, options?: Options): Promise<void> {
+    await this.changeLimit(changeOf(limit), options)
+  }
+
+  /** @internal */
+  async changeLimit(change: LimitChange, options?: Options): Promise<void> {
+    checkOptions(options, KNOWN.call, 'limit')
+    await this.#write('limit', encodeLimit(this.part.name, change), options)
   }
 
   /**
    * Starts a worker, which calls `handler` for each job until it is closed. A job is completed when its handler returns,
-   * and has used an attempt when it throws.
+   * and has used an attempt when it throws. The handler runs in the async context of this call.
    */
-  work(handler: JobHandler<T, Signal>, options?: WorkOptions): Worker {
-    const retries = { attempts: this.#attempts, backoffMs: this.#backoffMs }
-    return new Worker(this as never, this.#ports, retries, handler as never, options)
+  work(handler: JobHandler<T, Signal>, options?: WorkOptions<T>): Worker {
+    const place = { queue: this as never, kv: this.#kv.part, ports: this.#ports, retries: this.#retries }
+    return new Worker(place, handler as never, options as never)
   }
 
   /** For tests. Waits until no job is ready or running; delayed and dead jobs may remain. It has no default timeout. */
@@ -192,18 +282,32 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
     return new Txn(this.#ports, { clerk: this.part.clerk, view: this.part.view, guards: [] }, operation)
   }
 
-  async *#dead<Info>(
+  async *#jobs<Info>(
     withPayloads: boolean,
-    options: Options | undefined,
+    options: ListJobsOptions,
     infoOf: (found: FoundJob) => Info,
   ): AsyncGenerator<Info, void, undefined> {
-    for (let cursor: Uint8Array = EMPTY_BYTES; ;) {
-      const query = encodeQueueQuery(QUERY_DEAD_JOBS, this.part.name, withPayloads, cursor)
-      const page = decodeDeadJobs(await this.#read('dead', query, options))
-      if (page.length === 0) return
-      for (const found of page) yield infoOf(found)
-      cursor = page.at(-1)!.cursor
+    checkOptions(options, JOBS_OPTIONS, 'jobs')
+    const { state: _, ...call } = options
+    const check = abortCheck(this.part.clerk, options, 'jobs')
+    for (const state of 'state' in options ? [checkedState('jobs', options.state!, JOB_STATES)] : JOB_STATES) {
+      for (let cursor: Uint8Array | undefined = EMPTY_BYTES; cursor !== undefined;) {
+        const query = encodeQueueQuery(QUERY_JOBS, this.part.name, withPayloads, cursor, state)
+        const page = decodeJobs(await this.#read('jobs', query, call))
+        for (const found of page) {
+          check()
+          yield infoOf(found)
+        }
+        cursor = page.at(-1)?.cursor
+      }
     }
+  }
+
+  #write(what: string, operation: Uint8Array, options: Options | undefined): Promise<Uint8Array> {
+    const { clerk } = this.part
+    const budget = new Budget(clerk, this.#ports, options)
+    const submit = () => submitOperation(clerk, operation, budget, what, (bytes) => ({ kind: 'reply', bytes }) as const)
+    return observed(clerk, what, () => this.name, submit).then(({ bytes }) => bytes)
   }
 
   #read(what: string, query: Uint8Array, options: Options | undefined): Promise<Uint8Array> {
@@ -222,19 +326,21 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
     return { ...this.#infoOf(found), data: this.part.view.decode(this.part.name, found.payload) }
   }
 
-  #infoOf({ id, state, attempt, error, readyInMs }: FoundJob): Omit<JobInfo<T>, 'data'> {
+  #infoOf({ id, state, attempt, ageMs, error, readyInMs, worker }: FoundJob): Omit<JobInfo<T>, 'data'> {
     const { text } = this.#ports
     return {
       id: text.decode(id),
       state,
       attempt,
+      ageMs,
       ...(error.length > 0 && { error: text.decode(error) }),
       ...(state === 'delayed' && { delayMs: ttlLeft(readyInMs) }),
+      ...(state === 'running' && { worker: text.decode(worker) }),
     }
   }
 }
 
-/** Yields the queues that have jobs, in the order of their names. */
+/** Yields the queues that have jobs, workers or a limit, in the order of their names. */
 export async function* listQueues(
   clerk: ClerkLike,
   ports: KvPorts,
@@ -245,10 +351,21 @@ export async function* listQueues(
   for (let after: Uint8Array = EMPTY_BYTES; ;) {
     const query = encodeQueueQuery(QUERY_QUEUES, prefix, false, after)
     const { more, queues } = decodeQueues(await clerk.read(query, new Budget(clerk, ports, options).next('queues')))
-    for (const queue of queues) yield { ...queue, name: ports.text.decode(queue.name) }
+    for (const queue of queues) yield queueInfoOf(queue, ports)
     if (!more) return
     after = queues.at(-1)!.name
   }
+}
+
+function queueInfoOf({ name, isPaused, limit: stored, ...counts }: FoundQueue, { text }: KvPorts): QueueInfo {
+  const limit = limitOf(stored)
+  return { name: text.decode(name), ...counts, paused: isPaused, ...(limit && { limit }) }
+}
+
+function checkedState<State extends JobState>(what: string, state: State, states: readonly JobState[]): State {
+  if (states.includes(state)) return state
+  const hint = state === 'running' ? '; to stop a running job, cancel it' : ''
+  throw invalid(`${what}: state must be one of ${states.join(', ')}, not ${String(state)}${hint}`)
 }
 
 function queueName(name: string, { text }: KvPorts): Uint8Array {

@@ -1,39 +1,50 @@
 // A worker of a queue. It keeps a session, opens another whenever that one ends, and closes once its jobs have ended.
-import { CoppiceError, isPermanent, whenAborted, type Clock, type Duration, type Millis } from '@coppice/protocol'
-import { callName, drainOf } from '@coppice/clerk/core'
+import { CoppiceError, isPermanent, whenAborted, type Duration, type Millis } from '@coppice/protocol'
+import { drainOf, inContext } from '@coppice/clerk/core'
 import { OP_OPEN_WORKER_SESSION } from '../../core/wire/operations/session-operations.ts'
-import { MAX_BACKOFFS, MAX_CONCURRENCY } from '../../core/wire/queues/job-names.ts'
+import { MAX_CONCURRENCY } from '../../core/wire/queues/job-names.ts'
 import { plainAbort } from '../calls/abort.ts'
 import type { Options } from '../calls/budget.ts'
 import { durationMs } from '../calls/duration.ts'
 import { heldResourcesOf } from '../calls/held-resources.ts'
 import { checkOptions } from '../calls/known-options.ts'
+import type { TxnPart } from '../kv/transactions/txn.ts'
 import type { KvPorts } from '../ports.ts'
 import { backOff, warnOfEnd } from '../recipes/waiting.ts'
 import type { Session } from '../sessions/session.ts'
 import { sessionsOf, sessionTtlMs } from '../sessions/sessions.ts'
 import { checkFunction, invalid } from '../values/codecs.ts'
 import { isIntegerFrom } from '../values/integers.ts'
-import { messageOf, type JobHandler } from './attempt.ts'
 import { Claims, type ClaimsOwner } from './claims.ts'
+import { FailureLog } from './failure-log.ts'
+import type { FailedJob, JobHandler } from './job.ts'
 import type { Queue } from './queue.ts'
+import type { Retries } from './retries.ts'
+import { TimeSkips } from './time-skips.ts'
 
 /** Options of a worker. */
-export interface WorkOptions {
+export interface WorkOptions<T = unknown> {
   /** How many jobs run at a time, up to 1,000. Default 1. */
   readonly concurrency?: number | undefined
   /** An attempt fails when it has run for this long, by the worker's clock. Default 15 minutes; up to 24 days, or Infinity. */
   readonly timeout?: Duration | undefined
-  /** The worker loses its jobs this long after its last sign of life. Default 10 s; from 200 ms to 24 h. */
+  /** The worker loses its jobs this long after its last sign of life. Default 35 s; from 200 ms to 24 h. */
   readonly ttl?: Duration | undefined
+  /** Called for each attempt that fails, is lost or is given back. Default: a warning of the process. */
+  readonly onError?: ((error: unknown, job: FailedJob<T>) => unknown) | undefined
 }
 
-interface Retries {
-  readonly attempts: number
-  backoffMs(attempt: number): Millis
+/** What a worker takes from its queue. */
+export interface Workplace {
+  readonly queue: Queue
+  readonly kv: TxnPart<string, string>
+  readonly ports: KvPorts
+  readonly retries: Retries
 }
 
-const WORK_OPTIONS = new Set(['concurrency', 'timeout', 'ttl'])
+const WORK_OPTIONS = new Set(['concurrency', 'timeout', 'ttl', 'onError'])
+/** It outlasts a handler that blocks the event loop for 25 s, just before a renewal is due. */
+const DEFAULT_TTL_MS = 35_000
 /** The connection's state already tells of these. */
 const OUTAGE_CODES = ['TIMEOUT', 'UNAVAILABLE', 'ABORTED']
 const DEFAULT_TIMEOUT_MS = 15 * 60_000
@@ -53,33 +64,39 @@ export class Worker {
   #onFinished: (() => void) | undefined
 
   /** @internal */
-  constructor(queue: Queue, ports: KvPorts, retries: Retries, handler: JobHandler<unknown>, options: WorkOptions = {}) {
+  constructor({ queue, kv, ports, retries }: Workplace, handler: JobHandler<unknown>, options: WorkOptions = {}) {
     checkFunction(handler, 'work')
     checkOptions(options, WORK_OPTIONS, 'work')
-    const { concurrency = 1, timeout = DEFAULT_TIMEOUT_MS } = options
+    const { concurrency = 1, timeout = DEFAULT_TIMEOUT_MS, ttl = DEFAULT_TTL_MS, onError } = options
     if (!isIntegerFrom(1, concurrency) || concurrency > MAX_CONCURRENCY)
       throw invalid(`work: concurrency must be an integer from 1 to ${MAX_CONCURRENCY}, not ${String(concurrency)}`)
     const timeoutMs = durationMs(timeout, 'timeout')
     if (timeoutMs === 0 || (timeoutMs > MAX_TIMEOUT_MS && timeoutMs < Infinity))
       throw invalid(`work: a timeout of ${timeoutMs} ms is not between 1 ms and 24 days; for none, pass Infinity`)
-    const { attempts } = retries
-    const length = Math.max(1, Math.min(attempts - 1, MAX_BACKOFFS))
-    const backoffsMs = Array.from({ length }, (_, i) => retries.backoffMs(i + 1))
-    const { part } = queue
-    const backoffMs = (attempt: number): Millis => {
-      try {
-        return attempt < attempts ? retries.backoffMs(attempt) : 0
-      } catch (error) {
-        part.clerk.diagnostics?.warn(`${callName('work', queue.name)}: the backoff has failed: ${messageOf(error)}`)
-        return backoffsMs[Math.min(attempt, length) - 1]!
-      }
-    }
+    if (onError !== undefined) checkFunction(onError, 'onError')
     this.#queue = queue
-    this.#ttlMs = sessionTtlMs(options.ttl)
+    this.#ttlMs = sessionTtlMs(ttl)
+    const { part } = queue
+    const log = new FailureLog(part.clerk, queue.name, onError)
     this.#owner = {
-      rules: { part, ports, handler, timeoutMs, backoffMs, abandoned: () => this.#abandoned.signal },
-      policy: { attempts, backoffsMs },
+      rules: {
+        part,
+        kv,
+        ports,
+        handler,
+        timeoutMs,
+        log,
+        policy: retries.policy(),
+        skips: new TimeSkips(part.clerk.clock),
+        inContext: inContext(part.clerk, (run: () => void) => run()),
+        backoffMs: inContext(part.clerk, (attempt, error) =>
+          retries.pauseMs(attempt, error, (problem) => log.warn('the backoff has failed', problem)),
+        ),
+        abandoned: () => this.#abandoned.signal,
+      },
+      hasDefaultAttempts: retries.attempts === undefined,
       attempts: new Set(),
+      lost: new Set(),
       concurrency,
       isClosing: () => this.#closing.signal.aborted,
       onTrouble: (error) => this.#onTrouble(error),
@@ -121,7 +138,7 @@ export class Worker {
   async #live(): Promise<void> {
     const { clerk } = this.#queue.part
     const { signal } = this.#closing
-    const skips = new TimeSkips(clerk.clock)
+    const { skips } = this.#owner.rules
     let hasWarned = false
     for (let failures = 0; !signal.aborted && !heldResourcesOf(clerk).closing;) {
       try {
@@ -177,8 +194,7 @@ export class Worker {
   /** Returns whether the error is worth a warning. */
   #onTrouble(error: unknown): boolean {
     if (isPermanent(error) || (error instanceof CoppiceError && OUTAGE_CODES.includes(error.code))) return false
-    const { part, name } = this.#queue
-    part.clerk.diagnostics?.warn(`${callName('work', name)} will try again: ${messageOf(error)}`)
+    this.#owner.rules.log.warn('the worker will try again', error)
     return true
   }
 
@@ -188,35 +204,10 @@ export class Worker {
     if (this.#onFinished === undefined) return
     // A closing worker waits for the store only as long as its claims are certain to last.
     const isCutOff = claims?.session.valid !== true
-    if (isCutOff) this.#abandoned.abort(undefined)
+    // A closing connection sends the last reports, and then ends all calls itself.
+    if (isCutOff && !heldResourcesOf(this.#queue.part.clerk).closing) this.#abandoned.abort(undefined)
     // A session that has resumed still holds its jobs, which must be given back.
     else if (this.#abandoned.signal.aborted) this.#abandoned = plainAbort()
     if (this.#owner.attempts.size === 0 && (isCutOff || claims.isReported)) this.#onFinished()
-  }
-}
-
-/** Follows the skips of an embedded cluster. A skip moves the clients' clock when it begins, and reports a jump at its end. */
-class TimeSkips {
-  readonly close: () => void
-  readonly #clock: Clock
-  #endedMs: Millis | undefined
-  #onEnd: (() => void) | undefined
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-    this.#endedMs = clock.skippedMs
-    const cancel = clock.onJump?.(() => {
-      this.#endedMs = clock.skippedMs
-      this.#onEnd?.()
-    })
-    this.close = () => cancel?.()
-  }
-
-  get isSkipping(): boolean {
-    return this.#clock.skippedMs !== this.#endedMs
-  }
-
-  end(): Promise<void> {
-    return new Promise((resolve) => (this.#onEnd = resolve))
   }
 }

@@ -25,6 +25,8 @@ export class Session {
   /** The session's id, which is the index of the log entry that opened the session. */
   readonly id: Index
   readonly ttlMs: Millis
+  /** @internal Runs when the session has been closed in this process, and before the store is told. */
+  beforeClose: (() => Promise<void>) | undefined
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   readonly #keeping: Keeping
@@ -127,9 +129,10 @@ export class Session {
     const budget = new Budget(this.#clerk, this.#ports, options)
     if (this.#failed) return
     const end = (): void => this.lose('it was closed')
-    await this.#hold.giveUp(end, budget, `session ${this.id}`, (call) =>
-      endSession(this.#clerk, this.id, END_CLOSED, call),
-    )
+    await this.#hold.giveUp(end, budget, `session ${this.id}`, async (call) => {
+      if (this.beforeClose !== undefined) await this.beforeClose()
+      return endSession(this.#clerk, this.id, END_CLOSED, call)
+    })
   }
 
   /** Like `close`, but never fails: a session that could not be closed expires. */

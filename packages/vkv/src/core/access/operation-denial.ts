@@ -11,6 +11,7 @@ import { PERMIT_SUFFIX_CHARS } from '../wire/operations/permit-names.ts'
 import { eachRevokedKey } from '../wire/operations/revoke-leases.ts'
 import { STEP_ENQUEUE, STEP_GET } from '../wire/operations/step-cursor.ts'
 import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/operations/txn-operations.ts'
+import { queueOfOperation } from '../wire/queues/queue-operations.ts'
 import { queueOfWork } from '../wire/queues/work.ts'
 import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.ts'
 
@@ -51,6 +52,13 @@ export function workDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed)
     scopeDenial(allowed, what, 'write') ??
     scopeDenial(allowed, what, 'lock') ??
     nameDenial(allowed, 'working on queue', queue, 0, queue.length)
+  )
+}
+
+export function queueDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  const queue = queueOfOperation(b, op.keyStart)
+  return (
+    scopeDenial(allowed, 'changing a queue', 'write') ?? nameDenial(allowed, 'changing queue', queue, 0, queue.length)
   )
 }
 

@@ -29,7 +29,8 @@ import {
   TABLE_SESSIONS,
 } from '../wire/queries/queries.ts'
 import { QUERY_WAITERS } from '../wire/queries/waiters.ts'
-import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../wire/queues/queue-queries.ts'
+import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_JOBS, QUERY_PAYLOAD } from '../wire/queues/queue-queries.ts'
+import { QUERY_QUEUES, QUERY_SUMMARIES } from '../wire/queues/queue-queries.ts'
 import { QUERY_QUOTAS } from '../wire/quotas.ts'
 import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.ts'
 import { guardsDenial } from './operation-denial.ts'
@@ -67,7 +68,9 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
     case QUERY_PAYLOAD:
     case QUERY_JOB:
       return queueDenial(allowed, b, start + 3, b.indexOf(0, start + 3))
+    case QUERY_SUMMARIES:
     case QUERY_QUEUES:
+    case QUERY_JOBS:
     case QUERY_DEAD_JOBS:
       return queueDenial(allowed, b, start + 3, start + 3 + readU16(b, start + 1))
     case QUERY_QUOTAS:

@@ -18,12 +18,13 @@ import {
   writeOrdered,
   type ExpiryIndex,
 } from '../table/expiry-index.ts'
-import { CHANGE_SESSION_END, END_EXPIRED, STREAM_SESSIONS } from '../wire/changes.ts'
+import { CHANGE_SESSION_END, END_CLOSED, END_EXPIRED, STREAM_SESSIONS } from '../wire/changes.ts'
 import type { CacheLeases } from './cache-leases.ts'
 import type { EtcdState } from './etcd-state.ts'
 import type { IdempotencyTable } from './lifetimes/idempotency-table.ts'
 import { BOUND_KEY, type SessionTable } from './lifetimes/session-table.ts'
 import type { LockTable } from './locks/lock-table.ts'
+import type { Dispatcher } from './queues/dispatcher.ts'
 import type { Jobs } from './queues/jobs.ts'
 import type { Workers } from './queues/workers.ts'
 
@@ -50,6 +51,7 @@ export interface Endable {
   readonly locks: LockTable
   readonly etcd: EtcdState
   readonly jobs: Jobs
+  readonly dispatcher: Dispatcher
   readonly workers: Workers
   readonly elapsedMs: Millis
   /** Moves one batch of side keys (etcd metadata that earlier releases kept in ordinary keys) into `etcd`. */
@@ -104,7 +106,7 @@ export function* endDue(state: Endable, index: Index, now: Millis, changes: Chan
         break
       case EXPIRY_QUEUE:
         state.jobs.at(index, now, changes)
-        ends += state.workers.dispatch(due.name.slice(0, due.nameEnd))
+        ends += state.dispatcher.dispatch(due.name.slice(0, due.nameEnd))
         break
       case EXPIRY_MIGRATION:
         state.migrate(index, changes)
@@ -151,7 +153,7 @@ export function* endSession(
   state.sessions.remove(index, id)
   state.locks.endSession(index, id)
   state.jobs.at(index, state.elapsedMs, changes)
-  bound += yield* state.workers.endSession(id)
+  bound += yield* state.workers.endSession(id, why === END_CLOSED)
   state.etcd.afterSessionEnd(index, id)
   const topic = new Uint8Array(ID_BYTES)
   writeOrdered(topic, 0, id)

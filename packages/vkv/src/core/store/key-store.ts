@@ -21,6 +21,7 @@ import { Lifetimes } from './lifetimes/lifetimes.ts'
 import { SessionTable } from './lifetimes/session-table.ts'
 import { LockTable } from './locks/lock-table.ts'
 import { MergeTable } from './merge-table.ts'
+import { Dispatcher } from './queues/dispatcher.ts'
 import { Jobs } from './queues/jobs.ts'
 import { Workers } from './queues/workers.ts'
 import { Quotas } from './quotas.ts'
@@ -39,6 +40,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly caches: CacheLeases
   readonly merges: MergeTable
   readonly jobs = new Jobs()
+  readonly dispatcher: Dispatcher
   readonly workers: Workers
   /** The tables whose large values can be in the value files, and that count towards quotas. */
   readonly valueTables: readonly Table[]
@@ -77,9 +79,12 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.valueTables = [this.keys, this.jobs.payloads]
     if (journal?.values !== undefined) for (const each of this.valueTables) each.storeValuesIn(journal.values)
     this.expiries = new ExpiryIndex(table())
-    this.workers = new Workers(this.jobs, this.expiries)
+    this.dispatcher = new Dispatcher(this.jobs, this.expiries)
+    this.workers = new Workers(this.jobs, this.dispatcher)
     this.settings = table()
-    this.quotas = new Quotas(this.settings, this.valueTables)
+    this.quotas = new Quotas(this.settings, this.valueTables, (of, handle) =>
+      of === this.keys ? 0 : this.jobs.errorBytesOf(of.keyOf(handle)),
+    )
     this.grace = new Grace(this.settings, this.expiries)
     this.sessions = new SessionTable(table(), table(), this.grace, (id) => this.etcd.leaseOf(id) !== 0n)
     const { owners } = this.sessions

@@ -1,4 +1,4 @@
-// The quotas of prefixes (vkv/12; PROTOCOL 5 R4). Keys and jobs count towards them. Only the limits are replicated.
+// The quotas of prefixes (vkv/12; PROTOCOL 5 R4). Keys, jobs and their errors count towards them. Only the limits are replicated.
 // Each replica counts the usage for itself, and only the primary's admission acts on it, so a wrong count cannot make
 // replicas diverge.
 //
@@ -38,6 +38,7 @@ class Quota implements ListedQuota {
 export class Quotas {
   readonly #settings: Table
   readonly #tables: readonly Table[]
+  readonly #extraBytesOf: (table: Table, handle: number) => number
   /** Sorted by prefix. */
   readonly #all: Quota[] = []
   /** The same quotas, for lookups by key. */
@@ -47,7 +48,9 @@ export class Quotas {
   /** The quotas whose usage has reached their limit. */
   readonly #full = new Set<Quota>()
 
-  constructor(settings: Table, tables: readonly Table[]) {
+  /** `extraBytesOf` returns what a record counts besides its key and value. A change of that must call its table's `onResize`. */
+  constructor(settings: Table, tables: readonly Table[], extraBytesOf: (table: Table, handle: number) => number) {
+    this.#extraBytesOf = extraBytesOf
     this.#settings = settings
     this.#tables = tables
   }
@@ -119,7 +122,11 @@ export class Quotas {
         keys.scan(from, 0, from.length, false, (handle) => {
           if (!keys.hasPrefix(handle, prefix, 0, prefix.length)) return false
           if (left-- === 0) quota.uncountedFrom = keys.keyOf(handle)
-          else quota.used += countedBytes(keys.keyLengthOf(handle), keys.valueLengthOf(handle))
+          else
+            quota.used += countedBytes(
+              keys.keyLengthOf(handle),
+              keys.valueLengthOf(handle) + this.#extraBytesOf(keys, handle),
+            )
           return left >= 0
         })
         if (left >= 0) quota.uncountedFrom = ++quota.uncountedTable < this.#tables.length ? prefix : undefined
@@ -140,6 +147,14 @@ export class Quotas {
     for (let node = this.#tree.innermost(b, start, end); node !== undefined; node = node.parent)
       if (node.item !== undefined && node.item.used >= node.item.limit && refuses(node.item)) return node.item
     return undefined
+  }
+
+  /** The bytes that can be added under this name until a quota is full. It is negative beyond that. */
+  roomOf(name: Uint8Array): number {
+    let room = Infinity
+    for (let node = this.#tree.innermost(name, 0, name.length); node !== undefined; node = node.parent)
+      if (node.item !== undefined) room = Math.min(room, node.item.limit - node.item.used)
+    return room
   }
 
   #add(at: number, rowName: Uint8Array, limit: number): void {

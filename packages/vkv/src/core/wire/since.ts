@@ -43,6 +43,8 @@ export const SINCE_INCREMENT_STEPS = 13
 export const SINCE_QUEUES = 13
 /** The delta between two versions of a `listOf` pairs its elements by their ids. */
 export const SINCE_ITEM_DELTAS = 13
+/** Limits of queues, and the rules Q8 to Q11 for their jobs. */
+export const SINCE_JOB_RULES = 14
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 14

@@ -15,7 +15,7 @@ import type { IncrementOptions, LifetimeOptions } from '../kv-types.ts'
 import { keepingByDefault } from '../writes/write-options.ts'
 import { ReadSet, type Seen } from './read-set.ts'
 import { RunningCalls } from './running-calls.ts'
-import { Txn, type TxnPart } from './txn.ts'
+import { Txn, type TxnPart, type TxnResult } from './txn.ts'
 import { checkRangeKeys } from './unchanged.ts'
 
 export const WHAT = 'transact'
@@ -43,6 +43,9 @@ interface OwnPage {
 
 type Steps = Txn<Uint8Array, Uint8Array>
 
+/** Commits a run together with something else, even if the run has written nothing. */
+export type Commit = (txn: Txn<unknown, unknown>) => Promise<TxnResult<[], []>>
+
 export class Attempt {
   /** Throws ABORTED once the signal is aborted. */
   readonly checkSignal: () => void
@@ -57,10 +60,13 @@ export class Attempt {
   readonly #pending = new Map<string, Pending>()
   /** For each key with running updates, its write after the last of them. The calls take effect in their order. */
   readonly #updating = new Map<string, Promise<Pending | undefined>>()
-  #hasSteps = false
+  readonly #ownCommit: Commit | undefined
+  #hasSteps: boolean
 
   /** A run without a turn gives way to the calls that wait in a line for what it writes. */
-  constructor(ports: KvPorts, clerk: ClerkLike, budget: Budget, hasTurn: boolean) {
+  constructor(ports: KvPorts, clerk: ClerkLike, budget: Budget, hasTurn: boolean, commit?: Commit) {
+    this.#ownCommit = commit
+    this.#hasSteps = commit !== undefined
     this.checkSignal = abortCheck(clerk, budget, WHAT)
     this.#ports = ports
     this.#budget = budget
@@ -88,17 +94,18 @@ export class Attempt {
     if (!this.#hasSteps) return { result }
     const seen = this.#reads.all
     const awaited = this.#hasTurn ? undefined : seen.find((each) => hasLine(clerk, lineOf(each)) && this.#writes(each))
-    const verdict = awaited ?? (await this.#commit(this.#txn, seen))
+    const verdict = awaited ?? (await this.#commit(this.#txn, seen, this.#ownCommit))
     return typeof verdict === 'number' ? { result } : this.#conflict(verdict, this.#writes(verdict))
   }
 
   /** Returns the index of the commit, or else a key or a range that has changed. */
-  async #commit(txn: Steps, seen: readonly Seen[]): Promise<Index | Seen> {
+  async #commit(txn: Steps, seen: readonly Seen[], commit?: Commit): Promise<Index | Seen> {
     for (const each of seen) {
       if ('key' in each) txn.check(each.key, each.found?.version ?? 0)
       else txn.unchangedSpan(each)
     }
-    const result = await txn.commit({ ...this.#budget.rest(WHAT), ordered: this.#budget.ordered })
+    const result = await (commit?.(txn as never) ??
+      txn.commit({ ...this.#budget.rest(WHAT), ordered: this.#budget.ordered }))
     return result.ok ? result.version : seen.find((each) => this.#ports.text.decode(startOf(each)) === result.failed)!
   }
 

@@ -15,7 +15,7 @@ import { unlessInvalid } from '../../values/invalid-value.ts'
 import type { View } from '../../values/view.ts'
 import type { IncrementOptions, KeyLike, LifetimeOptions, RangeOptions, SpanOptions } from '../kv-types.ts'
 import { planOf, Range, spanOf } from '../reads/range.ts'
-import { Attempt, WHAT, type Conflict } from './attempt.ts'
+import { Attempt, WHAT, type Commit, type Conflict } from './attempt.ts'
 import type { TxnPart } from './txn.ts'
 
 /** A run that takes longer no longer holds up the next in its line. It may be waiting for that one. */
@@ -27,6 +27,7 @@ export function transact<K, V, W, T>(
   part: TxnPart<K, V, W>,
   f: (t: Transaction<K, V, W>) => T | Promise<T>,
   budget: Budget,
+  commit?: Commit,
 ): Promise<T> {
   const { clerk } = part
   const drain = drainOf(clerk)
@@ -37,7 +38,7 @@ export function transact<K, V, W, T>(
     try {
       for (let lost = 0; ;) {
         const startedAt = clerk.clock.now()
-        const attempt = new Attempt(ports, clerk, budget, turn !== undefined)
+        const attempt = new Attempt(ports, clerk, budget, turn !== undefined, commit)
         const cancel = turn && clerk.clock.after(LONGEST_TURN_MS, turn.pass.bind(turn))
         const outcome = await attempt.run(() => f(new Transaction(attempt, part))).finally(cancel)
         if ('result' in outcome) return outcome.result

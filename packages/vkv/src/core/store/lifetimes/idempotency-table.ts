@@ -26,6 +26,8 @@ import { hashKey } from '../../table/hash-index.ts'
 import type { Table } from '../../table/table.ts'
 import { withoutJsonMarks } from '../../wire/operations/json-conditions.ts'
 import type { ParsedOperation } from '../../wire/operations/operations.ts'
+import { OP_TXN, OP_TXN_TIMED } from '../../wire/operations/txn-operations.ts'
+import { withoutNotes } from '../../wire/queues/job-notes.ts'
 import type { Owners } from './owners.ts'
 import { endOf } from './session-table.ts'
 
@@ -200,10 +202,13 @@ export class IdempotencyTable {
     // For an update, the fingerprint covers only the key and not the value, because a retry may compute a different
     // value. The first attempt that succeeds wins.
     if (op.anyValue) return this.#fingerprint(b, op.keyStart, op.keyEnd, true)
-    if (!op.comparesJson || op.knownStart < op.innerStart)
-      return this.#fingerprint(b, op.knownStart, op.knownEnd, false)
-    const unmarked = withoutJsonMarks(op, b)
-    this.#fingerprint(unmarked, 0, unmarked.length, false)
+    const isKnownAsOther = op.knownStart < op.innerStart
+    const hasMarks = op.comparesJson && !isKnownAsOther
+    const mayHaveNotes = (op.kind === OP_TXN || op.kind === OP_TXN_TIMED) && (op.txn.hasNotes || isKnownAsOther)
+    if (!hasMarks && !mayHaveNotes) return this.#fingerprint(b, op.knownStart, op.knownEnd, false)
+    const unmarked = hasMarks ? withoutJsonMarks(op, b) : b.subarray(op.knownStart, op.knownEnd)
+    const known = mayHaveNotes ? withoutNotes(unmarked) : unmarked
+    this.#fingerprint(known, 0, known.length, false)
   }
 
   #fingerprint(b: Uint8Array, start: number, end: number, isUpdate: boolean): void {

@@ -1,24 +1,41 @@
-// The life of a job (vkv/13; PROTOCOL 9, rules Q1, Q2, Q3 and Q4):
+// The life of a job (vkv/13 and vkv/14; PROTOCOL 9, rules Q1 to Q4, Q8 and Q9):
 //
 //   enqueue → pending → [offered →] running → deleted, when it is completed
-//   running → pending    after a failed attempt, with the backoff; or in its old place, if its worker releases it
+//   running → pending    after a failed attempt, with the backoff; or without using an attempt, if it is given back
 //   running → dead       after the last attempt; a retry makes it pending again
+//   enqueue → blocked    while a former attempt with its id may still run; then → pending
 //
 // Payloads have a table of their own, by job name, so that a claim does not copy them, and large ones can be in the value
 // files. They are not part of the history.
-import { EMPTY_BYTES, Writer, type Index, type Millis } from '@coppice/protocol'
+import { backoffMs, EMPTY_BYTES, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import { ID_BYTES, writeOrdered } from '../../table/expiry-index.ts'
+import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.ts'
 import { Table } from '../../table/table.ts'
 import { STREAM_QUEUES } from '../../wire/changes.ts'
+import type { StepCursor } from '../../wire/operations/step-cursor.ts'
 import { idOf, queueOf, topicOfWorker } from '../../wire/queues/job-names.ts'
-import { CHANGE_JOB_REVOKED, type Claim } from '../../wire/queues/work.ts'
+import { CHANGE_JOB_REPLACED, CHANGE_JOB_REVOKED, type Retry } from '../../wire/queues/work.ts'
 import { endOf } from '../lifetimes/session-table.ts'
-import { DEAD, isClaimed, PENDING, PLACE_BYTES, QueueRows, RUNNING, type JobRecord } from './queue-rows.ts'
+import { FormerAttempts, type FormerAttempt } from './former-attempts.ts'
+import { countedErrorBytes, LOSS_MARK, WORKER_ENDED } from './job-errors.ts'
+import { QueueCounters } from './queue-counters.ts'
+import { APART, APART_LOSSES, BLOCKED, CANCELLED, DEAD, PENDING, REPLACED, RUNNING } from './queue-rows.ts'
+import { isClaimed, PLACE_BYTES, QueueRows, type JobRecord } from './queue-rows.ts'
+import { WorkerRows } from './worker-rows.ts'
+
+/** The pause after a job's second return, which doubles with each further one. */
+const FIRST_RETURN_MS = 1_000
+const MAX_RETURN_MS = 3_600_000
+const MAX_RETURNS = 255
 
 export class Jobs {
   readonly rows = new QueueRows()
   readonly payloads = new Table()
+  readonly workers = new WorkerRows(this.rows)
+  readonly formers = new FormerAttempts(this.rows)
+  readonly counters = new QueueCounters()
+  /** Whether the rules of vkv/14 apply. */
+  isExtended = false
   // The context of the entry being applied.
   index: Index = 0
   now: Millis = 0
@@ -41,63 +58,118 @@ export class Jobs {
     return job !== undefined && isClaimed(job) && job.session === session && job.token === token ? job : undefined
   }
 
-  /** Adds a job, or replaces the one with this name. Its payload is b[start, end). */
-  enqueue(name: Uint8Array, delayMs: Millis, b: Uint8Array, start: number, end: number): void {
+  /** Adds the job of the current step, or replaces the one with this name. */
+  enqueue(name: Uint8Array, step: StepCursor, b: Uint8Array): void {
     const { payloads, index } = this
     const old = this.rows.job(name)
-    if (old !== undefined) this.#revoke(name, old)
-    this.rows.setJob(index, name, old, unclaimed(PENDING, 0, this.#place(delayMs), EMPTY_BYTES))
-    const stored = payloads.store(b, start, end)
-    payloads.put(payloads.find(name, 0, name.length), index, name, 0, name.length, b, start, end, stored)
+    if (step.ifAbsent && old !== undefined && old.state !== DEAD) return
+    if (old !== undefined && isClaimed(old)) {
+      if (!this.isExtended) this.#tell(CHANGE_JOB_REVOKED, name, old)
+      else this.formers.set(index, name, undefined, formerOf(old))
+      if (this.#hasExtendedWorker(name, old)) this.#tell(CHANGE_JOB_REPLACED, name, old)
+    }
+    const keepsPlace = this.isExtended && step.delayMs === 0 && old !== undefined && this.#isReady(old)
+    const losses = old?.losses ?? 0
+    this.#set(name, old, {
+      state: this.isExtended && this.formers.get(name) !== undefined ? BLOCKED : pendingState(losses),
+      attempt: 0,
+      session: 0,
+      token: 0,
+      place: keepsPlace ? old.place : this.#place(step.delayMs),
+      error: EMPTY_BYTES,
+      since: this.#since,
+      attempts: step.attempts,
+      returns: 0,
+      losses,
+      trace: step.trace,
+    })
+    const stored = payloads.store(b, step.valueStart, step.valueEnd)
+    const handle = payloads.find(name, 0, name.length)
+    payloads.put(handle, index, name, 0, name.length, b, step.valueStart, step.valueEnd, stored)
   }
 
   cancel(name: Uint8Array): void {
     const job = this.rows.job(name)
-    if (job === undefined) return
-    this.#revoke(name, job)
-    this.remove(name, job)
+    const former = this.formers.get(name)
+    const running = job !== undefined && isClaimed(job) ? formerOf(job) : former
+    if (job !== undefined) this.remove(name, job)
+    if (running?.state !== REPLACED) return
+    this.#tell(CHANGE_JOB_REVOKED, name, running)
+    // Other workers do not report the end of an attempt that they have lost.
+    const reportsEnd = this.#hasExtendedWorker(name, running)
+    this.formers.set(this.index, name, former, reportsEnd ? { ...running, state: CANCELLED } : undefined)
   }
 
   /** Gives a dead job all its attempts again. */
   retry(name: Uint8Array): void {
     const job = this.rows.job(name)
-    if (job?.state === DEAD) this.rows.setJob(this.index, name, job, unclaimed(PENDING, 0, this.#place(0), EMPTY_BYTES))
+    if (job?.state === DEAD)
+      this.#set(name, job, { ...this.#unclaimed(job, 0, this.#place(0)), error: EMPTY_BYTES, returns: 0 })
   }
 
   remove(name: Uint8Array, job: JobRecord): void {
-    this.rows.setJob(this.index, name, job, undefined)
+    this.#set(name, job, undefined)
     this.payloads.remove(this.payloads.find(name, 0, name.length), this.index)
   }
 
-  /** Begins the next attempt of a pending job. `state` is OFFERED or RUNNING. */
-  handOut(name: Uint8Array, session: Index, state: number): Claim {
+  /** Begins the next attempt of a pending job, and returns its new record. `state` is OFFERED or RUNNING. */
+  handOut(name: Uint8Array, session: Index, state: number): JobRecord {
     const job = this.rows.job(name)!
-    const attempt = job.attempt + 1
-    this.rows.setJob(this.index, name, job, {
-      state,
-      attempt,
-      session,
-      token: this.index,
-      place: job.place,
-      error: job.error,
-    })
-    return { id: idOf(name), attempt, version: this.payloads.versionOf(this.payloads.find(name, 0, name.length)) }
+    const next = { ...job, state, attempt: job.attempt + 1, session, token: this.index, since: this.#since }
+    this.#set(name, job, next)
+    return next
   }
 
   accept(name: Uint8Array, job: JobRecord): void {
-    if (job.state !== RUNNING) this.rows.setJob(this.index, name, job, { ...job, state: RUNNING })
+    if (job.state !== RUNNING) this.#set(name, job, { ...job, state: RUNNING })
   }
 
-  /** Ends a claim without using an attempt. */
+  /** Ends a claim whose handler has not started. */
   release(name: Uint8Array, job: JobRecord): void {
-    this.rows.setJob(this.index, name, job, unclaimed(PENDING, job.attempt - 1, job.place, job.error))
+    this.#set(name, job, this.#unclaimed(job, job.attempt - 1, job.place))
+  }
+
+  /** Ends a claim without using an attempt. A job that comes back again and again waits longer each time. */
+  giveBack(name: Uint8Array, job: JobRecord): void {
+    const { returns } = job
+    const place = returns === 0 ? job.place : this.#place(backoffMs(returns - 1, FIRST_RETURN_MS, MAX_RETURN_MS))
+    const next = this.#unclaimed(job, job.attempt - 1, place)
+    this.#set(name, job, { ...next, returns: Math.min(returns + 1, MAX_RETURNS) })
+  }
+
+  postpone(name: Uint8Array, job: JobRecord, { pauseMs, earlierMs }: Retry): void {
+    if (pauseMs === 0) return this.giveBack(name, job)
+    this.#set(name, job, this.#unclaimed(job, job.attempt - 1, this.#place(pauseMs, earlierMs)))
   }
 
   /** Ends a claim whose attempt has failed. The job may have `attempts` in all. */
-  fail(name: Uint8Array, job: JobRecord, attempts: number, backoffMs: Millis, error: Uint8Array): void {
+  fail(name: Uint8Array, job: JobRecord, attempts: number, retry: Retry, losses = job.losses): void {
     const isLast = job.attempt >= attempts
-    const place = this.#place(isLast ? 0 : backoffMs)
-    this.rows.setJob(this.index, name, job, unclaimed(isLast ? DEAD : PENDING, job.attempt, place, error))
+    const next = this.#unclaimed(
+      job,
+      job.attempt,
+      isLast ? this.#place(0) : this.#place(retry.pauseMs, retry.earlierMs),
+    )
+    this.#set(name, job, { ...next, state: isLast ? DEAD : pendingState(losses), error: retry.error, losses })
+  }
+
+  /** Fails the attempt of a worker that has died. */
+  lose(name: Uint8Array, job: JobRecord, attempts: number, pauseMs: Millis): void {
+    if (!this.isExtended) return this.fail(name, job, attempts, { pauseMs, error: WORKER_ENDED, earlierMs: 0 })
+    const losses = job.attempt + 1 === attempts ? APART_LOSSES : Math.min(job.losses + 1, APART_LOSSES)
+    this.fail(name, job, attempts, { pauseMs, error: LOSS_MARK, earlierMs: 0 }, losses)
+  }
+
+  /** Lets the job that has waited for this attempt start. */
+  endFormer(name: Uint8Array, former: FormerAttempt): void {
+    this.formers.set(this.index, name, former, undefined)
+    const job = this.rows.job(name)
+    if (job !== undefined) this.#set(name, job, { ...job, state: pendingState(job.losses) })
+  }
+
+  /** The bytes that the job's error counts towards quotas. */
+  errorBytesOf(name: Uint8Array): number {
+    return countedErrorBytes(this.rows.job(name)?.error ?? EMPTY_BYTES)
   }
 
   publish(queue: Uint8Array, session: Index, kind: number, payload: Uint8Array): void {
@@ -105,26 +177,50 @@ export class Jobs {
     this.#changes.change(STREAM_QUEUES, kind, topic, 0, topic.length, payload, 0, payload.length)
   }
 
-  /** Tells a job's worker, if it has one, that its claim has ended. */
-  #revoke(name: Uint8Array, job: JobRecord): void {
-    if (!isClaimed(job)) return
+  get #since(): Millis | undefined {
+    return this.isExtended ? this.now : undefined
+  }
+
+  #isReady(job: JobRecord): boolean {
+    return job.state !== DEAD && !isClaimed(job) && readOrdered(job.place, 0) <= this.now
+  }
+
+  #set(name: Uint8Array, old: JobRecord | undefined, next: JobRecord | undefined): void {
+    this.rows.setJob(this.index, name, old, next)
+    const growth = countedErrorBytes(next?.error ?? EMPTY_BYTES) - countedErrorBytes(old?.error ?? EMPTY_BYTES)
+    if (growth !== 0) this.payloads.onResize?.(name, 0, name.length, 0, growth)
+  }
+
+  #unclaimed(job: JobRecord, attempt: number, place: Uint8Array): JobRecord {
+    return { ...job, state: pendingState(job.losses), attempt, session: 0, token: 0, place, since: this.#since }
+  }
+
+  #hasExtendedWorker(name: Uint8Array, { session }: Pick<JobRecord, 'session'>): boolean {
+    return this.workers.get(queueOf(name), session)!.isExtended
+  }
+
+  /** Tells a worker that its claim has ended. */
+  #tell(kind: number, name: Uint8Array, { session, token }: Pick<JobRecord, 'session' | 'token'>): void {
     const w = new Writer(8 + name.length)
-    w.u53(job.token)
+    w.u53(token)
     w.raw(idOf(name))
-    this.publish(queueOf(name), job.session, CHANGE_JOB_REVOKED, w.view())
+    this.publish(queueOf(name), session, kind, w.view())
   }
 
   /** Returns a place behind all others with the same time. */
-  #place(delayMs: Millis): Uint8Array {
+  #place(delayMs: Millis, earlierMs: Millis = 0): Uint8Array {
     const place = new Uint8Array(PLACE_BYTES)
+    const from = Math.max(0, this.now - earlierMs)
     // The index then overwrites the upper half of the position, which is zero.
     writeOrdered(place, PLACE_BYTES - ID_BYTES, this.#places++)
     writeOrdered(place, ID_BYTES, this.index)
-    writeOrdered(place, 0, delayMs === 0 ? this.now : endOf(this.now, delayMs))
+    writeOrdered(place, 0, delayMs === 0 ? from : endOf(from, delayMs))
     return place
   }
 }
 
-function unclaimed(state: number, attempt: number, place: Uint8Array, error: Uint8Array): JobRecord {
-  return { state, attempt, session: 0, token: 0, place, error }
+const pendingState = (losses: number): number => (losses === APART_LOSSES ? APART : PENDING)
+
+function formerOf({ state, session, token }: JobRecord): FormerAttempt {
+  return { state: REPLACED, isAccepted: state === RUNNING, session, token }
 }

@@ -1,159 +1,164 @@
-// Hands the jobs of queues to workers (vkv/13; PROTOCOL 9, rules Q5, Q6 and Q7). A worker is a session. It claims ready jobs
-// in its requests, and waits if there are too few. The entry that makes a job ready then offers it to the worker that has
-// waited longest, which saves that worker a round trip through the log.
-//
-// A waiting worker may be dead. It therefore gets only one offer, and the offer uses no attempt until it is accepted.
-import {
-  EMPTY_BYTES,
-  MAX_STORED_REPLY_BYTES,
-  Reader,
-  readU53,
-  Writer,
-  type Index,
-  type Millis,
-} from '@coppice/protocol'
+// Applies the requests of workers, and the end of their sessions (PROTOCOL 9, rules Q4, Q5 and Q7). A worker reports on its
+// jobs and claims ready ones in one request, and waits if there are too few.
+import { EMPTY_BYTES, MAX_STORED_REPLY_BYTES, type Index, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import { EXPIRY_QUEUE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.ts'
-import { ascii } from '../../wire/etcd/reserved-keys.ts'
-import { jobName, MAX_JOB_ID_BYTES } from '../../wire/queues/job-names.ts'
-import { CHANGE_JOB_OFFERED, CHANGE_WORKER_ENDED, JOB_DONE, JOB_KEPT } from '../../wire/queues/work.ts'
-import { readPolicy, writeClaim, writePolicy } from '../../wire/queues/work.ts'
-import type { JobReport, RetryPolicy, WorkRequest } from '../../wire/queues/work.ts'
+import { jobName, MAX_JOB_ID_BYTES, MAX_TRACE_BYTES } from '../../wire/queues/job-names.ts'
+import { CHANGE_WORKER_ENDED, JOB_DONE, JOB_GIVEN_UP, JOB_KEPT, JOB_POSTPONED } from '../../wire/queues/work.ts'
+import { REPLY_COUNTS_STARTS, REPLY_EXTENDED, REPLY_WAITING } from '../../wire/queues/work.ts'
+import type { JobReport, WorkRequest } from '../../wire/queues/work.ts'
 import { WRITE_OK, WRITE_SESSION_ENDED } from '../../wire/replies/replies.ts'
+import type { Dispatcher } from './dispatcher.ts'
 import type { Jobs } from './jobs.ts'
-import { OFFERED, PENDING, PLACE_BYTES, RUNNING, WAITING, WAKE_UP, WORKER, type QueueRows } from './queue-rows.ts'
+import { Limit } from './limit.ts'
+import type { Counts } from './queue-counters.ts'
+import { CANCELLED, OFFERED, REPLACED, RUNNING, type QueueRows } from './queue-rows.ts'
+import { attemptsOf, type Worker } from './worker-rows.ts'
 
-/** One entry makes at most this many offers for a queue. A tick continues with the rest. */
-const MAX_OFFERS = 256
 /** A reply takes payloads up to this size in all, and claims for as long as it can be stored for a retry. */
 const MAX_REPLY_PAYLOAD_BYTES = 48 * 1024
 const MAX_CLAIM_BYTES = 32 + MAX_JOB_ID_BYTES
-const WORKER_ENDED = ascii('the worker ended or fell silent while it ran the job')
-
-interface Worker {
-  /** The index of the entry at which it began to wait, or 0. */
-  readonly waitingAt: Index
-  readonly policy: RetryPolicy
-}
+const MAX_EXTENDED_CLAIM_BYTES = MAX_CLAIM_BYTES + 16 + MAX_TRACE_BYTES
 
 export class Workers {
   readonly #jobs: Jobs
   readonly #rows: QueueRows
-  readonly #expiries: ExpiryIndex
-  readonly #value = new Writer(128)
+  readonly #dispatcher: Dispatcher
 
   /** Before each call, the caller must pass the current entry to `jobs.at`. */
-  constructor(jobs: Jobs, expiries: ExpiryIndex) {
+  constructor(jobs: Jobs, dispatcher: Dispatcher) {
     this.#jobs = jobs
     this.#rows = jobs.rows
-    this.#expiries = expiries
+    this.#dispatcher = dispatcher
   }
 
   /** Applies a worker's request. `isAlive` says whether the caller has such a session. */
   work(request: WorkRequest, isAlive: boolean, out: Writer): void {
-    const { queue, session, reports } = request
-    const old = this.#load(queue, session)
+    const jobs = this.#jobs
+    const { queue, session, reports, extension } = request
+    const old = jobs.workers.get(queue, session)
     const policy = request.policy ?? old?.policy
     if (!isAlive || policy === undefined) return out.u8(WRITE_SESSION_ENDED)
+    const isExtended = extension !== undefined
+    const worker = { waitingAt: 0, policy, isExtended, hasDefaultAttempts: extension?.hasDefaultAttempts ?? false }
+    const counts = jobs.counters.of(queue)
     const start = out.length
     out.u8(WRITE_OK)
-    out.u53(this.#jobs.index)
-    for (const report of reports) out.u8(this.#report(request, policy, report) ? 1 : 0)
+    out.u53(jobs.index)
+    for (const report of reports) out.u8(this.#report(request, worker, report, counts) ? 1 : 0)
     // The worker has not seen an offer that it does not mention, or cannot take it.
     this.#releaseAll(OFFERED, queue, session, [])
     if (request.policy !== undefined) this.#releaseAll(RUNNING, queue, session, reports)
-    const isWaiting = this.#claim(request, out, start)
-    const waitingAt = isWaiting ? this.#jobs.index : 0
-    if (request.policy !== undefined || waitingAt !== old!.waitingAt)
-      this.#save(queue, session, old, { waitingAt, policy })
-    this.dispatch(queue)
+    this.#endFormers(queue, session, request.policy && reports)
+    const waitingAt = this.#claim(request, worker, counts, out, start) ? jobs.index : 0
+    if (request.policy !== undefined || waitingAt !== old!.waitingAt || isExtended !== old!.isExtended)
+      jobs.workers.set(jobs.index, queue, session, old, { ...worker, waitingAt })
+    this.#dispatcher.dispatch(queue)
   }
 
-  /** Offers ready jobs to waiting workers, and returns how many. Must follow every change of a queue's pending jobs or waiting workers. */
-  dispatch(queue: Uint8Array): number {
+  /** Takes the jobs from a session that has ended, and returns how many were running. `isClosed` means an orderly end. */
+  *endSession(session: Index, isClosed: boolean): Job<number> {
     const jobs = this.#jobs
-    for (let offers = 0; ; offers++) {
-      const waiter = this.#rows.at(WAITING, queue).first()
-      const next = waiter && this.#rows.at(PENDING, queue).first()
-      if (next === undefined || readOrdered(next, 0) > jobs.now || offers === MAX_OFFERS) {
-        this.#wakeAt(queue, next === undefined ? 0 : Math.max(readOrdered(next, 0), jobs.now + 1))
-        return offers
-      }
-      const session = readOrdered(waiter!, ID_BYTES)
-      const worker = this.#load(queue, session)!
-      this.#save(queue, session, worker, { ...worker, waitingAt: 0 })
-      const w = this.#value
-      w.reset()
-      writeClaim(w, jobs.handOut(jobName(queue, next, PLACE_BYTES), session, OFFERED))
-      jobs.publish(queue, session, CHANGE_JOB_OFFERED, w.view())
-    }
-  }
-
-  /** Takes the jobs from a session that has ended, and returns how many were running. */
-  *endSession(session: Index): Job<number> {
-    const jobs = this.#jobs
-    let failed = 0
-    if (this.#rows.table.count === 0) return failed
-    for (const queue of this.#rows.at(WORKER, EMPTY_BYTES, session).all()) {
-      const worker = this.#load(queue, session)!
-      const { attempts, backoffsMs } = worker.policy
-      this.#save(queue, session, worker, undefined)
+    let ended = 0
+    if (this.#rows.table.count === 0) return ended
+    for (const queue of jobs.workers.queuesOf(session)) {
+      const worker = jobs.workers.get(queue, session)!
+      const { backoffsMs } = worker.policy
+      jobs.workers.set(jobs.index, queue, session, worker, undefined)
       this.#releaseAll(OFFERED, queue, session, [])
+      this.#endFormers(queue, session, [])
       for (const id of this.#rows.at(RUNNING, queue, session).all()) {
         const name = jobName(queue, id)
         const job = this.#rows.job(name)!
-        jobs.fail(name, job, attempts, backoffsMs[Math.min(job.attempt, backoffsMs.length) - 1]!, WORKER_ENDED)
-        failed++
+        if (isClosed && jobs.isExtended) jobs.giveBack(name, job)
+        else {
+          jobs.lose(name, job, attemptsOf(job, worker), backoffsMs[Math.min(job.attempt, backoffsMs.length) - 1]!)
+          jobs.counters.of(queue).failed++
+        }
+        ended++
         yield
       }
+      const limit = Limit.of(this.#rows, queue)
+      limit?.onStarts(session, 0, jobs.now)
+      limit?.save(jobs.index)
       jobs.publish(queue, session, CHANGE_WORKER_ENDED, EMPTY_BYTES)
-      this.dispatch(queue)
+      this.#dispatcher.dispatch(queue)
     }
-    return failed
+    return ended
   }
 
   /** Returns whether the worker held the job. */
-  #report({ queue, session }: WorkRequest, { attempts }: RetryPolicy, report: JobReport): boolean {
+  #report({ queue, session }: WorkRequest, worker: Worker, report: JobReport, counts: Counts): boolean {
     const jobs = this.#jobs
-    const { outcome, failure } = report
+    const { outcome, retry } = report
     const name = jobName(queue, report.id)
     const job = jobs.held(name, session, report.token)
-    if (job === undefined) return false
-    if (failure !== undefined) jobs.fail(name, job, attempts, failure.backoffMs, failure.error)
-    else if (outcome === JOB_DONE) jobs.remove(name, job)
-    else if (outcome === JOB_KEPT) jobs.accept(name, job)
-    else jobs.release(name, job)
+    if (job === undefined) return this.#reportFormer(name, session, report)
+    if (outcome === JOB_DONE) {
+      jobs.remove(name, job)
+      counts.completed++
+    } else if (outcome === JOB_KEPT) jobs.accept(name, job)
+    else if (retry === undefined) jobs.release(name, job)
+    else if (outcome === JOB_POSTPONED) jobs.postpone(name, job, retry)
+    else {
+      jobs.fail(name, job, outcome === JOB_GIVEN_UP ? 0 : attemptsOf(job, worker), retry)
+      counts.failed++
+    }
     return true
+  }
+
+  /** Whatever the outcome of a former attempt, it has no effect on the job that has its id now. */
+  #reportFormer(name: Uint8Array, session: Index, { outcome, token }: JobReport): boolean {
+    const jobs = this.#jobs
+    const former = jobs.formers.get(name)
+    if (former?.session !== session || former.token !== token) return false
+    if (outcome === JOB_KEPT) jobs.formers.set(jobs.index, name, former, { ...former, isAccepted: true })
+    else jobs.endFormer(name, former)
+    return former.state === REPLACED
   }
 
   /** Releases the worker's jobs of one state, except those with a report in `kept`. */
   #releaseAll(state: number, queue: Uint8Array, session: Index, kept: readonly JobReport[]): void {
     if (this.#rows.at(state, queue, session).first() === undefined) return
-    const claims = new Set(kept.map(({ token, id }) => `${token} ${id.join()}`))
+    const claims = claimsIn(kept)
     for (const id of this.#rows.at(state, queue, session).all()) {
       const name = jobName(queue, id)
       const job = this.#rows.job(name)!
-      if (!claims.has(`${job.token} ${id.join()}`)) this.#jobs.release(name, job)
+      if (!claims.has(claimName(job.token, id))) this.#jobs.release(name, job)
     }
   }
 
-  /** Completes the reply that begins at `start`. Returns whether the worker wants more jobs than are ready. */
-  #claim({ queue, session, wanted, policy }: WorkRequest, out: Writer, start: number): boolean {
-    const { payloads, now } = this.#jobs
-    const flagAt = out.length
-    out.u8(0)
-    for (
-      let claimed = 0;
-      claimed < wanted && out.length - start + MAX_CLAIM_BYTES <= MAX_STORED_REPLY_BYTES;
-      claimed++
-    ) {
-      const next = this.#rows.at(PENDING, queue).first()
-      if (next === undefined || readOrdered(next, 0) > now) {
-        out.buffer[flagAt] = 1
-        return true
+  /** Ends the former attempts that the worker has not accepted, and those that are missing from a list of all that it knows. */
+  #endFormers(queue: Uint8Array, session: Index, known: readonly JobReport[] | undefined): void {
+    const jobs = this.#jobs
+    if (!jobs.formers.areIn(queue)) return
+    const claims = known && claimsIn(known)
+    for (const state of [REPLACED, CANCELLED]) {
+      for (const id of this.#rows.at(state, queue, session).all()) {
+        const name = jobName(queue, id)
+        const former = jobs.formers.get(name)!
+        if (!former.isAccepted || claims?.has(claimName(former.token, id)) === false) jobs.endFormer(name, former)
       }
-      const name = jobName(queue, next, PLACE_BYTES)
-      writeClaim(out, this.#jobs.handOut(name, session, RUNNING))
+    }
+  }
+
+  /** Completes the reply that begins at `start`. Returns whether the worker wants more jobs than it could get. */
+  #claim(request: WorkRequest, worker: Worker, counts: Counts, out: Writer, start: number): boolean {
+    const { queue, session, wanted, policy, extension } = request
+    const { payloads, now, index } = this.#jobs
+    const dispatcher = this.#dispatcher
+    const limit = Limit.of(this.#rows, queue)
+    limit?.onStarts(session, extension?.unstarted ?? 0, now)
+    const [share, room] = [dispatcher.shareOf(queue, session, wanted), limit?.room(now) ?? Infinity]
+    const hasJobsApart = dispatcher.hasJobsApart(queue)
+    const lastAt = start + MAX_STORED_REPLY_BYTES - (extension ? MAX_EXTENDED_CLAIM_BYTES : MAX_CLAIM_BYTES)
+    const flagsAt = out.length
+    out.u8(extension ? REPLY_EXTENDED | (limit?.rule.rate ? REPLY_COUNTS_STARTS : 0) : 0)
+    let [claimed, isWaiting] = [0, false]
+    for (; claimed < wanted && out.length <= lastAt; claimed++) {
+      const name = claimed < room ? dispatcher.nextReady(queue, session, hasJobsApart) : undefined
+      isWaiting = name === undefined
+      if (name === undefined || claimed === share) break
+      dispatcher.handOut(name, session, worker, RUNNING, counts, out)
       const handle = payloads.find(name, 0, name.length)
       const length = payloads.valueLengthOf(handle)
       // A reply is lost with any of its payloads. The request after a lost reply has a policy, and must not meet that again.
@@ -163,40 +168,13 @@ export class Workers {
       out.u32(length)
       payloads.writeValue(handle, out)
     }
-    return false
-  }
-
-  /** Schedules the one tick that a queue needs, or none if `at` is 0. */
-  #wakeAt(queue: Uint8Array, at: Millis): void {
-    const { index } = this.#jobs
-    const row = this.#rows.at(WAKE_UP, queue).get()
-    const before = row === undefined ? 0 : readU53(row, 0)
-    if (before === at) return
-    if (before !== 0) this.#expiries.remove(index, before, EXPIRY_QUEUE, queue, 0, queue.length)
-    if (at === 0) return this.#rows.remove(index)
-    this.#expiries.add(index, at, EXPIRY_QUEUE, queue, 0, queue.length)
-    this.#value.reset()
-    this.#value.u53(at)
-    this.#rows.put(index, this.#value.view())
-  }
-
-  #load(queue: Uint8Array, session: Index): Worker | undefined {
-    const row = this.#rows.at(WORKER, EMPTY_BYTES, session, queue).get()
-    return row && { waitingAt: readU53(row, 0), policy: readPolicy(new Reader(row, 8)) }
-  }
-
-  #save(queue: Uint8Array, session: Index, old: Worker | undefined, next: Worker | undefined): void {
-    const { index } = this.#jobs
-    const id = new Uint8Array(ID_BYTES)
-    writeOrdered(id, 0, session)
-    if (old?.waitingAt) this.#rows.at(WAITING, queue, old.waitingAt, id).remove(index)
-    if (next?.waitingAt) this.#rows.at(WAITING, queue, next.waitingAt, id).put(index)
-    const row = this.#rows.at(WORKER, EMPTY_BYTES, session, queue)
-    if (next === undefined) return row.remove(index)
-    const w = this.#value
-    w.reset()
-    w.u53(next.waitingAt)
-    writePolicy(w, next.policy)
-    row.put(index, w.view())
+    limit?.onClaims(session, claimed)
+    limit?.save(index)
+    if (isWaiting) out.buffer[flagsAt]! |= REPLY_WAITING
+    return isWaiting
   }
 }
+
+const claimName = (token: Index, id: Uint8Array): string => `${token} ${id.join()}`
+const claimsIn = (reports: readonly JobReport[]): Set<string> =>
+  new Set(reports.map(({ token, id }) => claimName(token, id)))

@@ -21,11 +21,12 @@ import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from '../operatio
 import { parsePermit } from './permit-names.ts'
 import { byteName } from '../byte-name.ts'
 import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.ts'
-import { OP_WORK, workProblem } from '../queues/work.ts'
+import { OP_CLEAR_QUEUE, OP_LIMIT_QUEUE, queueOperationProblem } from '../queues/queue-operations.ts'
+import { isExtendedWork, OP_WORK, workProblem } from '../queues/work.ts'
 import { OP_SET_QUOTA, setQuotaProblem } from '../quotas.ts'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.ts'
 import { isSessionOperation, OP_OPEN_WORKER_SESSION, parseSessionOperation } from './session-operations.ts'
-import { SINCE_EXPIRE, SINCE_FIRST, SINCE_QUEUES } from '../since.ts'
+import { SINCE_EXPIRE, SINCE_FIRST, SINCE_JOB_RULES, SINCE_QUEUES } from '../since.ts'
 import { KEPT_TTL } from './step-cursor.ts'
 import { AS_JSON, OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.ts'
 import { wholeNumber } from '../whole-number.ts'
@@ -149,7 +150,7 @@ function encodeWrite(
  */
 export class ParsedWrite {
   kind = 0
-  /** The key, or the lock's name. For OP_WORK, OP_REVOKE_LEASES and OP_PURGE_HISTORY, `keyStart` is the start of the operation. */
+  /** The key, or the lock's name. For those of queues, OP_REVOKE_LEASES and OP_PURGE_HISTORY, `keyStart` is the start of the operation. */
   keyStart = 0
   keyEnd = 0
   guards = 0
@@ -372,9 +373,14 @@ export class ParsedOperation extends ParsedWrite {
         this.keyEnd = end
         return setQuotaProblem(b, start, end)
       case OP_WORK:
-        this.since = SINCE_QUEUES
+        this.since = isExtendedWork(b, start) ? SINCE_JOB_RULES : SINCE_QUEUES
         this.keyStart = start
         return workProblem(b, start, end)
+      case OP_LIMIT_QUEUE:
+      case OP_CLEAR_QUEUE:
+        this.since = SINCE_JOB_RULES
+        this.keyStart = start
+        return queueOperationProblem(b, start, end)
       case OP_DELETE_RANGE:
         return this.deleteRange.parse(b, start, end)
       default:

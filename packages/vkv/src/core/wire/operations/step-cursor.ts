@@ -1,6 +1,6 @@
 // Iterates over the steps of one branch of a validated transaction. Code that applies or inspects steps uses this
 // cursor, and so need not know their lengths.
-import { readU32, readU53, type Index, type Millis } from '@coppice/protocol'
+import { EMPTY_BYTES, readU32, readU53, type Index, type Millis } from '@coppice/protocol'
 import { readU16 } from '../operation-parts.ts'
 
 export const STEP_PUT = 1
@@ -19,6 +19,8 @@ export const STEP_CANCEL = 8
 export const STEP_RETRY = 9
 /** Deletes a job. The whole transaction is rejected unless the step's claim on the job is valid. */
 export const STEP_COMPLETE = 10
+/** An enqueue with `ifAbsent` or with notes (vkv/14). */
+export const STEP_ENQUEUE_WITH = 11
 /** The encoded size of the session and the token of a claim. */
 export const CLAIM_BYTES = 16
 
@@ -32,7 +34,7 @@ export const INCREMENT_BYTES = 17
 
 /** The current step, as positions in its buffer. Instances are reused, so that iterating allocates nothing. */
 export class StepCursor {
-  /** STEP_PUT, STEP_DELETE, STEP_GET or a step on a job. All variants of a put are reported as STEP_PUT. */
+  /** STEP_PUT, STEP_DELETE, STEP_GET or a step on a job. Variants are reported as STEP_PUT or STEP_ENQUEUE. */
   kind = 0
   keyStart = 0
   keyEnd = 0
@@ -44,8 +46,12 @@ export class StepCursor {
   session: Index = 0
   /** The amount, if the put is an increment. It then has no value. */
   by: number | undefined = undefined
-  /** The delay of an enqueued job. Other steps leave it unchanged. */
+  /** The options of an enqueued job. Other steps leave them unchanged. */
   delayMs: Millis = 0
+  ifAbsent = false
+  /** The job's own limit of attempts, or 0. */
+  attempts = 0
+  trace: Uint8Array = EMPTY_BYTES
   #at = 0
   #left = 0
 
@@ -74,7 +80,7 @@ export class StepCursor {
     this.ttlMs = 0
     this.session = 0
     this.by = undefined
-    if (kind === STEP_DELETE || kind === STEP_GET || kind > STEP_ENQUEUE) {
+    if (kind === STEP_DELETE || kind === STEP_GET || (kind > STEP_ENQUEUE && kind <= STEP_COMPLETE)) {
       this.kind = kind
       this.#at = kind === STEP_COMPLETE ? at + CLAIM_BYTES : at
       return true
@@ -94,14 +100,21 @@ export class StepCursor {
       this.ttlMs = KEPT_TTL
       this.session = readU53(b, at)
       at += 8
-    } else if (kind === STEP_ENQUEUE) {
-      this.kind = kind
-      this.delayMs = readU53(b, at)
-      at += 8
-    }
+    } else if (kind >= STEP_ENQUEUE) at = this.#readEnqueue(b, at, kind === STEP_ENQUEUE_WITH)
     this.valueStart = at + 4
     this.valueEnd = at + 4 + readU32(b, at)
     this.#at = this.valueEnd
     return true
+  }
+
+  /** Returns the offset of the payload's length. */
+  #readEnqueue(b: Uint8Array, at: number, hasOptions: boolean): number {
+    this.kind = STEP_ENQUEUE
+    this.delayMs = readU53(b, at)
+    this.ifAbsent = hasOptions && b[at + 8] === 1
+    this.attempts = hasOptions ? readU32(b, at + 9) : 0
+    const traceBytes = hasOptions ? b[at + 13]! : 0
+    this.trace = traceBytes === 0 ? EMPTY_BYTES : b.subarray(at + 14, at + 14 + traceBytes)
+    return hasOptions ? at + 14 + traceBytes : at + 8
   }
 }

@@ -10,6 +10,7 @@
 //                    u8 7 · u16 n · job name · u53 delayMs · u32 n · payload                  enqueue; the store may choose the id
 //                    u8 8, 9 · u16 n · job name                                               cancel, retry
 //                    u8 10 · u16 n · job name · u53 session · u53 token                       complete; at most once
+//                    u8 11 · u16 n · job name · u53 delayMs · u8 if absent · u32 attempts · u8 n · trace · u32 n · payload
 //
 // The claim in a step 10 must be valid whichever branch runs. In the failure branch, that step only requires the claim.
 //
@@ -18,6 +19,7 @@
 // Comparisons and gets see the state before the transaction, and the writes come after them. A branch writes each key
 // at most once, so every (key, version) pair has one value for all readers, including those inside the transaction.
 import {
+  EMPTY_BYTES,
   MAX_KEY_BYTES,
   MAX_TTL_MS,
   MAX_VALUE_BYTES,
@@ -39,8 +41,9 @@ import {
   type Guard,
 } from '../operation-parts.ts'
 import { boundEnd } from '../queries/queries.ts'
-import { jobNameProblem } from '../queues/job-names.ts'
-import { SINCE_FIRST, SINCE_INCREMENT_STEPS, SINCE_QUEUES } from '../since.ts'
+import { jobNameProblem, MAX_TRACE_BYTES } from '../queues/job-names.ts'
+import { writeTrace } from '../queues/work.ts'
+import { SINCE_FIRST, SINCE_INCREMENT_STEPS, SINCE_JOB_RULES, SINCE_QUEUES } from '../since.ts'
 import {
   CLAIM_BYTES,
   INCREMENT_BYTES,
@@ -49,6 +52,7 @@ import {
   STEP_COMPLETE,
   STEP_DELETE,
   STEP_ENQUEUE,
+  STEP_ENQUEUE_WITH,
   STEP_GET,
   STEP_INCREMENT,
   STEP_PUT,
@@ -140,6 +144,10 @@ export type Step =
       readonly key: Uint8Array
       readonly delayMs: Millis
       readonly value: Uint8Array
+      readonly ifAbsent?: boolean | undefined
+      /** The notes (job-notes.ts). */
+      readonly attempts?: number | undefined
+      readonly trace?: Uint8Array | undefined
     }
   | { readonly kind: typeof STEP_COMPLETE; readonly key: Uint8Array; readonly session: Index; readonly token: Index }
   | {
@@ -178,7 +186,8 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
   for (const steps of [success, failure]) {
     writeU16(w, steps.length)
     for (const step of steps) {
-      w.u8(step.kind)
+      const hasOptions = step.kind === STEP_ENQUEUE && Boolean(step.ifAbsent || step.attempts || step.trace)
+      w.u8(hasOptions ? STEP_ENQUEUE_WITH : step.kind)
       writeKey(w, step.key)
       if (step.kind === STEP_PUT_LASTING) {
         w.u53(step.ttlMs)
@@ -188,8 +197,14 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
         w.u53(step.ttlMs)
         w.u8(step.by < 0 ? 1 : 0)
         w.u53(Math.abs(step.by))
-      } else if (step.kind === STEP_ENQUEUE) w.u53(step.delayMs)
-      else if (step.kind === STEP_COMPLETE) {
+      } else if (step.kind === STEP_ENQUEUE) {
+        w.u53(step.delayMs)
+        if (hasOptions) {
+          w.u8(step.ifAbsent ? 1 : 0)
+          w.u32(step.attempts ?? 0)
+          writeTrace(w, step.trace ?? EMPTY_BYTES)
+        }
+      } else if (step.kind === STEP_COMPLETE) {
         w.u53(step.session)
         w.u53(step.token)
       }
@@ -221,6 +236,9 @@ export class ParsedTxn {
   comparesJson = false
   hasIncrements = false
   hasJobs = false
+  /** Whether some enqueue has `ifAbsent`, and whether one may have notes. */
+  hasIfAbsent = false
+  hasNotes = false
   /** The offset of the length of the job's name in the step that has a claim, or 0. */
   claimAt = 0
   /** The encoded size of the transaction. */
@@ -242,6 +260,8 @@ export class ParsedTxn {
     this.comparesJson = false
     this.hasIncrements = false
     this.hasJobs = false
+    this.hasIfAbsent = false
+    this.hasNotes = false
     this.claimAt = 0
     this.bytes = end - start
     this.since = SINCE_FIRST
@@ -281,7 +301,7 @@ export class ParsedTxn {
     at = this.#stepsEnd(b, at + 2, end, this.failure, timed)
     if (typeof at === 'string') return at
     if (this.hasIncrements) this.since = SINCE_INCREMENT_STEPS
-    if (this.hasJobs) this.since = SINCE_QUEUES
+    if (this.hasJobs) this.since = this.hasIfAbsent ? SINCE_JOB_RULES : SINCE_QUEUES
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
   }
 
@@ -302,7 +322,7 @@ export class ParsedTxn {
     for (let i = 0; i < count; i++) {
       if (at >= end) return 'txn: step is truncated'
       const kind = b[at]!
-      if (kind < STEP_PUT || kind > STEP_COMPLETE) return `txn: unknown step ${kind}`
+      if (kind < STEP_PUT || kind > STEP_ENQUEUE_WITH) return `txn: unknown step ${kind}`
       const afterKey = keyEnd(b, at + 1, end, 'txn: key of a step')
       if (typeof afterKey === 'string') return afterKey
       if (kind >= STEP_ENQUEUE) {
@@ -343,9 +363,16 @@ export class ParsedTxn {
   #jobStepEnd(b: Uint8Array, start: number, at: number, end: number, timed: boolean): number | string {
     const kind = b[start]!
     this.hasJobs = true
-    const problem = jobNameProblem(b.subarray(start + 3, at), kind === STEP_ENQUEUE)
+    const problem = jobNameProblem(b.subarray(start + 3, at), kind === STEP_ENQUEUE || kind === STEP_ENQUEUE_WITH)
     if (problem !== undefined) return `txn: ${problem}`
     if (kind === STEP_ENQUEUE) return ttlProblem(b, at, end, timed) ?? valueEnd(b, at + 8, end)
+    if (kind === STEP_ENQUEUE_WITH) {
+      if (at + 14 > end || b[at + 8]! > 1 || b[at + 13]! > MAX_TRACE_BYTES)
+        return 'txn: the options of a job are not valid'
+      this.hasIfAbsent ||= b[at + 8] === 1
+      this.hasNotes = true
+      return ttlProblem(b, at, end, timed) ?? valueEnd(b, at + 14 + b[at + 13]!, end)
+    }
     if (kind !== STEP_COMPLETE) return at
     if (this.claimAt !== 0) return 'txn: a transaction can complete only one job'
     this.claimAt = start + 1

@@ -2,7 +2,8 @@
 import type { OperationNames } from '@coppice/replica'
 import * as etcd from '../etcd/requests.ts'
 import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from './past-queries.ts'
-import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_PAYLOAD, QUERY_QUEUES } from '../queues/queue-queries.ts'
+import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_JOBS, QUERY_PAYLOAD } from '../queues/queue-queries.ts'
+import { QUERY_QUEUES, QUERY_SUMMARIES } from '../queues/queue-queries.ts'
 import { QUERY_QUOTAS } from '../quotas.ts'
 import {
   QUERY_COUNT,
@@ -32,7 +33,9 @@ export const QUERY_NAMES: OperationNames = {
   [QUERY_INDEX_AGO]: 'indexAgo',
   [QUERY_PAYLOAD]: 'getJob',
   [QUERY_JOB]: 'getJob',
+  [QUERY_SUMMARIES]: 'queues',
   [QUERY_QUEUES]: 'queues',
+  [QUERY_JOBS]: 'jobs',
   [QUERY_DEAD_JOBS]: 'deadJobs',
   [QUERY_QUOTAS]: 'quotas',
   [etcd.QUERY_ETCD_TXN]: 'etcdRange',

@@ -9,13 +9,19 @@ import { keyEnd, writeKey } from '../operation-parts.ts'
 
 export const MAX_QUEUE_NAME_BYTES = 256
 export const MAX_JOB_ID_BYTES = 256
-/** The stored message of a failed attempt is cut to this size. */
+/** The stored error of a failed attempt is cut to this size. */
 export const MAX_JOB_ERROR_BYTES = 1_024
 /** The maximum number of jobs that one worker runs at a time. */
 export const MAX_CONCURRENCY = 1_000
 /** The maximum number of backoffs that a worker gives the store. The last one also serves all later attempts. */
 export const MAX_BACKOFFS = 32
+/** The maximum size of the trace context that is stored with a job. */
+export const MAX_TRACE_BYTES = 64
 const AT_SIGN = 0x40
+
+export const JOB_STATES = ['ready', 'delayed', 'running', 'dead'] as const
+/** The state of a job. One that waits for its backoff is delayed. */
+export type JobState = (typeof JOB_STATES)[number]
 
 /** The id is the bytes of `id` from `idAt` on. */
 export function jobName(queue: Uint8Array, id: Uint8Array, idAt = 0): Uint8Array {
@@ -69,4 +75,11 @@ export function topicOfWorker(queue: Uint8Array, session: Index): Uint8Array {
   writeKey(w, queue)
   w.u53(session)
   return w.view()
+}
+
+/** Cuts UTF-8 text between two characters. */
+export function shortened(text: Uint8Array, maxBytes: number): Uint8Array {
+  let end = Math.min(text.length, maxBytes)
+  while (end > 0 && end < text.length && (text[end]! & 0xc0) === 0x80) end--
+  return text.subarray(0, end)
 }
