@@ -38,7 +38,9 @@ test(
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
     onTestFinished(() => warn.mockRestore())
     const worker = db.queue('mail').work(() => undefined)
-    await expect.poll(() => warn.mock.calls.join(), { timeout: 60_000 }).toMatch(/work "mail" will try again: .*hold/)
+    await expect
+      .poll(() => warn.mock.calls.join(), { timeout: 60_000 })
+      .toMatch(/work "mail": the worker will try again: .*hold/)
 
     async function upgrade(id: string): Promise<void> {
       const replica = cluster.byId(id)

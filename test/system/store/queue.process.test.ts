@@ -9,12 +9,12 @@ import { expectExactBalance } from '../support/queue-load.ts'
 const ONE_SERVER = ['--replicas', '1', '--config-servers', '1', '--spares', '0']
 
 test(
-  'jobs each add to a balance exactly once, through kills, a freeze, a full stop and a purge',
+  'jobs each add to a balance exactly once, through kills, a freeze, a deployment, a full stop and a purge',
   { timeout: 300_000 },
-  () => expectExactBalance(300, 1),
+  () => expectExactBalance(360, 1),
 )
 
-test('an operator sees the dead jobs, and retries and cancels them', async () => {
+test('an operator sees the dead jobs, retries, cancels and clears them, and limits the queue', async () => {
   const cluster = await Cluster.start({ configServers: 1, replicas: 3 })
   onTestFinished(() => cluster.stop())
   const coppice = (...args: string[]) => runCommand(['--config', cluster.addresses.join(','), 'queue', ...args])
@@ -28,10 +28,16 @@ test('an operator sees the dead jobs, and retries and cancels them', async () =>
   await db.queue('other').enqueue(1)
 
   const counts = { ready: 0, delayed: 0, running: 0, dead: 3 }
-  expect(await json('ls', 'm')).toEqual({ queues: [{ name: 'mail', ...counts, oldestReadyMs: 0 }] })
-  expect((await coppice('ls')).out).toMatch(/^mail +0 +0 +0 +3\s*\nother +1 +0 +0 +0 +\S/m)
+  expect(await json('ls', 'm')).toEqual({
+    queues: [{ name: 'mail', ...counts, oldestReadyMs: 0, workers: 0, paused: false }],
+  })
+  expect((await coppice('ls')).out).toMatch(/^mail +0 +0 +0 +3 +0\s*\nother +1 +0 +0 +0 +\S/m)
   expect((await coppice('show', 'mail', '--limit', '2')).out).toMatch(/3 dead\n.*\na .*mailbox.*\nb .*\n… and 1 more/)
-  expect(await json('show', 'mail', 'a')).toMatchObject({ state: 'dead', data: { to: 'a' }, error: 'no such\nmailbox' })
+  expect(await json('show', 'mail', 'a')).toMatchObject({
+    state: 'dead',
+    data: { to: 'a' },
+    error: expect.stringMatching(/^Error: no such\nmailbox\n/),
+  })
   const metrics = await (await fetch(`http://${(await cluster.primary()).address}/metrics`)).text()
   expect(metrics).toMatch(/^coppice_queue_jobs\{queue="mail",state="dead".*\} 3$/m)
   expect(metrics).toMatch(/^coppice_queue_oldest_ready_seconds\{queue="other".*\} [\d.]*[1-9]/m)
@@ -41,6 +47,25 @@ test('an operator sees the dead jobs, and retries and cancels them', async () =>
   expect(await json('retry', 'mail', '--all')).toEqual({ queue: 'mail', retried: 1 })
   expect(await queue.counts()).toEqual({ ...counts, ready: 2, dead: 0 })
   for (const verb of ['show', 'retry', 'cancel']) expect((await coppice(verb, 'mail', 'b')).code).toBe(3)
+
+  expect(await json('jobs', 'mail', '--state', 'ready', '--limit', '1')).toMatchObject({
+    jobs: [{ id: 'a' }],
+    more: true,
+  })
+  await json('pause', 'mail')
+  const limit = { running: 2, rate: { max: 50, per: 60_000 } }
+  expect(await json('limit', 'mail', '--running', '2', '--rate', '50/1m')).toEqual({
+    queue: 'mail',
+    paused: true,
+    limit,
+  })
+  expect(await json('resume', 'mail')).toEqual({ queue: 'mail', paused: false, limit })
+  expect((await coppice('clear', 'mail', '--state', 'ready')).code).toBe(2)
+  expect(await json('clear', 'mail', '--state', 'ready', '--older-than', '1h', '--yes')).toMatchObject({ deleted: 0 })
+  expect(await json('clear', 'mail', '--state', 'ready', '--yes')).toMatchObject({ deleted: 2 })
+  expect((await coppice('limit', 'mail', '--none')).out).toBe('the limit of mail: none\n')
+  for (const verb of ['show', 'jobs', 'pause'])
+    expect(await coppice(verb, 'mail')).toMatchObject({ code: 3, err: expect.stringContaining('is unknown') })
 })
 
 test('a backup has the jobs, with the payloads that are in the value files', { timeout: 300_000 }, async () => {
@@ -50,12 +75,14 @@ test('a backup has the jobs, with the payloads that are in the value files', { t
   const db = await connect(source.url, { timeout: '2m' })
   const payloads = Array.from({ length: 24 }, (_, i) => String(i).padEnd(2 ** 20, '.'))
   for (const payload of payloads) await db.queue('large').enqueue(payload)
+  await db.queue('large').limit({ running: 1 })
   await db.close()
   const file = `${source.dataDir}.backup`
   await source.succeed('backup', file)
   await target.start([...ONE_SERVER, '--restore', file])
 
   await using restored = await connect(target.url, { timeout: '2m' })
+  expect(await Array.fromAsync(restored.queues())).toMatchObject([{ name: 'large', limit: { running: 1 } }])
   const matches: boolean[] = []
   await restored
     .queue('large')

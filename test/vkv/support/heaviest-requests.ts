@@ -215,10 +215,10 @@ function* queues(): Batches {
   const request = { session: wire.decodeOpenReply(opened!)!, queue, wanted: 1_000, reports: [] }
   const first = wire.encodeWork({ ...request, policy: { attempts: 1, backoffsMs: [0] } })
   const replies = yield operations('work: claim', [first, ...repeated(wire.encodeWork(request), 9)])
-  const failure = { backoffMs: 0, error: bytes('e'.repeat(1_024)) }
+  const retry = { pauseMs: 0, error: bytes('e'.repeat(1_024)), earlierMs: 0 }
   const reports = replies.flatMap((reply) => {
     const { index: token, claims } = wire.decodeWorkReply(reply, 0)!
-    return claims.map(({ id }) => ({ outcome: wire.JOB_FAILED, token, id, failure }))
+    return claims.map(({ id }) => ({ outcome: wire.JOB_FAILED, token, id, retry }))
   })
   yield operations('work: report and claim', [wire.encodeWork({ ...request, reports: reports.slice(0, 1_000) })])
   yield operations('end the session of a worker', [wire.encodeEndSession(request.session, wire.END_CLOSED)])
@@ -226,6 +226,13 @@ function* queues(): Batches {
   yield queries('job', repeated(wire.encodeQueueQuery(wire.QUERY_JOB, nameOf(0))))
   yield queries('queues', repeated(wire.encodeQueueQuery(wire.QUERY_QUEUES, EMPTY_BYTES, false, EMPTY_BYTES), 16))
   yield queries('dead jobs', repeated(wire.encodeQueueQuery(wire.QUERY_DEAD_JOBS, queue, true, EMPTY_BYTES), 16))
+  yield queries('summaries', repeated(wire.encodeQueueQuery(wire.QUERY_SUMMARIES, EMPTY_BYTES, false, EMPTY_BYTES), 16))
+  yield queries('jobs', repeated(wire.encodeQueueQuery(wire.QUERY_JOBS, queue, true, EMPTY_BYTES, 'ready'), 16))
+  yield operations('limit a queue', repeated(wire.encodeLimit(queue, { running: 1, rate: { max: 1, perMs: HOUR_MS } })))
+  yield operations(
+    'clear a queue',
+    repeated(wire.encodeClear({ queue, state: 'ready', minAgeMs: 0, cursor: EMPTY_BYTES }), 8),
+  )
 }
 
 function* caches(): Batches {

@@ -26,6 +26,37 @@ test('advance brings delayed jobs due, and costs them no attempt', async () => {
   expect([started, await queue.counts()]).toEqual([minutes, NONE])
 })
 
+test('one advance runs all retries of the skipped time, and no later one', async () => {
+  const { cluster, db } = await start(STEADY)
+  const queue = db.queue('mail', { backoff: '10m' })
+  const onError = (): void => undefined
+  queue.work(() => Promise.reject(new Error('no')), { onError, concurrency: 2 })
+  await queue.enqueue(1, { id: 'now' })
+  await queue.enqueue(1, { id: 'later', delay: '30m' })
+  await cluster.advance('55m')
+  await queue.enqueue(1, { id: 'afterwards' })
+  await queue.idle()
+  const jobs = await queue.jobs().toArray()
+  expect(jobs.map(({ id, attempt }) => `${id} ${attempt}`).sort()).toEqual(['afterwards 1', 'later 3', 'now 6'])
+})
+
+test('the event loop turns between handlers that compute', async () => {
+  const { db } = await start({ replicas: 1 })
+  const queue = db.queue('thumbnails')
+  await Promise.all(Array.from({ length: 40 }, (_, i) => queue.enqueue(i)))
+  const turns = new Set<number>()
+  let turn = 0
+  const counter = setInterval(() => turn++, 1)
+  const compute = async (): Promise<void> => {
+    await Promise.resolve()
+    turns.add(turn)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+  }
+  await queue.work(compute, { concurrency: 40 }).idle()
+  clearInterval(counter)
+  expect(turns.size).toBeGreaterThanOrEqual(20)
+})
+
 test('a failover and a change of members use no attempt', async () => {
   const { cluster, db } = await start({ replicas: 3, spares: 1 })
   const queue = db.queue('mail', { attempts: 1 })
@@ -36,7 +67,7 @@ test('a failover and a change of members use no attempt', async () => {
   await cluster.crash((await cluster.status()).members[0]!)
   await db.kv.put('after', 'a failover')
   await cluster.reconfigure(['r4'])
-  expect(await queue.get(job.id)).toEqual({ id: job.id, state: 'running', attempt: 1, data: job.data })
+  expect(await queue.get(job.id)).toMatchObject({ id: job.id, state: 'running', attempt: 1, data: job.data })
   expect(await job.complete(db.kv.txn().increment('sent'))).toMatchObject({ ok: true })
   expect([job.signal.aborted, await queue.counts()]).toEqual([false, NONE])
 })

@@ -44,6 +44,8 @@ import {
   encodeExpire,
   encodeIncrement,
   encodeMerge,
+  encodeClear,
+  encodeLimit,
   encodeQueueQuery,
   encodeRelease,
   encodeWork,
@@ -53,7 +55,9 @@ import {
   QUERY_DEAD_JOBS,
   QUERY_JOB,
   QUERY_PAYLOAD,
+  QUERY_JOBS,
   QUERY_QUEUES,
+  QUERY_SUMMARIES,
   STEP_CANCEL,
   STEP_COMPLETE,
   STEP_ENQUEUE,
@@ -186,6 +190,12 @@ const OPERATIONS: readonly Case[] = [
     needs: ['read', 'write', 'lock'],
     make: (n) => encodeWork({ session: 3, queue: n('q'), wanted: 1, reports: [] }),
   },
+  { of: 'limit', needs: ['write'], make: (n) => encodeLimit(n('q'), 'pause') },
+  {
+    of: 'clear',
+    needs: ['write'],
+    make: (n) => encodeClear({ queue: n('q'), state: 'dead', minAgeMs: 0, cursor: bytes('') }),
+  },
   {
     of: 'txn on jobs',
     needs: ['write'],
@@ -195,6 +205,7 @@ const OPERATIONS: readonly Case[] = [
         comparisons: [],
         success: [
           { kind: STEP_ENQUEUE, key: jobName(n('q'), value), delayMs: 0, value },
+          { kind: STEP_ENQUEUE, key: jobName(n('u'), value), delayMs: 0, value, attempts: 3 },
           { kind: STEP_COMPLETE, key: jobName(n('r'), value), session: 3, token: 4 },
         ],
         failure: [
@@ -306,6 +317,8 @@ const QUERIES: readonly Case[] = [
   { of: 'payload', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_PAYLOAD, jobName(n('q'), value)) },
   { of: 'job', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_JOB, jobName(n('q'), value)) },
   { of: 'queues', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_QUEUES, n('q'), false, bytes('')) },
+  { of: 'summaries', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_SUMMARIES, n('q'), false, bytes('')) },
+  { of: 'jobs', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_JOBS, n('q'), true, bytes(''), 'ready') },
   { of: 'dead jobs', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_DEAD_JOBS, n('q'), true, bytes('')) },
   { of: 'quotas', needs: ['read'], make: encodeListQuotas },
   { of: 'index of a time ago', needs: ['read'], make: () => encodeIndexAgo(7) },
