@@ -76,6 +76,27 @@ describe('endings', () => {
     await Promise.all([own.disconnect(), sender.disconnect()])
   })
 
+  test("a job of Agenda whose touch has failed in an outage still saves its end", async () => {
+    const { cluster, db } = await start({ failFast: true })
+    const agenda = new Agenda({ backend: new CoppiceBackend(db), processEvery: 50 })
+    onTestFinished(() => agenda.stop())
+    const touches = []
+    agenda.define('mail', async (job) => {
+      await cluster.crash('r1')
+      await vi.waitUntil(() => db.state === 'reconnecting', 30_000)
+      for (const _ of [1, 2]) touches.push(await job.touch().catch(({ code }) => code))
+      await cluster.restart('r1')
+      await vi.waitUntil(() => db.state === 'connected', 30_000)
+    })
+    const completed = new Promise((resolve) => agenda.once('complete', resolve))
+    await agenda.start()
+    const { attrs } = await agenda.now('mail')
+    await completed
+    expect(touches).toEqual(['UNAVAILABLE', 'UNAVAILABLE'])
+    const stored = await agenda.db.getJobById(attrs._id)
+    expect([stored.lockedAt, stored.lastFinishedAt]).toEqual([undefined, expect.any(Date)])
+  })
+
   test("a drain that waits for Agenda's lets the running job finish, and starts no other", async () => {
     const { db, other } = await start()
     const agenda = new Agenda({ backend: new CoppiceBackend(db), processEvery: 50 })

@@ -36,4 +36,8 @@ export class CoppiceBackend implements AgendaBackend {
   disconnect(): Promise<void> {
     return this.#close()
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.disconnect()
+  }
 }

@@ -16,6 +16,7 @@ import {
 import { CoppiceError, type Db } from '@coppice/vkv'
 import { filterOf, isEmpty, passes, type Filter } from './filters.ts'
 import { JobTable, type Change } from './job-table.ts'
+import { OwnLocks } from './own-locks.ts'
 import { isBy, isSet, type Job } from './records.ts'
 import { savedAgain, savedFirst, savedSingle, savedUnique } from './saving.ts'
 import { inOrder } from './sorting.ts'
@@ -23,9 +24,15 @@ import { matches } from './unique-index.ts'
 
 const CONNECT_RETRY_MS = 250
 
+/** The types of Agenda 6.2.0 lack these options. */
+interface SaveJobStateOptions extends JobRepositoryOptions {
+  readonly expectedLockedAt?: Date | undefined
+}
+
 export class CoppiceJobs implements JobRepository {
   readonly #db: Db
   readonly #table: JobTable
+  readonly #locks = new OwnLocks()
 
   constructor(db: Db, prefix: string) {
     this.#db = db
@@ -116,39 +123,56 @@ export class CoppiceJobs implements JobRepository {
     return saved as JobParameters<DATA>
   }
 
-  /** Saves the fields that a run changes. Fails if the job has been removed. */
-  async saveJobState(job: JobParameters, options: JobRepositoryOptions | undefined): Promise<void> {
+  /**
+   * Saves the fields that a run changes. With `expectedLockedAt`, it returns false and saves nothing unless the job still
+   * has that lock. Without it, the call fails if the job has been removed.
+   */
+  async saveJobState(job: JobParameters, options: SaveJobStateOptions | undefined): Promise<boolean> {
     const { _id, lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork } = job
     const state = { lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork }
-    const saved =
-      _id && (await this.#table.change(_id, (present) => ({ ...present, ...state, ...modifiedBy(options) }) as Job))
-    if (!saved) throw new Error(`job ${_id} (name: ${job.name}) cannot be updated: it does not exist any more`)
+    const expected = options?.expectedLockedAt
+    const save: Change = (present) =>
+      isSet(expected) && !this.#locks.holds(present, expected)
+        ? undefined
+        : ({ ...present, ...state, ...modifiedBy(options) } as Job)
+    try {
+      if (_id && this.#stored(await this.#table.change(_id, save))) return true
+    } catch (error) {
+      if (isSet(expected)) this.#locks.mayHaveStored({ _id, lockedAt } as Job, expected)
+      throw error
+    }
+    if (isSet(expected)) return false
+    throw new Error(`job ${_id} (name: ${job.name}) cannot be updated: it does not exist any more`)
   }
 
   async lockJob(job: JobParameters, options: JobRepositoryOptions | undefined): Promise<JobParameters | undefined> {
     if (job._id === undefined) return undefined
-    return this.#table.change(job._id, (present) => {
+    const locked = await this.#table.change(job._id, (present) => {
       const isSame = present.name === job.name && Number(present.nextRunAt ?? 0) === Number(job.nextRunAt ?? 0)
       if (!isSame || isSet(present.lockedAt) || present.disabled === true || this.#isDraining) return undefined
       return { ...present, lockedAt: new Date(), ...modifiedBy(options) }
     })
+    return this.#stored(locked)
   }
 
   /**
-   * Unlocks a job, unless it has no next run time. Such a job is running and must stay locked. Agenda does not handle a
-   * rejection of this call, which would end the process. A lock that cannot be removed ends with its `lockLifetime`.
+   * Removes the caller's lock, unless the job has no next run time. Such a job is running and must stay locked. Agenda may
+   * not handle a rejection of this call, which would end the process. A lock that stays ends with its `lockLifetime`.
    */
-  async unlockJob({ _id }: JobParameters): Promise<void> {
+  async unlockJob({ _id, lockedAt }: JobParameters): Promise<void> {
     if (_id === undefined) return
     await this.#table
-      .change(_id, (job) => (isSet(job.nextRunAt) ? unlocked(job) : undefined))
+      .change(_id, (job) => (isSet(job.nextRunAt) && this.#locks.holds(job, lockedAt) ? unlocked(job) : undefined))
+      .then((job) => this.#stored(job))
       .catch((error: unknown) =>
         process.emitWarning(`Agenda's job ${_id} stays locked: ${String(error)}`, 'CoppiceWarning'),
       )
   }
 
+  /** A worker that stops returns its queued jobs. Another worker may have taken some of them over meanwhile. */
   async unlockJobs(ids: (JobId | string)[]): Promise<void> {
-    await this.#changeSelected({ ids }, unlocked)
+    await this.#changeSelected({ ids }, (job) => (this.#locks.holds(job) ? unlocked(job) : undefined))
+    for (const id of ids) this.#locks.stored({ _id: toJobId(id) })
   }
 
   /** Locks and returns a job that is due by `nextScanAt`, or whose lock is from `lockDeadline` or earlier. */
@@ -160,11 +184,17 @@ export class CoppiceJobs implements JobRepository {
     options: JobRepositoryOptions | undefined,
   ): Promise<JobParameters | undefined> {
     if (this.#isDraining) return undefined
-    return this.#table.takeFirst(name, nextScanAt, lockDeadline, (job) => {
+    const locked = await this.#table.takeFirst(name, nextScanAt, lockDeadline, (job) => {
       const isFree = isSet(job.lockedAt) ? isBy(job.lockedAt, lockDeadline) : isBy(job.nextRunAt, nextScanAt)
       if (!isFree || job.disabled === true || this.#isDraining) return undefined
       return { ...job, lockedAt: now ?? new Date(), ...modifiedBy(options) }
     })
+    return this.#stored(locked)
+  }
+
+  #stored(job: Job | undefined): Job | undefined {
+    if (job !== undefined) this.#locks.stored(job)
+    return job
   }
 
   /** No job is locked during a drain, because the connection would be closed in the middle of it. */

@@ -20,7 +20,7 @@ export class CoppiceNotifications extends BaseNotificationChannel {
   constructor(kv: Kv) {
     super()
     this.#kv = kv
-    // Agenda does not listen to its channel's errors, and an `error` event without a listener ends the process.
+    // Agenda 6.2.0 does not listen to its channel's errors, and an `error` event without a listener ends the process.
     this.on('error', (error) => {
       if (this.listenerCount('error') === 1)
         process.emitWarning(`Agenda's notifications: ${String(error)}`, 'CoppiceWarning')
@@ -50,6 +50,10 @@ export class CoppiceNotifications extends BaseNotificationChannel {
     this.handlers.clear()
     this.stateHandlers.clear()
     this.setState('disconnected')
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.disconnect()
   }
 
   publish(job: JobNotification): Promise<void> {

@@ -168,3 +168,48 @@ describe('@coppice/agenda', () => {
     await Promise.all(agendas.map((agenda) => agenda.stop()))
   })
 })
+
+describe('agenda: the contract of repositories', () => {
+  /** A job that the first of two workers has locked a minute ago. */
+  async function lockedJob() {
+    const prefix = `locks${++made}/`
+    const [first, second] = [1, 2].map(() => backendOf(prefix).repository)
+    await first.saveJob(job('mail'), undefined)
+    const held = await first.getNextJobToRun('mail', at(1_000), at(-120_000), at(-61_000), undefined)
+    return { first, second, held }
+  }
+
+  test('a state is saved under the expected lock, but not for an unlocked or removed job', async () => {
+    const { first, held } = await lockedJob()
+    const save = (lockedAt, expectedLockedAt) => first.saveJobState({ ...held, lockedAt }, { expectedLockedAt })
+    const renewed = at(0)
+    expect([await save(renewed, held.lockedAt), await save(undefined, held.lockedAt)]).toEqual([true, false])
+    expect([await save(undefined, renewed), await save(at(1), renewed)]).toEqual([true, false])
+    await first.removeJobs({ id: held._id })
+    expect(await save(undefined, renewed)).toBe(false)
+    await expect(save(undefined, undefined)).rejects.toThrow('does not exist')
+  })
+
+  test.each([
+    [
+      'the end of its run',
+      (jobs, held) => jobs.saveJobState({ ...held, lockedAt: undefined }, { expectedLockedAt: held.lockedAt }),
+    ],
+    ['a renewal', (jobs, held) => jobs.saveJobState({ ...held, lockedAt: at(5) }, { expectedLockedAt: held.lockedAt })],
+    ['unlockJob', (jobs, held) => jobs.unlockJob(held)],
+    ['unlockJobs', (jobs, held) => jobs.unlockJobs([held._id])],
+  ])('a worker that has lost its lock changes nothing with %s', async (_, write) => {
+    const { first, second, held } = await lockedJob()
+    const taken = await next(second, 'mail')
+    await write(first, held)
+    expect(await second.getJobById(held._id)).toEqual(taken)
+    await write(second, taken)
+    expect(await second.getJobById(held._id)).not.toEqual(taken)
+  })
+
+  test('a process that has never locked a job can unlock it', async () => {
+    const { second, held } = await lockedJob()
+    await second.unlockJobs([held._id])
+    expect((await second.getJobById(held._id)).lockedAt).toBeUndefined()
+  })
+})
