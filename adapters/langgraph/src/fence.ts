@@ -15,7 +15,8 @@ import type { Place } from './records.ts'
 const MAX_ENTRIES = 10_000
 
 /** The config of a call. */
-interface Caller {
+export interface Caller {
+  readonly signal?: AbortSignal | undefined
   readonly metadata?: object | undefined
 }
 
@@ -103,9 +104,10 @@ export class Fence {
   /**
    * Records a conflict. LangGraph drops the error of a subgraph's checkpoint if the subgraph then interrupts, and the
    * thread would later resume from another run's state. The run's writes to the root namespace therefore fail too.
+   * An aborted subgraph cannot interrupt any more, and its conflict must not reject the next run.
    */
-  rejected({ thread, ns }: Place, conflict: Error): void {
-    if (ns !== '') remember(this.#subgraphConflicts, thread, conflict)
+  rejected({ signal }: Caller, { thread, ns }: Place, conflict: Error): void {
+    if (ns !== '' && !signal?.aborted) remember(this.#subgraphConflicts, thread, conflict)
   }
 
   /** Throws the conflict that a subgraph has met since the caller's run began, if `place` is the root namespace. */
@@ -121,11 +123,11 @@ export class Fence {
   }
 }
 
-function nameOf({ thread, ns }: Place, id = ''): string {
+export function nameOf({ thread, ns }: Place, id = ''): string {
   return JSON.stringify([String(thread), ns, id])
 }
 
-function remember<T>(table: Map<string, T>, name: string, value: T): void {
+export function remember<T>(table: Map<string, T>, name: string, value: T): void {
   table.delete(name)
   table.set(name, value)
   if (table.size > MAX_ENTRIES) table.delete(table.keys().next().value!)

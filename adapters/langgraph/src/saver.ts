@@ -17,6 +17,7 @@ import {
 } from '@langchain/langgraph-checkpoint'
 import { CoppiceError, openOrUse, type DbOptions, type DbSource } from '@coppice/vkv'
 import { AdapterStore, isHashedKey, requireLibrary } from '@coppice/vkv/adapter'
+import { AbortedRuns } from './aborted-runs.ts'
 import { Fence } from './fence.ts'
 import {
   checkpointOf,
@@ -64,6 +65,7 @@ export class CoppiceSaver extends BaseCheckpointSaver {
   readonly #writes: PendingWrites
   readonly #close: () => Promise<void>
   readonly #fence = new Fence()
+  readonly #aborted: AbortedRuns
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `end` leaves open. */
   constructor(
@@ -77,11 +79,15 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     this.#close = close
     this.#store = new AdapterStore(db.kv, prefix)
     this.#writes = new PendingWrites(this.#store, () => this.serde)
+    this.#aborted = new AbortedRuns(prefix)
   }
 
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     const place = placeOf(config)
-    if (place === undefined) return undefined
+    return place && this.#aborted.read(config, place, () => this.#read(config, place))
+  }
+
+  async #read(config: RunnableConfig, place: Place): Promise<CheckpointTuple | undefined> {
     this.#fence.read(config, place)
     const asked = getCheckpointId(config)
     const { head, writer } = await this.#latest(place)
@@ -111,6 +117,8 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     const replayed = subgraph?.ns === '' ? undefined : subgraph
     let left = options.limit ?? Infinity
     if (left <= 0) return
+    const thread = placeOf(config)?.thread
+    if (thread !== undefined) await this.#aborted.saved(thread)
     if (replayed !== undefined) this.#fence.read(config, replayed)
     for await (const batch of inBatches(this.#candidates(config, options.before), Math.min(left, LIST_BATCH))) {
       for (const tuple of await Promise.all(batch.map(({ id, ...place }) => this.#load(place, id, matches)))) {
@@ -131,6 +139,16 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     newVersions?: ChannelVersions,
   ): Promise<RunnableConfig> {
     const place = requirePlace(config)
+    return this.#aborted.track(config, place, this.#put(config, place, checkpoint, metadata, newVersions))
+  }
+
+  async #put(
+    config: RunnableConfig,
+    place: Place,
+    checkpoint: Checkpoint,
+    metadata: CheckpointMetadata,
+    newVersions: ChannelVersions | undefined,
+  ): Promise<RunnableConfig> {
     this.#fence.checkSubgraphs(config, place)
     const { id } = checkpoint
     const parent = getCheckpointId(config) || undefined
@@ -141,11 +159,12 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     this.#fence.wrote(config, place, id)
     for (;;) {
       const { head, writer } = await this.#latest(place)
+      this.#aborted.checkWrite(config, place)
       const continues = head === undefined || head.id === parent || head.id === id
       // A fork is always allowed, because it is LangGraph's explicit way to branch.
       if (!continues && metadata.source !== 'fork' && !this.#fence.mayBranch(config, place, parent, head.id)) {
         const conflict = overtaken(place, `checkpoint ${head.id}`, parent)
-        this.#fence.rejected(place, conflict)
+        this.#fence.rejected(config, place, conflict)
         throw conflict
       }
       // The newest checkpoint is the one with the highest id, as in LangGraph's own checkpointers.
@@ -171,20 +190,30 @@ export class CoppiceSaver extends BaseCheckpointSaver {
     // A delta channel is rebuilt from the writes of its ancestors, so those of a rejected run would join the thread.
     const check = async (): Promise<Guard> => {
       const { head, writer } = await this.#latest(place)
+      this.#aborted.checkWrite(config, place)
       if (head !== undefined && this.#fence.isOvertaken(config, place, head.id))
         throw overtaken(place, `checkpoint ${head.id}`, id)
       return this.#guardOf(config, place, writer)
     }
-    await this.#writes.put(place, id, { task: taskId, path: taskPath, writes }, check)
+    await this.#aborted.track(
+      config,
+      place,
+      this.#writes.put(place, id, { task: taskId, path: taskPath, writes }, check),
+    )
   }
 
   async deleteThread(threadId: string): Promise<void> {
+    await this.#aborted.saved(threadId)
     await this.#store.clear(keys.thread(threadId))
   }
 
   /** Closes the connection if the checkpointer opened it. */
   end(): Promise<void> {
     return this.#close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.end()
   }
 
   /** The ids of the newest checkpoint of the namespace, and of the run that has last written to the thread. */

@@ -1,7 +1,7 @@
 // LangGraph's own suite for checkpointers, and our tests of concurrent workers with real graphs.
 import { AsyncResource } from 'node:async_hooks'
 import { deltaChannelHistoryTests, specTest } from '@langchain/langgraph-checkpoint-validation'
-import { Annotation, DeltaChannel, END, interrupt, Send, START, StateGraph } from '@langchain/langgraph'
+import { Annotation, DeltaChannel, END, interrupt, MemorySaver, Send, START, StateGraph } from '@langchain/langgraph'
 import { connect } from '@coppice/vkv'
 import { afterAll, describe, expect, test } from 'vitest'
 import { CoppiceSaver } from '@coppice/langgraph'
@@ -220,5 +220,95 @@ describe('@coppice/langgraph', () => {
     expect(values.length).toBeLessThan(changes)
     await saver.deleteThread('t')
     expect(await db.kv.count({ prefix: 'unchanged/' })).toBe(0)
+  })
+})
+
+describe.each(['sync', 'async', 'exit'])('@coppice/langgraph', (durability) => {
+  const config = { ...thread('t'), durability }
+
+  /** A graph whose second step calls `stop`, if the last input is 'stop', and then never ends. */
+  function stoppedGraphOf(checkpointer, stop: () => unknown, shape = 'plain') {
+    const plain = Annotation({ reducer: (all, more) => [...all, ...more], default: () => [] })
+    const State = Annotation.Root({ said: shape === 'delta' ? deltaChannel : plain })
+    const answer = async ({ said }) => {
+      if (said.at(-2) === 'stop') await new Promise(() => stop())
+      return { said: ['answer'] }
+    }
+    const steps = new StateGraph(State).addSequence({ plan: () => ({ said: ['plan'] }), answer }).addEdge(START, 'plan')
+    if (shape !== 'subgraph') return steps.compile({ checkpointer })
+    const outer = new StateGraph(State).addNode('inner', steps.compile({ checkpointer: true })).addEdge(START, 'inner')
+    return outer.compile({ checkpointer })
+  }
+
+  async function abortRun(checkpointer, shape?: string) {
+    const stop = new AbortController()
+    const graph = stoppedGraphOf(checkpointer, () => stop.abort(new Error('stopped')), shape)
+    await expect(graph.invoke({ said: ['stop'] }, { ...config, signal: stop.signal })).rejects.toThrow('stopped')
+    return graph
+  }
+
+  const sequels = {
+    'the next run': (graph) => graph.invoke({ said: ['next'] }, config),
+    'the state': async (graph) => (await graph.getState(config)).values,
+    'the history': async (graph) => (await historyOf(graph, config)).length,
+    'an edit': async (graph) =>
+      (await graph.getState(await graph.updateState(config, { said: ['edit'] }, START))).values,
+    'a deletion': (graph) => graph.checkpointer.deleteThread('t').then(() => historyOf(graph, config)),
+  }
+  const cases = Object.keys(sequels).flatMap((name) => ['plain', 'delta', 'subgraph'].map((shape) => [name, shape]))
+  test.each(cases)(`%s after an abort agrees with MemorySaver (%s, ${durability})`, async (name, shape) => {
+    const reference = await abortRun(new MemorySaver(), shape)
+    // MemorySaver has saved everything by the next turn of the event loop.
+    await new Promise(setImmediate)
+    const expected = await sequels[name](reference)
+    expect(await sequels[name](await abortRun(saverOf(), shape))).toEqual(expected)
+  })
+
+  test(`the run after an abort may use another saver (${durability})`, async () => {
+    const prefix = `aborted-${durability}/`
+    await abortRun(saverOf(prefix))
+    const { said } = await stoppedGraphOf(saverOf(prefix), () => {}).invoke({ said: ['next'] }, config)
+    expect(said).toEqual(['stop', 'plan', 'next', 'plan', 'answer'])
+  })
+
+  test(`a late write of an aborted run does not overtake the next run (${durability})`, async () => {
+    const saver = saverOf()
+    const [stop, nextHasRead] = [new AbortController(), latch()]
+    const late: Promise<unknown>[] = []
+    for (const method of ['put', 'putWrites']) {
+      const call = saver[method].bind(saver)
+      saver[method] = async (given, ...args) => {
+        if (!given.signal.aborted) return (nextHasRead.open(), await Promise.allSettled(late), call(given, ...args))
+        late.push(nextHasRead.opened.then(() => call(given, ...args)))
+        return late.at(-1)
+      }
+    }
+    const graph = graphOf(saver, 'x')
+    stop.abort()
+    await expect(graph.invoke({ said: ['stop'] }, { ...config, signal: stop.signal })).rejects.toThrow()
+    await expect.poll(() => late.length).toBeGreaterThan(0)
+    expect((await graph.invoke({ said: ['next'] }, config)).said).toEqual(['next', 'x 1', 'x 2'])
+    await expect(late[0]).rejects.toMatchObject({ code: 'ABORTED', outcome: 'not-applied' })
+  })
+
+  test(`of two live runs after an abort, exactly one succeeds (${durability})`, async () => {
+    const saver = saverOf()
+    await abortRun(saver)
+    // No write is stored before both runs have read the thread.
+    const [writers, bothHaveRead] = [new Set(), latch()]
+    for (const method of ['put', 'putWrites']) {
+      const call = saver[method].bind(saver)
+      saver[method] = async (given, ...args) => {
+        if (!given.signal.aborted && writers.add(given.signal).size === 2) bothHaveRead.open()
+        if (!given.signal.aborted) await bothHaveRead.opened
+        return call(given, ...args)
+      }
+    }
+    const runs = await Promise.allSettled(
+      ['a', 'b'].map((name) => graphOf(saver, name).invoke({ said: [name] }, config)),
+    )
+    expect(runs.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: { code: 'CONFLICT' } }])
+    const { value } = runs.find(({ status }) => status === 'fulfilled')
+    expect((await graphOf(saver, 'x').getState(config)).values).toEqual(value)
   })
 })
