@@ -1,10 +1,11 @@
 // Cron jobs of providers. Only one of the application's processes executes each scheduled run.
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { CoppiceRunCoordinator } from '../../node-cron/src/index.ts'
 import { CoppiceError, type Db } from '@coppice/vkv'
-import { Inject, Injectable, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common'
+import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common'
 import { DiscoveryService } from '@nestjs/core'
-import cron, { type ScheduledTask, type TaskOptions } from 'node-cron'
-import { running } from './running.ts'
+import cron, { type RunCoordinator, type ScheduledTask, type TaskOptions } from 'node-cron'
+import { RUNNING, type RunningMethods } from './running.ts'
 import { COPPICE } from './tokens.ts'
 
 /** The options of a node-cron task. `name` identifies the job across processes; the default is `Class.method`. */
@@ -28,22 +29,25 @@ export function CronOnce(expression: string, options: CronOnceOptions = {}): Met
 }
 
 /** Starts and stops the jobs together with the application. */
-export class CronOnceJobs implements OnApplicationBootstrap, OnModuleDestroy {
+export class CronOnceJobs implements OnApplicationBootstrap {
   // Node runs no decorators, so they are applied by hand.
   static {
     Inject(DiscoveryService)(this, undefined, 0)
     Inject(COPPICE)(this, undefined, 1)
+    Inject(RUNNING)(this, undefined, 2)
     Injectable()(this)
   }
 
   readonly #discovery: DiscoveryService
   readonly #db: Db
-  #coordinator: CoppiceRunCoordinator | undefined
+  readonly #running: RunningMethods
+  #coordinator: RunCoordinator | undefined
   readonly #tasks: ScheduledTask[] = []
 
-  constructor(discovery: DiscoveryService, db: Db) {
+  constructor(discovery: DiscoveryService, db: Db, running: RunningMethods) {
     this.#discovery = discovery
     this.#db = db
+    this.#running = running
   }
 
   onApplicationBootstrap(): void {
@@ -56,28 +60,39 @@ export class CronOnceJobs implements OnApplicationBootstrap, OnModuleDestroy {
       if (wrapper.isTransient || !wrapper.isDependencyTreeStatic()) throw notSingleton(instance)
       instances.add(instance)
     }
-    const db = this.#db
+    const [db, running] = [this.#db, this.#running]
     for (const instance of instances as Set<Record<string | symbol, () => unknown>>) {
       for (const { method, expression, options } of jobsOf(instance)) {
         // An application without jobs works with any version of node-cron.
-        this.#coordinator ??= coordinatorOf(db)
+        this.#coordinator ??= coordinatorOf(db, running)
         const name = options.name ?? `${instance.constructor.name}.${String(method)}`
         const distributed = { ...options, name, distributed: true, runCoordinator: this.#coordinator }
-        const run = () => db.waitUntil(running(db, () => instance[method]!()))
+        const run = () => db.waitUntil(running.run(() => instance[method]!()))
         this.#tasks.push(cron.schedule(expression, run, distributed))
       }
     }
   }
 
-  async onModuleDestroy(): Promise<void> {
-    await Promise.all(this.#tasks.map((task) => task.destroy()))
+  async stop(): Promise<void> {
+    await Promise.all(this.#tasks.splice(0).map((task) => task.destroy()))
   }
 }
 
-function coordinatorOf(db: Db): CoppiceRunCoordinator {
+function coordinatorOf(db: Db, running: RunningMethods): RunCoordinator {
   const coordinator = new CoppiceRunCoordinator(db)
+  // No other process executes a run that this one has claimed, so a shutdown waits until node-cron has started it.
+  // node-cron 4.4 does that in a timer without delay.
+  const shouldRun = (key: string, ttlMs: number) => {
+    const claim = coordinator.shouldRun(key, ttlMs)
+    void running.run(async () => {
+      await Promise.allSettled([claim])
+      await nextTurn()
+      await sleep(0)
+    })
+    return claim
+  }
   // In a bundle the coordinator cannot read the version. An older node-cron would run each job in every process.
-  if (typeof cron.setRunCoordinator === 'function') return coordinator
+  if (typeof cron.setRunCoordinator === 'function') return { shouldRun }
   const message = '@CronOnce needs node-cron 4.4.1 or newer, but this one has no run coordinators'
   throw new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
 }

@@ -2,15 +2,23 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Db, Lock, LockOptions } from '@coppice/vkv'
 import { storedKey } from '@coppice/vkv/adapter'
-import { Inject } from '@nestjs/common'
-import { running } from './running.ts'
+import { Inject, Optional } from '@nestjs/common'
+import { RUNNING, RunningMethods } from './running.ts'
 import { COPPICE } from './tokens.ts'
 
 /** The options of `db.withLock`. */
 export type LockedOptions = LockOptions
 
 const DB = Symbol('coppice')
+const METHODS = Symbol('coppice running methods')
+/** For a provider that has its `Db` without the module, as in a unit test. Nothing waits for these. */
+const unmanaged = new RunningMethods()
 const held = new AsyncLocalStorage<Lock>()
+
+interface Provider {
+  readonly [DB]: Db
+  readonly [METHODS]?: RunningMethods
+}
 
 type Method = (...args: never[]) => Promise<unknown>
 
@@ -22,14 +30,16 @@ type Method = (...args: never[]) => Promise<unknown>
 export function Locked(name: string | ((...args: never[]) => string | number), options: LockedOptions = {}) {
   return <M extends Method>(target: object, _method: string | symbol, descriptor: TypedPropertyDescriptor<M>): void => {
     Inject(COPPICE)(target, DB)
+    Inject(RUNNING)(target, METHODS)
+    Optional()(target, METHODS)
     const work = descriptor.value!
-    async function underLock(this: { readonly [DB]: Db }, ...args: never[]): Promise<unknown> {
+    async function underLock(this: Provider, ...args: never[]): Promise<unknown> {
       const lockName = storedKey(typeof name === 'string' ? name : name(...args))
-      const db = this[DB]
-      const run = (lock: Lock) => running(db, () => held.run(lock, () => work.apply(this, args)))
-      const call = db.withLock(lockName, options, run)
+      const { [DB]: db, [METHODS]: running = unmanaged } = this
+      const run = (lock: Lock) => held.run(lock, () => work.apply(this, args))
       // As in a drain, a wait for the lock is part of the work unless it has no end.
-      return options.wait === Infinity ? call : running(db, () => call)
+      if (options.wait === Infinity) return db.withLock(lockName, options, (lock) => running.run(() => run(lock)))
+      return running.run(() => db.withLock(lockName, options, run))
     }
     // Swagger, the throttler and Nest's logs identify a handler by its name.
     Object.defineProperties(underLock, { name: { value: work.name }, length: { value: work.length } })

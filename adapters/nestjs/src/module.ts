@@ -1,17 +1,11 @@
 // The Nest module. It opens one connection for the whole application and drains it on shutdown.
 import { openOrUse, type Db, type DbOptions, type DbSource } from '@coppice/vkv'
 import { requireLibrary } from '@coppice/vkv/adapter'
-import {
-  Inject,
-  Module,
-  type DynamicModule,
-  type FactoryProvider,
-  type ModuleMetadata,
-  type OnApplicationShutdown,
-} from '@nestjs/common'
-import { DiscoveryModule } from '@nestjs/core'
+import { Module, type DynamicModule, type FactoryProvider, type ModuleMetadata } from '@nestjs/common'
+import { DiscoveryModule, ModulesContainer } from '@nestjs/core'
 import { CronOnceJobs } from './cron-once.ts'
-import { runningEnded } from './running.ts'
+import { RUNNING, RunningMethods } from './running.ts'
+import { Shutdown, ShutdownOrderModule } from './shutdown.ts'
 import { COPPICE } from './tokens.ts'
 
 /** The options of the module, in addition to those of `connect`. */
@@ -30,16 +24,9 @@ type Connection = ReturnType<typeof openOrUse>
 const CONNECTION = Symbol('coppice connection')
 
 /** Provides the `Db` globally, and enables `@CronOnce` and `@Locked`: `imports: [CoppiceModule.forRoot({ url })]`. */
-export class CoppiceModule implements OnApplicationShutdown {
+export class CoppiceModule {
   static {
-    Inject(CONNECTION)(this, undefined, 0)
     Module({})(this)
-  }
-
-  readonly #connection: Connection
-
-  constructor(connection: Connection) {
-    this.#connection = connection
   }
 
   static forRoot(options: CoppiceModuleOptions = {}): DynamicModule {
@@ -57,18 +44,19 @@ export class CoppiceModule implements OnApplicationShutdown {
       },
     }
     const db: FactoryProvider<Db> = { provide: COPPICE, inject: [CONNECTION], useFactory: ({ db }: Connection) => db }
+    const running = { provide: RUNNING, useClass: RunningMethods }
+    const shutdown: FactoryProvider<Shutdown> = {
+      provide: Shutdown,
+      inject: [ModulesContainer, CronOnceJobs, RUNNING, CONNECTION],
+      useFactory: (modules: ModulesContainer, jobs: CronOnceJobs, methods: RunningMethods, { close }: Connection) =>
+        new Shutdown(modules, jobs, methods, close),
+    }
     return {
       module: CoppiceModule,
       global: true,
-      imports: [DiscoveryModule, ...imports],
-      providers: [connection, db, CronOnceJobs],
-      exports: [COPPICE],
+      imports: [DiscoveryModule, ShutdownOrderModule, ...imports],
+      providers: [connection, db, running, CronOnceJobs, shutdown],
+      exports: [COPPICE, RUNNING],
     }
-  }
-
-  /** This is Nest's last shutdown hook, so the earlier ones and all HTTP requests can still use the connection. */
-  async onApplicationShutdown(): Promise<void> {
-    const { db, close } = this.#connection
-    await Promise.all([runningEnded(db), close()])
   }
 }

@@ -1,21 +1,53 @@
-// The running work of `@Locked` and `@CronOnce` methods. A shutdown waits for it, even if the connection stays open.
-import type { Db } from '@coppice/vkv'
+// The running `@Locked` and `@CronOnce` methods of one application, for which its shutdown waits.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { CoppiceError } from '@coppice/vkv'
 
-const byDb = new WeakMap<Db, Set<Promise<unknown>>>()
+/** The injection token of the application's `RunningMethods`. */
+export const RUNNING: unique symbol = Symbol.for('coppice running methods')
 
-/** Runs `work` as part of the application that uses `db`. */
-export async function running<T>(db: Db, work: () => Promise<T> | T): Promise<T> {
-  const all = byDb.get(db) ?? new Set()
-  const result = Promise.resolve(work())
-  byDb.set(db, all.add(result))
-  try {
-    return await result
-  } finally {
-    all.delete(result)
+export class RunningMethods {
+  readonly #calls = new Set<Promise<unknown>>()
+  /** Marks the work that may call methods while others are refused. */
+  readonly #admitted = new AsyncLocalStorage<{ isRunning: boolean }>()
+  #state: 'open' | 'waiting' | 'refusing' = 'open'
+
+  async run<T>(work: () => Promise<T> | T): Promise<T> {
+    if (this.#state === 'refusing' && !this.#admitted.getStore()?.isRunning) {
+      // A caller that retries in a loop must not starve the running methods.
+      await nextTurn()
+      const message = 'the method was not started, because the application is shutting down'
+      throw new CoppiceError(message, { code: 'CLOSED', outcome: 'not-applied' })
+    }
+    const result = Promise.resolve(this.#state === 'open' ? work() : this.admit(work))
+    this.#calls.add(result)
+    try {
+      return await result
+    } finally {
+      this.#calls.delete(result)
+    }
   }
-}
 
-/** Resolves when the work that is running at the call has ended. */
-export async function runningEnded(db: Db): Promise<void> {
-  await Promise.allSettled(byDb.get(db) ?? [])
+  /** Runs work whose calls of methods are never refused. */
+  async admit<T>(work: () => Promise<T> | T): Promise<T> {
+    const mark = { isRunning: true }
+    try {
+      return await this.#admitted.run(mark, work)
+    } finally {
+      mark.isRunning = false
+    }
+  }
+
+  /**
+   * Waits as a drain does. New calls are admitted until the running ones have ended, because those may need them. From
+   * then on, only admitted work can call a method.
+   */
+  async finish(): Promise<void> {
+    if (this.#state === 'open') {
+      this.#state = 'waiting'
+      await Promise.allSettled(this.#calls)
+    }
+    this.#state = 'refusing'
+    await Promise.allSettled(this.#calls)
+  }
 }

@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import { connect } from '@coppice/vkv'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { projectWith } from '../../harness/versions.ts'
+import { projectWithNest } from './projects.ts'
 
 const TSC = join(import.meta.dirname, '../../node_modules/typescript-5/bin/tsc')
 const run = promisify(execFile)
@@ -52,15 +53,7 @@ const OPTIONS = { module: 'commonjs', target: 'es2021', strict: true, skipLibChe
 const DECORATORS = { experimentalDecorators: true, emitDecoratorMetadata: true }
 
 const projects = {}
-for (const major of [10, 11, 12]) {
-  const installed = (part: string) => (major === 12 ? `@nestjs/${part}` : `nestjs-${part}-${major}`)
-  const libraries = {
-    '@nestjs/common': installed('common'),
-    '@nestjs/core': installed('core'),
-    'node-cron': major === 10 ? 'node-cron-oldest' : 'node-cron',
-  }
-  projects[major] = (await projectWith(libraries)).dir
-}
+for (const major of [10, 11, 12]) projects[major] = (await projectWithNest(major)).dir
 const withOldCron = await projectWith({ 'node-cron': 'node-cron-refused' })
 
 describe('@coppice/nestjs', () => {
