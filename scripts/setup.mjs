@@ -79,16 +79,27 @@ function needsInstall(files, more) {
 export async function install(dir, ...more) {
   const files = filesOf(dir)
   if (!needsInstall(files, more)) return
-  // Under npm this is the path of npm's script. Otherwise the shell finds npm by name.
-  const npm = process.env.npm_execpath
   // After a complete install, only the packages that have changed are replaced.
   const command = existsSync(files.installed) ? ['install', '--no-save'] : ['ci']
+  await npmInstall(dir, [...command, ...more])
+  writeFileSync(files.stamp, lockHash(files, more))
+}
+
+/** Installs `packages` in place of the lock file's versions, which the next `install` restores. */
+export async function installInstead(dir, packages, ...more) {
+  await install(dir, ...more)
+  writeFileSync(filesOf(dir).stamp, 'other versions')
+  await npmInstall(dir, ['install', '--no-save', '--prefer-online', ...more, ...packages])
+}
+
+async function npmInstall(dir, command) {
+  // Under npm this is the path of npm's script. Otherwise the shell finds npm by name.
+  const npm = process.env.npm_execpath
   // NODE_ENV=production would leave out the compiler, and `npm pack --dry-run` passes its flag on to this npm.
-  const args = [...command, '--include=dev', '--no-dry-run', '--no-audit', '--no-fund', '--loglevel=error', ...more]
+  const args = [...command, '--include=dev', '--no-dry-run', '--no-audit', '--no-fund', '--loglevel=error']
   const what = dir === root ? 'installing packages' : `installing packages for ${basename(dir)}`
   if (npm !== undefined && npm.endsWith('.js')) await step(what, 'node', [npm, ...args], dir)
   else await step(what, 'npm', args, dir)
-  writeFileSync(files.stamp, lockHash(files, more))
 }
 
 /** Runs a command, and shows its output only if it fails. The command `node` means the running Node. */

@@ -48,7 +48,7 @@ export async function runStages({ stages, stopsAtFailure }, report, onEnd = () =
 async function runStage(stage, report) {
   if (stage.checks !== undefined) return runChecks(stage, report)
   if (stage.files !== undefined) return runFiles(stage, report)
-  await setUpAdapters()
+  await setUpAdapters({ newest: stage.newest })
   const { files, failed } = await runSuites(stage.adapters)
   report.add(stage.name, { files, ok: failed === 0 })
 }

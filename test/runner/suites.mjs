@@ -3,6 +3,7 @@
 //   npm run suites                        every suite on a cluster inside the test runner
 //   npm run suites -- keyv unstorage      only of these adapters
 //   npm run suites -- --chaos             and once more on real processes, whose primary is killed every five seconds
+//   npm run suites -- --newest            with the newest releases that the peer ranges allow, as the nightly tier does
 //   npm run suites -- --write             and writes the table in docs/adapters.md; may be combined with --chaos
 //
 // What they need is installed below adapters/, with a lock file of its own: `npm ci` stays as it is.
@@ -50,15 +51,15 @@ function suitesOf(testResults) {
 async function main() {
   const flags = process.argv.slice(2).filter((arg) => arg.startsWith('-'))
   const names = process.argv.slice(2).filter((arg) => !arg.startsWith('-'))
-  const wrong = flags.find((flag) => flag !== '--chaos' && flag !== '--write')
-  if (wrong !== undefined) throw new Error(`no option ${wrong}; there are --chaos and --write`)
+  const wrong = flags.find((flag) => !['--chaos', '--newest', '--write'].includes(flag))
+  if (wrong !== undefined) throw new Error(`no option ${wrong}; there are --chaos, --newest and --write`)
   const known = [...adapterDirs().map((dir) => basename(dir)), ...SHARED_FOLDERS]
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`no suites of ${unknown}; there are ${known.join(', ')}`)
   const write = flags.includes('--write')
   if (write && names.length > 0) throw new Error('--write replaces the whole table, so it takes no adapter names')
   await build()
-  await setUpAdapters()
+  await setUpAdapters({ newest: flags.includes('--newest') })
 
   const chaos = flags.includes('--chaos')
   // The tests that cover all adapters do not run under kills.

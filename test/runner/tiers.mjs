@@ -7,6 +7,7 @@ import { filesWith } from './test-files.mjs'
  * @property {Record<string, string[]>} [checks] Node programs that must exit with 0, by name.
  * @property {string[]} [files] The test files that it runs.
  * @property {string[]} [adapters] The folders below adapters/ whose tests it runs. An empty list means all.
+ * @property {boolean} [newest] Tests the adapters with the newest releases of their libraries, instead of the pinned ones.
  * @property {number} [workers] The number of files that run side by side. Default: that of vitest.config.ts.
  * @property {boolean} [background] Runs at the lowest priority, beside the later stages. Its tests must use no real time.
  */
@@ -69,7 +70,7 @@ const NIGHTLY = [
     files,
     workers: WITH_MANY_HOSTS.includes(name) ? 2 : WAITING_WORKERS,
   })),
-  { name: 'adapters', adapters: [] },
+  { name: 'adapters', adapters: [], newest: true },
 ]
 
 /** @type {Stage[]} */
