@@ -1,18 +1,30 @@
 // Each program of an adapter's page, in a project that has installed what the page says, in the newest versions that npm
-// offers today. It runs on the newest Node as an ECMAScript module, as CommonJS and as a bundle of webpack.
+// offers today. It must compile, and it runs on the newest Node as an ECMAScript module, as CommonJS and as a bundle of webpack.
 import { cpSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
 import { transformSync } from 'esbuild'
 import { expect, onTestFinished, test } from 'vitest'
 import { adapterDirs } from '../../../scripts/package/entries.mjs'
-import { ForeignProject } from '../support/foreign-project.ts'
+import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
 import { adapterPage, examplesOf, relocated, type Example } from '../support/readme.ts'
 import { installedFromNpm } from '../support/runtimes.ts'
 import { INSTALL_MS, packed, runScript } from '../support/tarball.ts'
 
 const WEBPACK_VERSION = '5.114.6'
 const IMPORT = /^import [^']*'([^']+)'\n/gm
+/** An application's usual settings. The types of Node come from the repository. */
+const TYPE_CHECK = {
+  noEmit: true,
+  module: 'nodenext',
+  target: 'esnext',
+  lib: ['esnext'],
+  experimentalDecorators: true,
+  exactOptionalPropertyTypes: false,
+  skipLibCheck: true,
+  types: ['node'],
+  typeRoots: [join(REPOSITORY, 'node_modules/@types')],
+}
 
 /** The page's last install line before a program. Without one, the reader installs the library that the page names, and those that the program imports. */
 function installLineOf(page: string, { code }: Example): string {
@@ -55,6 +67,8 @@ test.for(programs)('$where runs after $install', { timeout: INSTALL_MS }, async 
   project.write('package.json', '{}')
   const env = { npm_config_prefer_offline: 'false' }
   await runScript(project, `${install} --ignore-scripts '${(await packed()).tarball}'`, env)
+  project.write('program.mts', code)
+  await project.compile('types.json', TYPE_CHECK, ['program.mts'])
   project.write('bundle.cjs', bundler(join(await installedFromNpm('webpack', WEBPACK_VERSION), 'webpack')))
 
   for (const form of ['module', 'commonjs', 'webpack']) {
