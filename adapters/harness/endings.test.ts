@@ -46,6 +46,20 @@ describe('endings', () => {
   )
 
   test.each(Object.entries(ADAPTERS))(
+    '`await using` closes the connection of %s only if it is its own',
+    async (_, [open, write]) => {
+      const { cluster, db } = await start()
+      const [own, lent] = [open(cluster.url), open(db)]
+      for (const adapter of [own, lent]) {
+        await using used = adapter
+        await write(used)
+      }
+      await expect(write(own)).rejects.toMatchObject({ code: 'CLOSED' })
+      expect(db.state).toBe('connected')
+    },
+  )
+
+  test.each(Object.entries(ADAPTERS))(
     '%s fails fast, survives advance, and writes in a drain',
     async (_, [open, write]) => {
       const { cluster, db } = await start({ failFast: true, timeout: '1h' })
@@ -76,7 +90,7 @@ describe('endings', () => {
     await Promise.all([own.disconnect(), sender.disconnect()])
   })
 
-  test("a job of Agenda whose touch has failed in an outage still saves its end", async () => {
+  test('a job of Agenda whose touch has failed in an outage still saves its end', async () => {
     const { cluster, db } = await start({ failFast: true })
     const agenda = new Agenda({ backend: new CoppiceBackend(db), processEvery: 50 })
     onTestFinished(() => agenda.stop())

@@ -61,6 +61,10 @@ export class CoppiceStore implements Store {
   shutdown(): Promise<void> {
     return this.#close()
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.shutdown()
+  }
 }
 
 function infoOf(totalHits: number, ttlMs: number | undefined): ClientRateLimitInfo {

@@ -101,6 +101,10 @@ export class CoppiceStore extends session.Store {
     return this.#close()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   /**
    * Returns the time until the session's cookie expires. A cookie that lasts until the browser closes has `false` or
    * nothing as its expiry date, and its session gets the default ttl.

@@ -164,6 +164,10 @@ export class KeyvCoppice extends EventEmitter {
     return this.#close()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.disconnect()
+  }
+
   #deleteEach(keys: readonly string[]): Promise<boolean[]> {
     return this.#eachKey(keys, (stored) => this.#store.deleteMany(stored))
   }

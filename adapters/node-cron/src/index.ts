@@ -43,4 +43,8 @@ export class CoppiceRunCoordinator implements RunCoordinator {
   close(): Promise<void> {
     return this.#close()
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
 }

@@ -22,7 +22,9 @@ interface ItemOptions {
 }
 
 /** Creates the driver: `createStorage({ driver: coppiceDriver({ url }) })`. */
-export default function coppiceDriver(options: CoppiceDriverOptions = {}): Driver<CoppiceDriverOptions, Db> {
+export default function coppiceDriver(
+  options: CoppiceDriverOptions = {},
+): Driver<CoppiceDriverOptions, Db> & AsyncDisposable {
   requireLibrary('unstorage', ['1.2.0'], import.meta.url)
   const { url, base = 'unstorage', ttl, driver: _driver, ...connectOptions } = options
   const { db, close } = openOrUse(url, connectOptions)
@@ -59,6 +61,7 @@ export default function coppiceDriver(options: CoppiceDriverOptions = {}): Drive
     },
     clear: (prefix) => store.clear(prefix),
     dispose: close,
+    [Symbol.asyncDispose]: close,
     watch: (callback) => watchItems(store, callback),
   }
 }

@@ -81,6 +81,10 @@ export class CoppiceStore implements LockStore {
     return this.#close()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   #key(key: string): string {
     return storedKey(key, this.#prefix)
   }

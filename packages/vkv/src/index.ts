@@ -264,17 +264,19 @@ export type DbSource = Db | ClusterUrl
 export function openOrUse(
   source?: DbSource,
   options?: DbOptions,
-): { readonly db: Db; readonly close: () => Promise<void> } {
+): { readonly db: Db; readonly close: () => Promise<void>; [Symbol.asyncDispose](): Promise<void> } {
   // Check for a property instead of using `instanceof`, because an application may have two copies of this package,
   // each with its own `Db` class.
   if (typeof source === 'object' && 'kv' in source) {
     // Validate the options even though no connection is opened. Adapters pass on every option that they do not know, so
     // this check catches a misspelt adapter option such as `prefix`.
     checkConnectOptions(options ?? {})
-    return { db: source, close: () => Promise.resolve() }
+    const close = () => Promise.resolve()
+    return { db: source, close, [Symbol.asyncDispose]: close }
   }
   const db = open(source, options)
-  return { db, close: () => db.drain() }
+  const close = () => db.drain()
+  return { db, close, [Symbol.asyncDispose]: close }
 }
 
 const NODE_PORTS: KvPorts = {

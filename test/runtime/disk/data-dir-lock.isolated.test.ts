@@ -56,6 +56,9 @@ test('a directory lock of this process is refused until it is released', async (
     message: `data directory ${dir} is in use by replica r1 (pid ${process.pid})`,
   })
   lock.release()
+  {
+    using _scoped = await lockDataDir(dir, 'replica r2')
+  }
   const again = await lockDataDir(dir, 'replica r2')
   again.release()
 })

@@ -37,6 +37,16 @@ test('openOrUse closes only what it has opened', async () => {
   await expect(own.db.kv.get('own')).rejects.toMatchObject({ code: 'CLOSED' })
 })
 
+test('`await using` takes the result of openOrUse, and a range', async () => {
+  const own = openOrUse(cluster.url)
+  {
+    await using opened = own
+    await using range = opened.db.kv.range({ prefix: 'nothing/' })
+    expect(await range.toArray()).toEqual([])
+  }
+  expect(own.db.state).toBe('closed')
+})
+
 test('a client is logged in a short form, without keys or values', async () => {
   const { db } = await start()
   await db.kv.put('secret key', 'secret value')

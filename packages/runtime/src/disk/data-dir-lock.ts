@@ -36,6 +36,7 @@ export interface DataDirLock {
   /** Ends the checks, for a holder that stores nothing in the directory itself. */
   stopWatching(): void
   release(): void
+  [Symbol.dispose](): void
 }
 
 type Held = { release(): void } | undefined
@@ -89,6 +90,7 @@ export async function lockDataDir(dir: string, what: string, isOwn?: (name: stri
       watch.stop()
       held.release()
     },
+    [Symbol.dispose]: () => lock.release(),
   }
   watch.start((reason) => lock.onLost(reason))
   return lock
