@@ -176,5 +176,6 @@ export {
   type WorkRequest,
 } from './core/wire/queues/work.ts'
 export { STREAM_QUEUES } from './core/wire/changes.ts'
-export { recordsAt, recordsUnder } from './client/kv/reads/records.ts'
+export { recordsAt, recordsUnder, ruleOf } from './client/kv/reads/records.ts'
+export { MAX_RULE_BYTES, MAX_TYPE_BYTES } from './core/wire/operations/merge-operations.ts'
 export type { KeyRecord } from './core/store/key-record.ts'

@@ -164,6 +164,8 @@ test.each([
   'kv export ./users/',
   'kv export out',
   'kv export /tmp/out',
+  'kv export /tmp/',
+  'kv export /tmp/nightly/monday/',
   'kv export out/ --prefix users/',
   'kv put a* *',
   'token create --prefix a/ --prefix b/',

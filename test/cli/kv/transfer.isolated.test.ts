@@ -4,23 +4,30 @@ import { symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
-import type { Db } from '@coppice/vkv'
-import { purgeHistory, recordsUnder } from '@coppice/vkv/internal'
+import { counter, ruleFor } from '@coppice/mergeable'
+import type { MakeMachine } from '@coppice/replica/server'
+import { connect, type Db } from '@coppice/vkv'
+import { KvMachine } from '@coppice/vkv/core'
+import { purgeHistory, recordsAt, recordsUnder } from '@coppice/vkv/internal'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { prepareExport } from '../../../packages/cli/src/kv/export.ts'
+import { recordsIn } from '../../../packages/cli/src/kv/key-lines.ts'
 import { runCommand } from '../../kit/command.mjs'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../../kit/seeded-fast-check.ts'
 import { runInProcess } from '../support/in-process.ts'
 
 const HOUR_MS = 3_600_000
+const ONLY_A = '{"coppiceExport":"begin"}\n{"key":"a","value":"1"}\n{"coppiceExport":"end","keys":1}\n'
+const BUDGET = ruleFor(counter(), 'budget', ({ value }) => (value > 100 ? 'over budget' : undefined))
 const dir = mkdtempSync(join(tmpdir(), 'coppice-transfers-'))
 const [source, target] = await Promise.all([startStore(), startStore()])
 type Store = typeof source
 
-async function startStore() {
-  const cluster = await startEmbedded({ listen: true })
+async function startStore(machine?: MakeMachine) {
+  const cluster = await startEmbedded({ listen: true, machine })
   const kv = (...args: string[]) => runInProcess(['--config', cluster.url, 'kv', ...args])
-  return { cluster, db: await cluster.connect(), kv }
+  return { cluster, db: await (machine === undefined ? cluster.connect() : connect(cluster.url)), kv }
 }
 
 const clear = () => Promise.all([source, target].map(({ db }) => db.kv.deleteRange({ prefix: '' })))
@@ -91,7 +98,7 @@ test('an export and an import give an equal store, also from a backup', { timeou
     const file = newPath('.jsonl')
     const from = isFromBackup ? ['--from-backup', await backupOf(source)] : []
     expect(await source.kv('export', file, ...from)).toMatchObject({ code: 0, err: '' })
-    expect(readFileSync(file, 'utf8').split('\n')).toHaveLength(keys.length + 1)
+    expect(readFileSync(file, 'utf8').split('\n')).toHaveLength(keys.length + 3)
     const expected = await contentOf(source)
     // The second import finds every key.
     for (const round of [1, 2]) {
@@ -111,7 +118,7 @@ test('the command backs up replicas that cannot host additional groups', { timeo
   await source.db.kv.put('a', '1')
   const file = newPath('.backup')
   expect(await runCommand(['--config', source.cluster.url, 'backup', file])).toMatchObject({ code: 0, err: '' })
-  expect(await source.kv('export', '-', '--from-backup', file)).toMatchObject({ out: '{"key":"a","value":"1"}\n' })
+  expect(await source.kv('export', '-', '--from-backup', file)).toMatchObject({ out: ONLY_A })
 })
 
 test('an export shows one index, whatever is written between its pages', async () => {
@@ -129,7 +136,7 @@ test('an export needs no history from before its start', async () => {
   await source.db.kv.put('a', '1')
   await source.db.kv.put('b', '2')
   await purgeHistory(source.db)
-  expect(await source.kv('export', '-', '--prefix', 'a')).toMatchObject({ code: 0, out: '{"key":"a","value":"1"}\n' })
+  expect(await source.kv('export', '-', '--prefix', 'a')).toMatchObject({ code: 0, out: ONLY_A })
 })
 
 test('an export lists the queues under its prefix as left out', async () => {
@@ -209,11 +216,126 @@ test.each([
   ['{"key":"\\ud800","value":""}', 'line 2: "key" has a lone surrogate'],
   ['{"key":"","value":""}', 'line 2: a key has 1 to'],
   ['{"key":"b","value":"1","type":"counter","ttlMs":5}', 'line 2: can have'],
+  ['{"key":"b","value":"1","ttlMs":1e12}', 'line 2: "ttlMs" is above ten years'],
+  ['{"key":"b","value":"1","ttlMs":5,"expiresAt":"01/02/2030"}', 'line 2: "expiresAt" must be a time'],
+  ['{"key":"b","value":"[]","type":"counter"}', 'line 2: the value is not of the type counter'],
+  ['{"key":"b","value":"{","type":"custom"}', 'line 2: the value is not of the type custom'],
+  ['{"coppiceExport":"end","keys":2}', 'line 2: the export wrote 2 keys, but 1 come'],
+  [`{"coppiceExport":"begin"}\n${ONLY_A}`, 'is incomplete'],
+  ['{"key":"b","value":"1","type":"custom"}', 'nothing was imported'],
+  ['{"key":"b","value":"1","type":"counter","accept":"other"}', 'no rule other'],
   [GOOD, 'the key good twice'],
 ])('nothing is imported from a file whose second line is %s', async (line, problem) => {
   const refusal = { code: 2, err: expect.stringContaining(problem) }
   expect(await target.kv('import', fileWith(`${GOOD}\n${line}\n`))).toMatchObject(refusal)
   expect(await textsOf(target)).toEqual({})
+})
+
+test('an export that is cut at any byte before its last line end is refused', { timeout: 300_000 }, async () => {
+  const isRead = (bytes: Uint8Array) =>
+    Array.fromAsync(recordsIn([bytes], 'cut')).then(
+      () => true,
+      (error: { exitCode: number }) => error.exitCode !== 2,
+    )
+  const anyKeys = fc.array(fc.tuple(anyKey, anyBytes), { maxLength: 4 })
+  const property = fc.property(anyKeys, fc.boolean(), fc.nat(), async (keys, isFromBackup, place) => {
+    await clear()
+    for (const [{ key }, value] of keys) await source.db.kv.bytes.put(key, value)
+    const from = isFromBackup ? ['--from-backup', await backupOf(source)] : []
+    const whole = Buffer.from((await source.kv('export', '-', ...from)).out)
+    for (let end = 1; end < whole.length - 1; end++) expect(await isRead(whole.subarray(0, end)), `${end}`).toBe(false)
+    for (const end of [0, place % (whole.length - 1), whole.lastIndexOf('\n', -2) + 1])
+      expect((await target.kv('import', fileWith(whole.subarray(0, end)))).code).toBe(end === 0 ? 3 : 2)
+    expect(await textsOf(target)).toEqual({})
+    expect(await target.kv('import', fileWith(whole.subarray(0, -1)))).toMatchObject({ code: 0 })
+    expect(await contentOf(target)).toEqual(await contentOf(source))
+  })
+  await fc.assert(property, { numRuns: rounds(8, 200) })
+})
+
+test.each([0, 1, 2])('a directory whose export has ended after %i keys is refused', async (count) => {
+  async function* pages() {
+    yield ['a', 'b/c'].slice(0, count).map((key) => ({ key: Buffer.from(key), value: Buffer.from('1') }))
+    throw new Error('interrupted')
+  }
+  const parent = newPath()
+  const path = join(parent, 'tree')
+  await expect(prepareExport({ path, prefix: '', json: false })(pages(), [])).rejects.toThrow('interrupted')
+  for (const each of [path, parent])
+    expect(await target.kv('import', each)).toMatchObject({ code: 2, err: expect.stringContaining('is incomplete') })
+  expect(await textsOf(target)).toEqual({})
+})
+
+test('several exports in one file are imported', async () => {
+  expect(await target.kv('import', fileWith(ONLY_A + ONLY_A.replace('"a"', '"b"') + GOOD))).toMatchObject({ code: 0 })
+  expect(await textsOf(target)).toEqual({ a: '1', b: '1', good: 'ö' })
+})
+
+test('an endless line is refused', async () => {
+  function* parts() {
+    yield Buffer.from(`${GOOD}\n{"key":"a","value":"`)
+    for (const part = Buffer.alloc(1024 * 1024, 'x'); ;) yield part
+  }
+  await expect(Array.fromAsync(recordsIn(parts(), 'stdin'))).rejects.toThrow('stdin, line 2: a line has at most')
+})
+
+test.each([
+  ['the store', false],
+  ['a backup', true],
+])('the time since an export from %s counts, unless --keep-expired is given', async (_, isFromBackup) => {
+  await source.db.kv.putMany([
+    { key: 'cart', value: '', ttl: '5h' },
+    { key: 'code', value: '', ttl: '1h' },
+  ])
+  const from = isFromBackup ? ['--from-backup', await backupOf(source)] : []
+  const now = Date.now.bind(Date)
+  const later = (hours: number) => vi.spyOn(Date, 'now').mockImplementation(() => now() + hours * HOUR_MS)
+  onTestFinished(() => void vi.restoreAllMocks())
+  if (isFromBackup) later(2)
+  const file = fileWith((await source.kv('export', '-', ...from)).out)
+  later(2.5)
+  const { code, out } = await target.kv('import', file, '-o', 'json')
+  expect({ code, ...JSON.parse(out) }).toMatchObject({ code: 0, keys: 1, expired: 1 })
+  expect(await contentOf(target)).toMatchObject([{ hours: 3 }])
+  for (const [hours, flags] of [
+    [2.5, ['--keep-expired']],
+    [-9, []],
+  ] as const) {
+    later(hours)
+    expect(await target.kv('import', file, ...flags)).toMatchObject({ code: 0 })
+    expect(await contentOf(target)).toMatchObject([{ hours: 5 }, { hours: 1 }])
+  }
+})
+
+test('a mergeable key keeps its rule in an export, while it changes, and in an undo', async () => {
+  const [source, target] = (await Promise.all(
+    [0, 1].map(() => startStore((bytes) => new KvMachine(bytes, [BUDGET]))),
+  )) as [Store, Store]
+  onTestFinished(async () => {
+    for (const { db, cluster } of [source, target]) await db.close().then(() => cluster.close())
+  })
+  const edit = { key: 'z/cost', type: 'counter' }
+  const setTo = async ({ db }: Store, value: number, accept?: string) => {
+    const version = (await db.kv.getMergeable(edit.key))?.version ?? 0
+    return (await db.kv.merge([{ ...edit, accept, lca: { version }, incoming: { value: String(value) } }]))[0]
+  }
+  const { version } = (await setTo(source, 10, 'budget')) as { version: number }
+  const file = fileWith((await source.kv('export', '-')).out)
+  expect(await target.kv('import', file)).toMatchObject({ code: 0 })
+  expect(await setTo(target, 5_000)).toEqual({ refused: 'over budget' })
+
+  await target.db.kv.delete(edit.key)
+  await setTo(target, 10)
+  expect(await target.kv('import', file)).toMatchObject({
+    code: 8,
+    err: expect.stringContaining('not the rule budget'),
+  })
+
+  await source.db.kv.delete(edit.key)
+  const [page] = await Array.fromAsync(recordsAt(source.db, version, { rules: true }))
+  expect(page).toMatchObject([{ mergeable: { type: 'counter', accept: 'budget' } }])
+  expect(await source.kv('undo', '--prefix', 'z/', '--to', String(version), '--yes')).toMatchObject({ code: 0 })
+  expect(await setTo(source, 5_000)).toEqual({ refused: 'over budget' })
 })
 
 test('an export is private, and replaces nothing', async () => {

@@ -250,6 +250,7 @@ const COPIES = {
     const lines = out
       .trimEnd()
       .split('\n')
+      .slice(1, -1)
       .map((line) => JSON.parse(line))
     assertSame(
       lines.map(({ key, value }) => [key, value]),

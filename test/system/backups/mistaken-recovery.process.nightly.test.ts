@@ -124,8 +124,10 @@ inNetwork('doctor on a fenced host reports the stranded writes too, and one comm
   const into = join(deployment.dir, 'stranded-writes')
   const lines = readFileSync(join(into, 'main.jsonl'), 'utf8').trim().split('\n')
   expect(lines.map((line) => JSON.parse(line))).toEqual([
+    { coppiceExport: 'begin' },
     { key: 'late', value: 'of the majority', version: expect.any(Number) },
     { key: 'early', deleted: true, version: expect.any(Number) },
+    { coppiceExport: 'end', keys: 2 },
   ])
   expect(await first.coppice(['recover', '--export', into])).toMatchObject({ code: 4 })
 

@@ -54,6 +54,6 @@ test.runIf(process.platform === 'linux').each(['SIGKILL', 'SIGINT'] as const)(
     const into = join(snapshots[0]!.dataDir, 'stranded')
     expect(await intact.coppice(['recover', '--export', into])).toMatchObject({ code: 0 })
     const lines = readFileSync(join(into, 'main.jsonl'), 'utf8').trim().split('\n')
-    expect(lines.map((each) => JSON.parse(each).key)).toEqual(keys)
+    expect(lines.slice(1, -1).map((each) => JSON.parse(each).key)).toEqual(keys)
   },
 )

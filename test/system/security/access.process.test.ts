@@ -66,7 +66,7 @@ test('the token from init backs up every group, and no lesser backup replaces th
   expect(await withToken(printed.token, '--group', 'main', 'backup', file)).toMatchObject({ code: 4 })
   expect(await operator('backup', 'verify', file)).toMatch(/^whole: .*group main.*group orders/s)
   expect(await operator('--group', 'orders', 'kv', 'export', '-', '--from-backup', file)).toBe(
-    '{"key":"saved","value":"paid"}',
+    '{"coppiceExport":"begin"}\n{"key":"saved","value":"paid"}\n{"coppiceExport":"end","keys":1}',
   )
   await operator('--group', 'orders', 'kv', 'del', 'saved')
   await operator('--group', 'main', 'backup', part)

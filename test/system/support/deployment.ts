@@ -245,7 +245,7 @@ export async function retire(deployment: Deployment, host: Host): Promise<string
     const { code, err } = await runNode([COMMAND, ...printed.split(' ')], {}, deployment.prefixes.get(slot))
     expect(code, err).toBe(0)
     const file = join(into, 'main.jsonl')
-    for (const line of existsSync(file) ? readFileSync(file, 'utf8').split('\n').filter(Boolean) : [])
+    for (const line of existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(1, -2) : [])
       deployment.exported.add(JSON.parse(line).key)
   }
   await host.remove()

@@ -36,17 +36,21 @@ export function textOfFile(bytes: Uint8Array, name: string): string {
   return (decoder.decode(bytes) + decoder.decode()).replace(/\r\n?/g, '\n')
 }
 
-/** Yields the lines of a file of any size. A line may end with a carriage return. */
+/** Yields the lines of a file of any size, and refuses one above `maxChars`. A line may end with a carriage return. */
 export async function* linesOf(
   parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   name: string,
+  maxChars: number,
 ): AsyncGenerator<string> {
   const decoder = new FileDecoder(name)
-  let rest = ''
+  let [rest, number] = ['', 1]
   for await (const part of parts) {
     const lines = decoder.decode(part).split('\n')
     lines[0] = rest + lines[0]!
+    if (lines[0].length > maxChars)
+      throw new ExitError(EXIT.usage, `${name}, line ${number}: a line has at most ${maxChars} characters`)
     rest = lines.pop()!
+    number += lines.length
     yield* lines
   }
   yield rest + decoder.decode()

@@ -1,5 +1,6 @@
 // Refuses a valid command line that probably does not mean what the user thinks. Each refusal says how to write both
 // meanings.
+import { existsSync } from 'node:fs'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { Option, type Command } from 'commander'
 import { shellWord } from '../base/command-line.ts'
@@ -71,6 +72,9 @@ function prefixAsDirectoryIn({ command, operands, options }: Line): string | und
   const word = operands[0]?.text ?? ''
   if (pathOf(command).join(' ') !== 'kv export' || hasPrefix || !/[/:*]$/.test(word) || /^\.\.?\//.test(word))
     return undefined
+  // Keys can begin with a slash too, as in /registry/pods/, but hardly with a directory of this host.
+  const top = /^\/[^/]+(?=(\/.*)?\/$)/.exec(word)?.[0]
+  if (top !== undefined && existsSync(top)) return undefined
   return `"${onOneLine(word)}" may be a prefix or the destination; write "coppice kv export FILE.jsonl --prefix ${shellWord(word.replace(/\*+$/, ''))}" for a prefix, or add --prefix '' to write all keys there`
 }
 

@@ -1,16 +1,15 @@
 // coppice kv export: writes keys into a file of JSON lines, or as files below a directory. Only the owner can read
 // either. Keys are untrusted, so they must not resolve to paths outside the directory.
-import { closeSync, lstatSync, mkdirSync, openSync, readdirSync, statSync, writeFileSync } from 'node:fs'
-import { dirname, resolve, sep } from 'node:path'
+import { closeSync, lstatSync, mkdirSync, openSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join, resolve, sep } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import type { KeyRecord } from '@coppice/vkv/internal'
 import { interruptible } from '../base/interruption.ts'
 import { endWithReader, note, Progress } from '../base/output.ts'
-import { lineOf } from './key-lines.ts'
 import { Transfer } from './transfer.ts'
 import { TreeDigest } from './tree-digest.ts'
-import { under } from './walk.ts'
+import { under, UNFINISHED_MARK } from './walk.ts'
 
 export interface ExportOptions {
   /** A directory, a file of lines, or - for stdout. */
@@ -57,19 +56,21 @@ function problemOfDestination(path: string, isLines: boolean): string | undefine
   }
 }
 
-/** The file gets its name only when it is complete, because a list of keys does not show where it was cut off. */
+/** The file gets its name only when it is complete. */
 async function exportLines(pages: Pages, transfer: Transfer, { path, json }: ExportOptions): Promise<number> {
-  const { targetAt } = await import('@coppice/server/internal/backup')
+  const { exportLine, FIRST_EXPORT_LINE, lastExportLine, targetAt } = await import('@coppice/server/internal/backup')
   const [progress, isPiped] = [new Progress('export'), path === '-']
   if (isPiped) endWithReader()
   async function* parts(signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    yield Buffer.from(FIRST_EXPORT_LINE)
     for await (const page of pages) {
       signal.throwIfAborted()
       transfer.count += page.length
       for (const { value } of page) transfer.bytes += value.length
       if (!isPiped) transfer.show(progress)
-      yield Buffer.from(page.map(lineOf).join(''))
+      yield Buffer.from(page.map((record) => exportLine(record)).join(''))
     }
+    yield Buffer.from(lastExportLine(transfer.count))
   }
   const target = targetAt(isPiped ? path : resolve(path))
   await interruptible((signal) => target.write(parts(signal), signal)).finally(() => progress.clear())
@@ -82,8 +83,10 @@ async function exportTree(
   { path: dir, prefix, json }: ExportOptions,
 ): Promise<number> {
   const { makeDirectory } = await import('@coppice/runtime')
+  const mark = join(dir, UNFINISHED_MARK)
   try {
     makeDirectory(dir, 0o700)
+    writeFileSync(mark, '', { flag: 'wx', mode: 0o600 })
   } catch (error) {
     throw new ExitError(EXIT.error, `${dir} cannot be created: ${messageOf(error)}`)
   }
@@ -114,6 +117,7 @@ async function exportTree(
   } finally {
     progress.clear()
   }
+  rmSync(mark)
   const code = transfer.report(json, 'exported', { digest: digest.hex() })
   if (lacksKeys && !json) note('an export to FILE.jsonl holds every key')
   return code
@@ -163,6 +167,10 @@ class Folders {
       const file = openSync(under(this.#dir, path), 'wx', 0o600)
       try {
         writeFileSync(file, content)
+      } catch (error) {
+        // An import would take a part of the value for all of it.
+        rmSync(under(this.#dir, path))
+        throw error
       } finally {
         closeSync(file)
       }

@@ -1,9 +1,12 @@
 // Writes the records of an import, with many small keys in each request.
+import { CoppiceError, MAX_TTL_MS } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
+import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
-import type { KeyRecord } from '@coppice/vkv/internal'
+import { ruleOf, type KeyRecord } from '@coppice/vkv/internal'
 import { refusalMessage } from './merge-answers.ts'
 import { Pool } from './pool.ts'
+import { shownName } from './show.ts'
 
 const BATCH_KEYS = 250
 const BATCH_BYTES = 256 * 1024
@@ -16,10 +19,12 @@ export interface StoreOptions<R> {
   readonly resume: boolean
   /** Skips every key that exists. */
   readonly ifAbsent: boolean
+  /** Gives each key the ttl that it had left at the export. */
+  readonly keepExpired: boolean
   onResult(record: R, result: Result): void
 }
 
-export type Result = 'written' | 'unchanged' | { readonly leftOut: string }
+export type Result = 'written' | 'unchanged' | 'expired' | { readonly leftOut: string }
 
 export async function storeRecords<R extends KeyRecord>(
   db: Db,
@@ -49,9 +54,30 @@ export async function storeRecords<R extends KeyRecord>(
   await pool.end()
 }
 
-async function putBatch<R extends KeyRecord>(db: Db, batch: readonly R[], options: StoreOptions<R>): Promise<void> {
+/** Throws if the servers lack the record's mergeable type or rule. It asks with a merge that no version satisfies. */
+export async function refuseUnknownKind(db: Db, { key, mergeable }: KeyRecord): Promise<void> {
+  const never = { ifVersion: Number.MAX_SAFE_INTEGER, lca: { version: 0 }, incoming: { value: 'null' } }
+  try {
+    await db.kv.bytes.merge([{ key, ...mergeable!, ...never }])
+  } catch (error) {
+    if (!(error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT')) throw error
+    throw new ExitError(
+      EXIT.usage,
+      `nothing was imported, because ${shownName(key)} cannot be stored: ${error.message}`,
+    )
+  }
+}
+
+async function putBatch<R extends KeyRecord>(db: Db, records: readonly R[], options: StoreOptions<R>): Promise<void> {
   const kv = db.kv.bytes
   const { onResult } = options
+  const batch: R[] = []
+  for (const record of records) {
+    const ttlMs = ttlLeft(record, options.keepExpired)
+    if (ttlMs === undefined) batch.push(record)
+    else if (ttlMs > 0) batch.push({ ...record, ttlMs })
+    else onResult(record, 'expired')
+  }
   if (options.ifAbsent) {
     const results = await Promise.all(
       batch.map(({ key, value, ttlMs }) => kv.put(key, value, { ttl: ttlMs, ifAbsent: true })),
@@ -70,6 +96,11 @@ async function putBatch<R extends KeyRecord>(db: Db, batch: readonly R[], option
   batch.forEach((record, i) => onResult(record, isSame[i] ? 'unchanged' : 'written'))
 }
 
+/** A clock that is behind never gives a key more time than it had at the export. */
+function ttlLeft({ ttlMs, expiresAt = Infinity }: KeyRecord, keepExpired: boolean): number | undefined {
+  return ttlMs && Math.min(ttlMs, MAX_TTL_MS, keepExpired ? Infinity : expiresAt - Date.now())
+}
+
 /** With the key's current version as the common ancestor, a merge yields the incoming value. */
 async function merge(db: Db, { key, value, mergeable }: KeyRecord, ifAbsent: boolean): Promise<Result> {
   const edit = { key, ...mergeable!, incoming: { value: nodeText.decode(value) } }
@@ -82,6 +113,9 @@ async function merge(db: Db, { key, value, mergeable }: KeyRecord, ifAbsent: boo
       if (ifAbsent) return 'unchanged'
       version = answer.changed
     } else if (answer === undefined || !('ok' in answer)) return { leftOut: refusalMessage(answer) }
+    // A merge that leaves the value as it is stores no rule.
+    else if (answer.version === version && edit.accept !== undefined && (await ruleOf(db, key)) !== edit.accept)
+      return { leftOut: `the key has this value, but not the rule ${edit.accept}; delete the key, and import it again` }
     else if (version === 0 || answer.value === undefined || answer.value === edit.incoming.value) return 'written'
     else return { leftOut: 'it was merged with the value that the key had; delete the key, and import it again' }
   }

@@ -16,6 +16,8 @@ export class Transfer {
   bytes = 0
   /** The part of `count` that was there already (--resume, --if-absent). */
   unchanged = 0
+  /** The keys that are not imported because their ttl is over. They are not part of `count`. */
+  expired = 0
   readonly #leftOut: LeftOut[] = []
   readonly #unit: 'files' | 'keys'
   readonly #begun = performance.now()
@@ -36,7 +38,7 @@ export class Transfer {
 
   /** Prints the result and returns the exit code. If stdout has the data, the result goes to stderr. */
   report(json: boolean, verb: string, { digest, isPiped }: { digest?: string; isPiped?: boolean } = {}): number {
-    const { count, bytes, unchanged } = this
+    const { count, bytes, unchanged, expired } = this
     const seconds = (performance.now() - this.#begun) / 1_000
     const skipped = this.#leftOut.filter(({ expected }) => expected)
     const failed = this.#leftOut.filter(({ expected }) => !expected)
@@ -45,13 +47,17 @@ export class Transfer {
     if (json) {
       const plain = (list: readonly LeftOut[]): object[] => list.map(({ path, reason }) => ({ path, reason }))
       const lists = { skipped: plain(skipped), leftOut: plain(failed) }
-      const result = { [this.#unit]: count, bytes, unchanged, seconds, digest, ...lists }
+      const result = { [this.#unit]: count, bytes, unchanged, expired, seconds, digest, ...lists }
       if (isPiped === true) note(jsonText(result))
       else printJson(result)
     } else {
       const same = unchanged === 0 ? '' : `, ${unchanged} unchanged`
       const say = isPiped === true ? note : print
       say(`${verb} ${count} ${this.#unit}, ${bytesText(bytes)}${same} in ${seconds.toFixed(1)} s`)
+      if (expired > 0)
+        say(
+          `${expired} ${expired === 1 ? 'key has' : 'keys have'} expired since the export; --keep-expired would import such keys`,
+        )
       if (digest !== undefined) say(`digest ${digest}`)
       if (failed.length > 0) note(`${failed.length} left out`)
     }

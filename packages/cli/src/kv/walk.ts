@@ -10,6 +10,9 @@ export interface Found {
   readonly kind: 'file' | 'link' | 'other'
 }
 
+/** A directory has a file of this name until an export has filled it. */
+export const UNFINISHED_MARK = '.coppice-export-unfinished'
+
 const SLASH = Buffer.from('/')
 /** Kubernetes keeps a volume's files in a dated folder, to which this link leads. Each name is a link through it. */
 const VOLUME_LINK = Buffer.from('..data')

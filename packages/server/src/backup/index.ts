@@ -2,6 +2,7 @@
 export * from './storage/backup-file.ts'
 export * from './storage/catalog.ts'
 export * from './storage/encryption.ts'
+export * from './storage/export-lines.ts'
 export * from './restore/old-cluster.ts'
 export * from './schedule/own-backups.ts'
 export * from './storage/parts.ts'

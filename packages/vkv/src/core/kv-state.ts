@@ -36,6 +36,7 @@ import {
   SINCE_ORDER_MARKS,
   SINCE_OWN_LIFETIMES,
   SINCE_QUEUES,
+  SINCE_RULE_HISTORY,
   SINCE_SHORT_GRACE,
   SINCE_TOKEN_LIMITS,
   SINCE_UNLIMITED_LEASES,
@@ -130,9 +131,9 @@ export abstract class KvState extends KvRules {
   get keys(): Table {
     return this.store.keys
   }
-  /** @internal `handle` is a record of `keys`. */
-  recordOf(handle: number): KeyRecord {
-    return recordIn(this.store, handle, this.bytes)
+  /** @internal `handle` is a record of `keys`. `originMs` is the wall-clock time at which the log's time was 0. */
+  recordOf(handle: number, originMs?: Millis): KeyRecord {
+    return recordIn(this.store, handle, this.bytes, originMs)
   }
   /** @internal */
   get locks(): Table {
@@ -309,6 +310,7 @@ export abstract class KvState extends KvRules {
   #useRules(): void {
     this.store.jobs.isExtended = this.registry.has(SINCE_JOB_RULES)
     this.store.readsOrderMarks = this.registry.has(SINCE_ORDER_MARKS)
+    this.store.history.keepsRules = this.registry.has(SINCE_RULE_HISTORY)
     this.store.ttlUnbinds = this.registry.has(SINCE_OWN_LIFETIMES)
     this.store.locks.knowsPlain = this.registry.has(SINCE_SHORT_GRACE)
     this.store.sessions.owners.hasOwnLimits = this.registry.has(SINCE_TOKEN_LIMITS)

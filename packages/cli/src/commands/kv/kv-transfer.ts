@@ -4,7 +4,7 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { Option, type Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.ts'
-import { countOption } from '../../base/options.ts'
+import { countOption, KEEP_EXPIRED } from '../../base/options.ts'
 import type { Settings } from '../../base/settings.ts'
 import type { Export } from '../../kv/export.ts'
 
@@ -17,6 +17,7 @@ interface ImportFlags {
   readonly concurrency: number
   readonly resume?: boolean
   readonly ifAbsent?: boolean
+  readonly keepExpired?: boolean
 }
 
 export function addImport(kv: Command): void {
@@ -26,11 +27,13 @@ export function addImport(kv: Command): void {
     .option('--prefix <text>', "a directory's keys get this prefix; of a file, only the keys with it are stored", '')
     .option('--if-absent', 'leave the keys that exist as they are')
     .addOption(new Option('--resume', 'skip the keys that have the same value already').conflicts('ifAbsent'))
+    .option(...KEEP_EXPIRED)
     .option('--concurrency <n>', 'the number of writes at once, each of up to 250 keys', countOption(1), CONCURRENCY)
     .addHelpText(
       'after',
       `
-A file is checked to its end before anything is written. Whatever is left out is listed, and the exit code is 8: the
+A file is checked to its end before anything is written, and an export that was cut off is refused. Keys expire when
+they would have; those that have expired are counted and skipped. Whatever is left out is listed, and the exit code is 8: the
 keys of sessions, symbolic links, files above 16 MiB, and paths longer than 1 KiB. A mounted ConfigMap or Secret gives the
 names that ls shows. The import continues through failovers (--timeout, default 60s, applies to each write) and can be
 repeated. The digest of a directory covers paths and contents; an export of the same files prints the same digest.
@@ -41,9 +44,17 @@ Examples:
     )
     .action(async (path: string, flags: ImportFlags, command: Command) => {
       const settings = settingsFor(command)
-      const { prefix, concurrency, resume = false, ifAbsent = false } = flags
+      const { prefix, concurrency, resume = false, ifAbsent = false, keepExpired = false } = flags
       const { prepareImport } = await import('../../kv/import.ts')
-      const run = await prepareImport({ path, prefix, concurrency, resume, ifAbsent, json: settings.output === 'json' })
+      const run = await prepareImport({
+        path,
+        prefix,
+        concurrency,
+        resume,
+        ifAbsent,
+        keepExpired,
+        json: settings.output === 'json',
+      })
       process.exitCode = await withDb(settings, TRANSFER_TIMEOUT_MS, run)
     })
 }
@@ -60,7 +71,7 @@ export function addExport(kv: Command): void {
     .addHelpText(
       'after',
       `
-JSON lines hold any key and value, with its ttl and mergeable type. A directory holds neither, nor a key that is no
+JSON lines hold any key and value, with its ttl, or its mergeable type and rule. A directory holds none of those, nor a key that is no
 path or lies below another key. Such keys are left out and listed, and the exit code is 8. So are the queues with the
 prefix, in both forms. Only you can read the files.
 
@@ -80,7 +91,7 @@ Examples:
 
 async function fromCluster(settings: Settings, prefix: string, write: Export) {
   const { recordsUnder } = await import('@coppice/vkv/internal')
-  const run = async (db: Db) => write(recordsUnder(db, Buffer.from(prefix)), await queuesUnder(db, prefix))
+  const run = async (db: Db) => write(recordsUnder(db, Buffer.from(prefix), Date.now), await queuesUnder(db, prefix))
   return withDb(settings, TRANSFER_TIMEOUT_MS, run).catch((error: unknown) => {
     if (!(error instanceof CompactedError)) throw error
     throw new ExitError(

@@ -54,6 +54,8 @@ export async function loadChanges(
   readonly changes: readonly Change[]
   readonly completeFrom: Index
   readonly loss: Loss
+  /** The wall-clock time at which the log's time was 0. */
+  readonly originMs: number
   close(): Promise<void>
 }> {
   const scratch = scratchDir === undefined ? undefined : new RestoredFiles(scratchDir)
@@ -70,8 +72,9 @@ export async function loadChanges(
   try {
     // Unlike the store's own snapshot, that of a backup holds the changes before it.
     const options = { backup: stopped.backup(), machine: () => machine, onChanges }
-    const { state, loss = NO_LOSS } = await loadBackup(options, scratch)
-    return { changes, completeFrom: Math.max(from, state.changes.floor), loss, close }
+    const { state, loss = NO_LOSS, atMs } = await loadBackup(options, scratch)
+    const originMs = Math.floor(atMs - state.log.elapsedMs)
+    return { changes, completeFrom: Math.max(from, state.changes.floor), loss, originMs, close }
   } catch (error) {
     await close()
     throw error

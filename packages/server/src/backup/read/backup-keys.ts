@@ -22,13 +22,13 @@ export async function withKeysOfBackup<T>(
 ): Promise<T> {
   const hasPrefix = (key: Uint8Array): boolean => prefix.equals(key.subarray(0, prefix.length))
   const machine = new KvMachine(nodeBytes, mergeables)
-  async function* pages(): AsyncGenerator<KeyRecord[]> {
+  async function* pages(originMs: number): AsyncGenerator<KeyRecord[]> {
     for (let [start, isBehind] = [prefix as Uint8Array, false]; ; isBehind = true) {
       const page: KeyRecord[] = []
       let size = 0
       machine.keys.scan(start, 0, start.length, isBehind, (handle) => {
         if (!hasPrefix(machine.keys.keyOf(handle))) return false
-        const record = machine.recordOf(handle)
+        const record = machine.recordOf(handle, originMs)
         page.push(record)
         size += record.key.length + record.value.length
         return size < MAX_PAGE_BYTES
@@ -41,9 +41,9 @@ export async function withKeysOfBackup<T>(
   // Large values stay in files, as on a server.
   const scratch = await mkdtemp(join(tmpdir(), 'coppice-export-'))
   try {
-    const { loss, close } = await loadChanges({ backup: () => bytes }, machine, Infinity, scratch)
+    const { loss, originMs, close } = await loadChanges({ backup: () => bytes }, machine, Infinity, scratch)
     const lost = missingInState(head.group, { ...loss, keys: loss.keys.filter(hasPrefix) })
-    return await work(pages(), machine.queueNames(prefix), lost).finally(close)
+    return await work(pages(originMs), machine.queueNames(prefix), lost).finally(close)
   } finally {
     await rm(scratch, { recursive: true, force: true })
   }

@@ -1,6 +1,5 @@
 // Writes the stranded writes of a fenced host into a directory: the changed keys as JSON lines, and the whole state of
 // each affected group as a backup file.
-import { isUtf8 } from 'node:buffer'
 import { mkdirSync, readdirSync } from 'node:fs'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -8,11 +7,11 @@ import { EMPTY_BYTES, type GroupName, type Index } from '@coppice/protocol'
 import { loadChanges, readMachineCode } from '@coppice/replica/server'
 import { nodeBytes } from '@coppice/runtime'
 import { CHANGE_DELETE, KvMachine, STREAM_KEYS, type Mergeable } from '@coppice/vkv/core'
-import type { KeyRecord } from '@coppice/vkv/internal'
 import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../../base/exit.ts'
 import { codeInUse } from '../../machines/archive.ts'
 import { UNFINISHED } from '../storage/backup-file.ts'
+import { deletionLine, exportLine, FIRST_EXPORT_LINE, lastExportLine } from '../storage/export-lines.ts'
 import { lostField, missingInState, type MissingItem } from '../read/missing-keys.ts'
 import type { StrandedGroup } from './stranded-writes.ts'
 
@@ -35,7 +34,7 @@ export interface ExportedGroup {
 
 /**
  * `into` must hold no finished file, so that no earlier export is overwritten. The files get their names only when all of
- * them are complete, because a list of keys does not show where it was cut off.
+ * them are complete.
  */
 export async function exportStranded(
   groups: readonly StrandedGroup[],
@@ -75,7 +74,7 @@ async function writeKeys(
   { group, from, isCounted }: StrandedGroup,
   file: string,
   machine: KvMachine,
-  { changes, completeFrom, loss }: Awaited<ReturnType<typeof loadChanges>>,
+  { changes, completeFrom, loss, originMs }: Awaited<ReturnType<typeof loadChanges>>,
 ): Promise<ExportedGroup['changes']> {
   const { keys } = machine
   const written: { version: Index; handle: number }[] = []
@@ -90,11 +89,12 @@ async function writeKeys(
   // A key that was deleted and then written again is not deleted, even if its value is lost.
   for (const key of loss.keys) deleted.delete(Buffer.from(key).toString('latin1'))
   function* lines(): Generator<string> {
-    for (const each of [...written, ...deleted.values()].sort((a, b) => a.version - b.version)) {
-      const fields =
-        'key' in each ? { ...field('key', each.key), deleted: true } : fieldsOf(machine.recordOf(each.handle))
-      yield `${JSON.stringify({ ...fields, version: each.version })}\n`
-    }
+    yield FIRST_EXPORT_LINE
+    for (const each of [...written, ...deleted.values()].sort((a, b) => a.version - b.version))
+      yield 'key' in each
+        ? deletionLine(each.key, each.version)
+        : exportLine(machine.recordOf(each.handle, originMs), each.version)
+    yield lastExportLine(written.length + deleted.size)
   }
   await writeUnfinished(file, lines())
   return {
@@ -104,17 +104,6 @@ async function writeKeys(
     hasAllDeletions: isCounted || completeFrom === from,
     ...lostField(missingInState(group, loss)),
   }
-}
-
-/** The fields that `coppice kv import` reads. A key that has just expired gets the shortest ttl. */
-function fieldsOf({ key, value, ttlMs, session, mergeable }: KeyRecord): object {
-  return { ...field('key', key), ...field('value', value), ttlMs: ttlMs === 0 ? 1 : ttlMs, session, ...mergeable }
-}
-
-/** Bytes that are not UTF-8 go into the field `keyBase64` or `valueBase64`. */
-function field(name: string, bytes: Uint8Array): Record<string, string> {
-  const buffer = Buffer.from(bytes)
-  return isUtf8(buffer) ? { [name]: buffer.toString() } : { [`${name}Base64`]: buffer.toString('base64') }
 }
 
 async function writeUnfinished(path: string, content: Iterable<string> | AsyncIterable<Uint8Array>): Promise<void> {

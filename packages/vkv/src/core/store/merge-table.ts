@@ -14,6 +14,7 @@ import { compareBytes } from '../table/compare-bytes.ts'
 import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.ts'
 import { Table } from '../table/table.ts'
 import { readU16, writeU16 } from '../wire/operation-parts.ts'
+import type { EncodedKind } from '../wire/replies/past-replies.ts'
 import { Trail } from './trail.ts'
 
 const FORM_DELTA = 0
@@ -87,11 +88,12 @@ export class MergeTable {
     return this.types.count > 0 && this.types.find(b, start, end) !== 0
   }
 
-  /** Returns the type of a mergeable key. The name is a view that is valid until the next change. */
-  typeOf(b: Uint8Array, start: number, end: number): { readonly typeVersion: number; readonly type: Uint8Array } {
+  /** Returns the type and the rule of a mergeable key. The names are views that are valid until the next change. */
+  typeOf(b: Uint8Array, start: number, end: number): EncodedKind {
     const v = this.types.valueOf(this.types.find(b, start, end))
     const typeAt = 13 + v[12]! + 2
-    return { typeVersion: readU32(v, 8), type: v.subarray(typeAt, typeAt + readU16(v, typeAt - 2)) }
+    const type = v.subarray(typeAt, typeAt + readU16(v, typeAt - 2))
+    return { typeVersion: readU32(v, 8), type, rule: v.subarray(13, typeAt - 2) }
   }
 
   /** Returns undefined if the key is missing or has an ordinary value. */

@@ -45,6 +45,8 @@ export const SINCE_QUEUES = 13
 export const SINCE_ITEM_DELTAS = 13
 /** Limits of queues, and the rules Q8 to Q11 for their jobs. */
 export const SINCE_JOB_RULES = 14
+/** The history keeps the rule of a mergeable key. */
+export const SINCE_RULE_HISTORY = 14
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 14

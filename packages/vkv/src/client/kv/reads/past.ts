@@ -11,12 +11,19 @@ import {
   QUERY_VERSIONS,
   type PastRangeQuery,
 } from '../../../core/wire/queries/past-queries.ts'
-import { readKey, readPage, readState, type PastPage, type PastState } from '../../../core/wire/replies/past-replies.ts'
+import {
+  mergeableKind,
+  readKey,
+  readPage,
+  readState,
+  type PastPage,
+  type PastState,
+} from '../../../core/wire/replies/past-replies.ts'
 import { ttlLeft, type Found } from '../../../core/wire/replies/replies.ts'
 import type { Budget } from '../../calls/budget.ts'
 import { invalid } from '../../values/codecs.ts'
 import type { View } from '../../values/view.ts'
-import { askPast } from './ask-past.ts'
+import { askPast, type PastAnswer } from './ask-past.ts'
 import type { KvEntry, ReadOptions } from '../kv-types.ts'
 import { unlessInvalid, type InvalidValueOptions } from '../../values/invalid-value.ts'
 import { isIntegerFrom } from '../../values/integers.ts'
@@ -29,8 +36,9 @@ export interface PastEntry<V> {
   readonly endsInMs?: Millis | undefined
   /** The session that the key is bound to. */
   readonly session?: { readonly id: Index; readonly lives: boolean } | undefined
-  /** The type of the value, if it is mergeable. */
-  readonly mergeable?: { readonly type: string; readonly typeVersion: number } | undefined
+  /** The type of the value if it is mergeable, and the name of its rule if it has one. */
+  readonly mergeable?:
+    { readonly type: string; readonly typeVersion: number; readonly accept?: string | undefined } | undefined
 }
 /** A key that has changed. */
 export interface KeyChange<K, V> {
@@ -86,10 +94,12 @@ export async function pageAt(
   budget: Budget,
   options: ReadOptions,
 ): Promise<PastPage<PastRangeEntry>> {
-  const { r } = await askPast(clerk, encodePastRange(QUERY_RANGE_AT, query), budget, options, atIndex(query.at))
+  const { r, lacksRules } = await askRange(clerk, QUERY_RANGE_AT, query, budget, options)
   return readPage(r, (now) => {
     const key = readKey(r)
     const state = readState(r)!
+    if (lacksRules && state.merged !== undefined)
+      throw invalid('servers of 0.11.0 do not tell the rule of a mergeable key; upgrade them first')
     return { key, ...state, ttlMs: leftMs(state, now) }
   })
 }
@@ -101,8 +111,7 @@ export async function changedPage<K, V>(
   budget: Budget,
   options: ReadOptions & InvalidValueOptions,
 ): Promise<PastPage<KeyChange<K, V>> & { readonly index: Index }> {
-  const answer = await askPast(clerk, encodePastRange(QUERY_CHANGED, query), budget, options, atIndex(query.at))
-  const { r, index } = answer
+  const { r, index } = await askRange(clerk, QUERY_CHANGED, { ...query, rules: true }, budget, options)
   const page = readPage(r, (now) => {
     const [key, old, present] = [readKey(r), readState(r), readState(r)]
     const decode = (): KeyChange<K, V> => ({
@@ -113,6 +122,22 @@ export async function changedPage<K, V>(
     return unlessInvalid(decode, options)
   })
   return { ...page, entries: page.entries.filter((entry) => entry !== undefined), index }
+}
+
+/** Repeats the query without `rules` if the server refuses it. */
+async function askRange(
+  clerk: ClerkLike,
+  kind: typeof QUERY_RANGE_AT | typeof QUERY_CHANGED,
+  query: PastRangeQuery,
+  budget: Budget,
+  options: ReadOptions,
+): Promise<PastAnswer & { readonly lacksRules?: true }> {
+  try {
+    return await askPast(clerk, encodePastRange(kind, query), budget, options, atIndex(query.at))
+  } catch (error) {
+    if (query.rules !== true || !(error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT')) throw error
+    return { ...(await askRange(clerk, kind, { ...query, rules: false }, budget, options)), lacksRules: true }
+  }
 }
 
 /** The versions of a key, newest first. */
@@ -196,8 +221,6 @@ function pastEntry<K, V>(
     version,
     ...(endsInMs === undefined ? {} : { endsInMs }),
     ...(session === undefined ? {} : { session }),
-    ...(merged === undefined
-      ? {}
-      : { mergeable: { type: view.text.decode(merged.type), typeVersion: merged.typeVersion } }),
+    ...(merged === undefined ? {} : { mergeable: mergeableKind(merged, (name) => view.text.decode(name)) }),
   }
 }

@@ -3,7 +3,7 @@ import { MAX_PAGE_BYTES, writeU32, type Millis, type Writer } from '@coppice/pro
 import type { KeyState } from '../../store/history/key-state.ts'
 import type { Table } from '../../table/table.ts'
 import { writeKey } from '../../wire/operation-parts.ts'
-import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING } from '../../wire/replies/past-replies.ts'
+import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, KEY_WITH_RULE } from '../../wire/replies/past-replies.ts'
 import { writeOmitted } from '../../wire/replies/replies.ts'
 
 export class PageWriter {
@@ -70,9 +70,10 @@ export function writeState(
   sessionLives: boolean,
   withValue: boolean,
   out: Writer,
-  withSize = false,
+  { sizes: withSize = false, rules = false } = {},
 ): void {
-  out.u8(state.kind)
+  const kind = rules ? state.encodedKind : state.kind
+  out.u8(kind)
   if (state.kind === KEY_MISSING) return
   out.u53(state.version)
   if (withValue) {
@@ -86,5 +87,6 @@ export function writeState(
   } else if (state.kind === KEY_MERGEABLE) {
     out.u32(state.typeVersion)
     writeKey(out, state.type)
+    if (kind === KEY_WITH_RULE) writeKey(out, state.rule)
   }
 }

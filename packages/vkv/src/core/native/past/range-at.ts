@@ -7,7 +7,7 @@ import type { Bounds, RangeSearch } from '../../store/history/range-search.ts'
 import type { KeyStore } from '../../store/key-store.ts'
 import type { Table } from '../../table/table.ts'
 import type { ParsedPastRange } from '../../wire/queries/past-queries.ts'
-import { KEY_MISSING } from '../../wire/replies/past-replies.ts'
+import { KEY_MERGEABLE, KEY_MISSING } from '../../wire/replies/past-replies.ts'
 import { PageWriter, writeState } from './page.ts'
 
 /** The maximum number of keys that one page leaves out, and of collected keys that it visits. */
@@ -40,9 +40,12 @@ export function writeRangeAt(store: KeyStore, range: PastRange, now: Millis, out
       page.pass(table, handle)
       return ++passed < PASSED_PER_PAGE
     }
+    // Before vkv/14 the history lacks rules, so a key that has changed since gets the one that it has now.
+    if (collected !== 0 && query.rules && !store.history.keepsRules && state.kind === KEY_MERGEABLE)
+      state.rule = readCurrent(store, current, new KeyState()).rule
     if (!page.hasSpace(query.keysOnly ? 0 : state.valueLength)) return false
     page.begin(table, handle)
-    writeState(state, store.sessions.has(state.session), !query.keysOnly, out, query.sizes)
+    writeState(state, store.sessions.has(state.session), !query.keysOnly, out, query)
     return true
   })
 }
@@ -76,8 +79,8 @@ export function writeChanged(store: KeyStore, range: PastRange, now: Millis, out
     }
     if (!page.hasSpace(was.valueLength + (query.keysOnly ? 0 : is.valueLength))) return false
     page.begin(table, handle)
-    writeState(was, sessions.has(was.session), true, out)
-    writeState(is, sessions.has(is.session), !query.keysOnly, out)
+    writeState(was, sessions.has(was.session), true, out, { rules: query.rules })
+    writeState(is, sessions.has(is.session), !query.keysOnly, out, { rules: query.rules })
     return true
   })
 }

@@ -4,9 +4,10 @@
 //   kind: the key's previous kind · version: its previous version · time: that of the change
 //   flags: 1 if the payload begins with the key's previous etcd fields (vkv/7), otherwise 0
 //   extension: [the etcd fields after a put · [the previous etcd fields, if they came from a side key]]
-//   payload: [etcd fields] · [u53 expiry · u53 session  |  u32 typeVersion · u16 n · type] · previous value
+//   payload: [etcd fields] · [u53 expiry · u53 session  |  u32 typeVersion · u16 n · type · [u8 n · rule]] · previous value
 import {
   copyRange,
+  EMPTY_BYTES,
   ETCD_HISTORY_BYTES,
   ETCD_JOURNAL_HISTORY_BYTES,
   GENESIS_NEXT,
@@ -39,6 +40,8 @@ export class KeyHistory {
   readonly sideKeys: SideKeys
   /** The size of the previous values that are kept. With 0, only the current state can be read. */
   keptBytes = 0
+  /** Whether a record names the rule of a mergeable key (vkv/14). */
+  keepsRules = false
   readonly #store: Keys
   readonly #configuredBytes: number | undefined
   /** False until a replica has attached its journal. A journal of its own does not receive the replica's changes. */
@@ -211,12 +214,13 @@ export class KeyHistory {
   ): void {
     const { etcd, elapsedMs } = this.#store
     const before = this.#before.present(this.#store, handle, b, start, end)
+    if (!this.keepsRules) before.rule = EMPTY_BYTES
     const isInPayload = etcd.enabled && handle !== 0
     const isFromSideKey = !etcd.enabled && handle !== 0 && this.sideKeys.exist
     const hasNewMeta = isPut && (etcd.enabled || isBound || this.sideKeys.exist)
     const extensionBytes = isFromSideKey ? 2 * META_BYTES : hasNewMeta ? META_BYTES : 0
     const payloadBytes = (isInPayload ? META_BYTES : 0) + before.encodedLength
-    const { kind, version } = before
+    const { encodedKind: kind, version } = before
     const flags = isInPayload ? 1 : 0
     const at = this.journal.openUndo(
       elapsedMs,

@@ -7,7 +7,7 @@ import { compareBytes } from '../../table/compare-bytes.ts'
 import { StoredValue } from '../stored-value.ts'
 import type { Table } from '../../table/table.ts'
 import { readU16 } from '../../wire/operation-parts.ts'
-import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, KEY_PLAIN } from '../../wire/replies/past-replies.ts'
+import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, KEY_PLAIN, KEY_WITH_RULE } from '../../wire/replies/past-replies.ts'
 import { META_BYTES, type EtcdState } from '../etcd-state.ts'
 import type { Lifetimes } from '../lifetimes/lifetimes.ts'
 import type { MergeTable } from '../merge-table.ts'
@@ -43,6 +43,8 @@ export class KeyState {
   session: Index = 0
   typeVersion = 0
   type: Uint8Array = EMPTY_BYTES
+  /** Empty if the key has no rule, or if a record from before vkv/14 does not name it. */
+  rule: Uint8Array = EMPTY_BYTES
   /** The buffer that holds the value. Valid until the next change of the store. */
   bytes: Uint8Array = EMPTY_BYTES
   valueStart = 0
@@ -78,7 +80,7 @@ export class KeyState {
       this.session = readU53(page, at + 8)
     } else if (merges.has(b, start, end)) {
       this.kind = KEY_MERGEABLE
-      ;({ typeVersion: this.typeVersion, type: this.type } = merges.typeOf(b, start, end))
+      ;({ typeVersion: this.typeVersion, type: this.type, rule: this.rule } = merges.typeOf(b, start, end))
     }
     return this
   }
@@ -111,24 +113,36 @@ export class KeyState {
       this.expiry = readU53(b, at)
       this.session = readU53(b, at + 8)
       this.valueStart = at + LASTING_BYTES
-    } else if (kind === KEY_MERGEABLE) {
+    } else if (kind === KEY_MERGEABLE || kind === KEY_WITH_RULE) {
+      this.kind = KEY_MERGEABLE
       this.typeVersion = readU32(b, at)
       this.valueStart = at + TYPE_HEAD_BYTES + readU16(b, at + 4)
       this.type = b.subarray(at + TYPE_HEAD_BYTES, this.valueStart)
     }
+    if (kind === KEY_WITH_RULE) {
+      const ruleAt = this.valueStart + 1
+      this.valueStart = ruleAt + b[ruleAt - 1]!
+      this.rule = b.subarray(ruleAt, this.valueStart)
+    }
     return this
+  }
+
+  /** The kind of the undo part that `encode` fills. */
+  get encodedKind(): number {
+    return this.rule.length > 0 ? KEY_WITH_RULE : this.kind
   }
 
   /** The number of bytes that `encode` writes. */
   get encodedLength(): number {
     const { kind, valueLength } = this
-    if (kind === KEY_MERGEABLE) return TYPE_HEAD_BYTES + this.type.length + valueLength
+    const ruleBytes = this.rule.length > 0 ? 1 + this.rule.length : 0
+    if (kind === KEY_MERGEABLE) return TYPE_HEAD_BYTES + this.type.length + ruleBytes + valueLength
     return kind === KEY_LASTING ? LASTING_BYTES + valueLength : valueLength
   }
 
   /** Writes the payload of an undo part, apart from the etcd fields and a `stored` value. */
   encode(to: Uint8Array, at: number): void {
-    const { kind, type } = this
+    const { kind, type, rule } = this
     if (kind === KEY_LASTING) {
       writeU53(to, at, this.expiry)
       writeU53(to, at + 8, this.session)
@@ -137,6 +151,7 @@ export class KeyState {
       to[at + 4] = type.length
       to[at + 5] = type.length >>> 8
       to.set(type, at + TYPE_HEAD_BYTES)
+      if (rule.length > 0) to.set([rule.length, ...rule], at + TYPE_HEAD_BYTES + type.length)
     }
     if (this.stored !== undefined) return
     copyRange(this.bytes, this.valueStart, this.valueEnd, to, at + this.encodedLength - this.valueLength)
@@ -149,6 +164,7 @@ export class KeyState {
     this.session = 0
     this.typeVersion = 0
     this.type = EMPTY_BYTES
+    this.rule = EMPTY_BYTES
     this.bytes = EMPTY_BYTES
     this.valueStart = 0
     this.valueEnd = 0
@@ -169,7 +185,7 @@ export class KeyState {
     out.rawRange(this.bytes, this.valueStart, this.valueEnd)
   }
 
-  /** Returns whether two states are equal apart from their versions. */
+  /** Returns whether two states are equal apart from their versions and rules. */
   equals(other: KeyState): boolean {
     const endsAlike = Math.abs(this.expiry - other.expiry) < SAME_END_MS
     if (this.kind !== other.kind || !endsAlike || this.session !== other.session) return false

@@ -143,7 +143,7 @@ export class HistoryImport {
     journal.index = index
     const at = journal.openUndo(
       time,
-      before.kind,
+      before.encodedKind,
       flags,
       before.version,
       extensionBytes,

@@ -25,6 +25,8 @@ export const LEGACY_MAX_MERGED_BYTES = 1_024 * 1_024
 
 /** The longest name of a type, in bytes. */
 export const MAX_TYPE_BYTES = 1_024
+/** The longest name of a rule, in bytes. */
+export const MAX_RULE_BYTES = 255
 
 /** One edit, with its strings encoded as UTF-8. */
 export interface MergeStep {

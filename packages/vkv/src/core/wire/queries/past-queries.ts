@@ -26,6 +26,9 @@ export const QUERY_CHANGED = 8
 export const QUERY_VERSIONS = 9
 export const QUERY_INDEX_AGO = 10
 
+/** A flag of a historical range: the states of mergeable keys include their rules. Servers of 0.11.0 refuse it. */
+const RANGE_RULES = 32
+
 /** Returns whether a query with this first byte is a historical query. */
 export function isPastQuery(kind: number): boolean {
   return kind >= QUERY_GET_AT && kind <= QUERY_INDEX_AGO
@@ -40,6 +43,8 @@ export interface PastRangeQuery extends KeySpan {
   /** With `keysOnly`, returns the size of each value of a range. */
   readonly sizes?: boolean | undefined
   readonly reverse?: boolean | undefined
+  /** Returns the rules of mergeable keys. */
+  readonly rules?: boolean | undefined
 }
 
 export function encodePastRange(kind: typeof QUERY_RANGE_AT | typeof QUERY_CHANGED, query: PastRangeQuery): Uint8Array {
@@ -51,6 +56,7 @@ export function encodePastRange(kind: typeof QUERY_RANGE_AT | typeof QUERY_CHANG
     (query.keysOnly === true ? RANGE_KEYS_ONLY : 0) |
       (query.sizes === true ? RANGE_SIZES : 0) |
       (query.reverse === true ? RANGE_REVERSE : 0) |
+      (query.rules === true ? RANGE_RULES : 0) |
       (behindStart ? RANGE_BEHIND_START : 0),
   )
   w.u32(Math.min(query.limit, MAX_RANGE_LIMIT))
@@ -96,7 +102,7 @@ export function pastProblem(b: Uint8Array, start: number, end: number): string |
     return at === end ? undefined : `${what}: ${end - at} unexpected trailing bytes`
   }
   if (start + 14 > end) return `${what} is truncated`
-  if ((b[start + 9]! & ~KNOWN_RANGE_FLAGS) !== 0) return `${what} has unknown flags ${b[start + 9]}`
+  if ((b[start + 9]! & ~(KNOWN_RANGE_FLAGS | RANGE_RULES)) !== 0) return `${what} has unknown flags ${b[start + 9]}`
   const limit = readU32(b, start + 10)
   if (limit === 0 || limit > MAX_RANGE_LIMIT) return `${what}: limit ${limit} is not between 1 and ${MAX_RANGE_LIMIT}`
   return boundsProblem(what, b, start + 14, end)
@@ -107,6 +113,7 @@ export class ParsedPastRange {
   readonly keysOnly: boolean
   readonly sizes: boolean
   readonly reverse: boolean
+  readonly rules: boolean
   readonly behindStart: boolean
   readonly limit: number
   readonly start: Uint8Array
@@ -118,6 +125,7 @@ export class ParsedPastRange {
     this.keysOnly = (flags & RANGE_KEYS_ONLY) !== 0
     this.sizes = (flags & RANGE_SIZES) !== 0
     this.reverse = (flags & RANGE_REVERSE) !== 0
+    this.rules = (flags & RANGE_RULES) !== 0
     this.behindStart = (flags & RANGE_BEHIND_START) !== 0
     this.limit = readU32(b, start + 10)
     const startEnd = start + 16 + readU16(b, start + 14)

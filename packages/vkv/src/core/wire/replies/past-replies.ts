@@ -7,8 +7,8 @@
 //   versions:           page of u53 index · u53 its time · state from then on                 newest first
 //   indexAgo:           u53 earliest possible index · [u53 latest possible · u53 latest likely]
 //   page:               u53 log time · u32 n · n × … · u8 more · [key to continue after …]
-//   state:              u8 kind · [u53 version · u32 n · value · [u53 expiry · u53 session · u8 alive | u32 typeVersion · u16 n · type]]
-import { copyOf, DecodeError, Reader, type Index, type Millis } from '@coppice/protocol'
+//   state:              u8 kind · [u53 version · u32 n · value · [u53 expiry · u53 session · u8 alive | u32 typeVersion · u16 n · type · [u16 n · rule]]]
+import { copyOf, DecodeError, EMPTY_BYTES, Reader, type Index, type Millis } from '@coppice/protocol'
 
 export const PAST_OK = 0
 export const PAST_LOOKING = 1
@@ -23,6 +23,29 @@ export const KEY_PLAIN = 1
 /** A key with a TTL, a session, or both. */
 export const KEY_LASTING = 2
 export const KEY_MERGEABLE = 3
+/** A mergeable key, encoded together with its rule. A reply has this kind only if its query has RANGE_RULES. */
+export const KEY_WITH_RULE = 4
+
+/** The type and the rule of a mergeable key, as UTF-8. The rule is empty if there is none. */
+export interface EncodedKind {
+  readonly type: Uint8Array
+  readonly typeVersion: number
+  readonly rule: Uint8Array
+}
+
+/** The fields of a merge that create a mergeable key again. */
+export interface MergeableKind {
+  readonly type: string
+  readonly typeVersion: number
+  readonly accept?: string | undefined
+}
+
+export function mergeableKind(
+  { type, typeVersion, rule }: EncodedKind,
+  decode: (name: Uint8Array) => string,
+): MergeableKind {
+  return { type: decode(type), typeVersion, ...(rule.length > 0 && { accept: decode(rule) }) }
+}
 
 /** A past or current state of a key. The byte arrays are views into the reply. */
 export interface PastState {
@@ -32,7 +55,7 @@ export interface PastState {
   readonly expiry?: Millis | undefined
   readonly session?: { readonly id: Index; readonly lives: boolean } | undefined
   /** The type of a mergeable value. */
-  readonly merged?: { readonly type: Uint8Array; readonly typeVersion: number } | undefined
+  readonly merged?: EncodedKind | undefined
 }
 
 /** Decodes a key's state, or returns undefined if the key is missing. Throws DecodeError on malformed input. */
@@ -46,8 +69,9 @@ export function readState(r: Reader): PastState | undefined {
     const lives = r.u8() === 1
     return { ...state, expiry: expiry === 0 ? undefined : expiry, session: id === 0 ? undefined : { id, lives } }
   }
-  if (kind !== KEY_MERGEABLE) return state
-  return { ...state, merged: { typeVersion: r.u32(), type: readKey(r) } }
+  if (kind === KEY_PLAIN) return state
+  const named = { typeVersion: r.u32(), type: readKey(r) }
+  return { ...state, merged: { ...named, rule: kind === KEY_WITH_RULE ? readKey(r) : EMPTY_BYTES } }
 }
 
 export function readKey(r: Reader): Uint8Array {
