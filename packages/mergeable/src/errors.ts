@@ -10,6 +10,7 @@ export type MergeErrorCode =
   | 'TOO_LARGE'
   | 'INVALID_VALUE'
   | 'INVALID_TYPE'
+  | 'DUPLICATE_SENDER'
 
 /** Both sides of a conflict, and their common ancestor. */
 export interface Conflict {

@@ -55,6 +55,18 @@ export interface MergeEdit<Key = string> {
    * requires `ifVersion` and state machine version vkv/7.
    */
   readonly migrates?: boolean | undefined
+  /**
+   * The working copy that sends the edit. If the key has more merges of it than `merges`, the answer is a conflict with
+   * the code DUPLICATE_SENDER.
+   * @internal
+   */
+  readonly sender?: SenderMark | undefined
+}
+
+/** @internal The identity of a working copy, which a duplicate of its directory shares, and the number of its merges. */
+export interface SenderMark {
+  readonly id: string
+  readonly merges: number
 }
 
 /** The answer to an edit that was merged. */

@@ -47,9 +47,12 @@ export class DirectStore {
           const problem = machine.validateOperation(operation, 0, operation.length)
           if (problem !== undefined) {
             // A real group switches before it admits anything. Here, what only the newest version accepts waits for that.
+            // Senders never wait: the client repeats their merge without them.
             const unsupported =
               machine.needsNewer(operation, 0, operation.length) ||
-              (newest !== undefined && newest.validateOperation(operation, 0, operation.length) === undefined)
+              (newest !== undefined &&
+                !problem.includes('a sender needs') &&
+                newest.validateOperation(operation, 0, operation.length) === undefined)
             throw new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', unsupported })
           }
           const reply = this.driven.force(operation)

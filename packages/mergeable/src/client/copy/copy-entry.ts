@@ -1,7 +1,7 @@
 // The mutable record of one working copy in memory.
 import type { MergeType } from '../../merge-type.ts'
 import type { Migrate, Schema } from '../../migration/migration.ts'
-import type { StoredType } from '../../operation.ts'
+import type { SenderMark, StoredType } from '../../operation.ts'
 import { parseType } from '../../parse.ts'
 import type { Contradiction } from '../../structure/reconcile.ts'
 import { traitsOf } from '../../structure/traits.ts'
@@ -34,6 +34,10 @@ export interface CopyEntry {
   type: MergeType
   /** Immutable, and replaced on every change. */
   state: CopyState
+  /** Saved with the state, so that the store can tell when both have been restored from a backup. */
+  sender: SenderMark
+  /** At most this many links were loaded from the storage. A duplicate of the workspace may have sent those. */
+  loadedLinks: number
   /** Whether the application has opened the copy. */
   isOpen: boolean
   /** True while the application's edit function is running. */

@@ -70,6 +70,8 @@ export interface LinkMarks {
 export interface Link extends Sized, LinkMarks {
   /** The number of characters in this step's value that it does not share with the preceding value. */
   readonly weight: number
+  /** Whether the step was loaded from the storage, and not made by this process. */
+  readonly isLoaded?: boolean | undefined
 }
 
 /**
@@ -81,6 +83,8 @@ export interface Sent {
   readonly keys: readonly string[]
   readonly txn?: string | undefined
   readonly isUnknown?: boolean | undefined
+  /** Whether it is a duplicate of the workspace that may have sent the edit. */
+  readonly isDuplicate?: boolean | undefined
 }
 
 export interface CopyState {

@@ -3,6 +3,7 @@
 // or a pull writes little more than the change.
 import { applyDelta, type Delta } from '../../delta.ts'
 import type { MergeType } from '../../merge-type.ts'
+import type { SenderMark } from '../../operation.ts'
 import { applyPatch, diff, NO_CHANGE } from '../../structure/patch.ts'
 import type { Superseded } from '../../structure/reconcile.ts'
 import { CopiesError } from '../copies-error.ts'
@@ -40,6 +41,8 @@ type Patches = readonly (string | number)[]
 
 interface Format2 extends CopyKind {
   readonly format: 2
+  /** Absent up to 0.11.0. */
+  readonly sender?: SenderMark | undefined
   readonly base: Origin & { readonly size: number; readonly patches: Patches }
   readonly links: readonly (LinkMarks & { readonly patches: Patches })[]
   readonly sent?: Sent | undefined
@@ -53,6 +56,7 @@ interface Format2 extends CopyKind {
  */
 interface Format1 extends CopyKind {
   readonly format?: undefined
+  readonly sender?: undefined
   readonly base: { readonly text: string; readonly version?: number | undefined }
   readonly links: readonly (LinkMarks & ({ readonly text: string } | { readonly delta: Delta }))[]
   readonly sent?: Sent | undefined
@@ -134,7 +138,7 @@ export class CopyFile {
    * Adds the copy's changed records to `records`. The caller must write these records before it writes the records from
    * the next call of `encode`.
    */
-  encode({ kind, type, state }: CopyEntry, records: Map<string, string | undefined>): void {
+  encode({ kind, type, state, sender }: CopyEntry, records: Map<string, string | undefined>): void {
     const isSameType = type.name === this.#typeName
     const stored = new Map(isSameType ? this.#parts.map((part) => [part.from, part]) : [])
     const routes = new Map<unknown, Route>()
@@ -150,6 +154,7 @@ export class CopyFile {
     const record: Format2 = {
       format: 2,
       ...kind,
+      sender,
       base: { ...origin, patches: patchesTo(START, state.base) },
       links: essentialLinks(state).map((link, i, links) => {
         const { txn, isRead, isStale, superseded, unstable } = link

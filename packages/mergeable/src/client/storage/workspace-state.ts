@@ -3,7 +3,7 @@
 import type { Json } from '../../elements/element.ts'
 import type { MergeType, Stamps } from '../../merge-type.ts'
 import type { Migrate, Schema } from '../../migration/migration.ts'
-import type { MergeEdit } from '../../operation.ts'
+import type { MergeEdit, SenderMark } from '../../operation.ts'
 import { migratedType, unionOf } from '../../structure/evolve.ts'
 import { closed, codeOf, CopiesError } from '../copies-error.ts'
 import { type CopyEntry, type CopyKind, schemaOf, storedTypeOf } from '../copy/copy-entry.ts'
@@ -31,6 +31,8 @@ export interface Request {
   /** The time of the first attempt, by this host's wall clock. */
   readonly sentAtMs: number
   readonly edits: readonly MergeEdit[]
+  /** The sender of each edit. 0.11.0 writes none, and would refuse one within an edit. */
+  readonly senders?: readonly SenderMark[] | undefined
   readonly txn?: string | undefined
 }
 
@@ -62,6 +64,7 @@ export class WorkspaceState {
   readonly stamps: Stamps
   readonly #storage: CopyStorage
   readonly #saver: Saver
+  readonly #ports: CopyPorts
   readonly #entries = new Map<string, Promise<CopyEntry | undefined>>()
   readonly #files = new Map<string, CopyFile>()
   readonly #observers = new Map<CopyEntry, Set<() => void>>()
@@ -74,6 +77,7 @@ export class WorkspaceState {
     this.stamps = stamps
     this.#storage = ports.storage
     this.#saver = new Saver(ports)
+    this.#ports = ports
   }
 
   static async open(ports: CopyPorts, own: readonly MergeType[], stamps: Stamps): Promise<WorkspaceState> {
@@ -101,6 +105,10 @@ export class WorkspaceState {
     if (this.#isClosed) throw closed()
     this.#record = { ...this.#record, ...record }
     this.#saver.changed(WORKSPACE, (records) => records.set(WORKSPACE, JSON.stringify(this.#record)))
+  }
+
+  newSender(): SenderMark {
+    return { id: this.#ports.randomId(), merges: 0 }
   }
 
   /** Replaces the state of a copy, and saves it. */
@@ -225,6 +233,8 @@ export class WorkspaceState {
         kind: { key, type: type.name, typeVersion },
         type,
         state: { base: missing(type), links: [] },
+        sender: this.newSender(),
+        loadedLinks: 0,
         isOpen: false,
       }
     }
@@ -236,12 +246,13 @@ export class WorkspaceState {
     const known = new Set(this.txns.map(({ id }) => id))
     const links = state.links.map((link) =>
       link.txn === undefined || known.has(link.txn)
-        ? link
-        : { ...link, txn: undefined, isRead: undefined, isStale: undefined },
+        ? { ...link, isLoaded: true }
+        : { ...link, isLoaded: true, txn: undefined, isRead: undefined, isStale: undefined },
     )
     this.#markUnsent(key, isUnsent(state))
     const kind = { key, type: record.type, typeVersion: record.typeVersion, accept: record.accept }
-    return { kind, type, state: { ...state, links }, isOpen: false }
+    const sender = record.sender ?? this.newSender()
+    return { kind, type, state: { ...state, links }, sender, loadedLinks: links.length, isOpen: false }
   }
 }
 

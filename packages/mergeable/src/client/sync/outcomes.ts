@@ -50,7 +50,8 @@ export type SyncOutcome<View = unknown> = OneOf<{
   tooLarge: true
   /**
    * An earlier request may or may not have been merged: the request is so old that the store may have forgotten its
-   * idempotency key. The edits are not sent again until `settle` is called.
+   * idempotency key, or the workspace was restored from a backup and has synced since that was taken. The edits are not
+   * sent again until `settle` is called.
    */
   unknown: true
   /**

@@ -1,5 +1,6 @@
 // Sends edits so that each is merged exactly once. A request is saved with its idempotency key before it
-// is sent, and after any failure the same request is repeated before a new one is made.
+// is sent, and after any failure the same request is repeated before a new one is made. The store counts
+// the merges of each copy, and so notices a duplicate of the workspace that would send the same edits again.
 import { deltaOf } from '../../delta.ts'
 import { storedText } from '../../merge-type.ts'
 import type { MergeAnswer, MergedAnswer, MergeEdit } from '../../operation.ts'
@@ -7,7 +8,7 @@ import { applyPatch, diff, MAX_LITERAL_CHARS } from '../../structure/patch.ts'
 import type { Connection } from '../store/connection.ts'
 import { codeOf } from '../copies-error.ts'
 import { type CopyEntry, type Remote, schemaOf } from '../copy/copy-entry.ts'
-import { combined, derived, detached, missing, sharing } from '../copy/copy-state.ts'
+import { combined, derived, detached, type Link, missing, sharing } from '../copy/copy-state.ts'
 import { RETRY_WINDOW_MS } from '../limits.ts'
 import type { Call } from '../store/call.ts'
 import type { CopyPorts } from '../ports.ts'
@@ -22,9 +23,11 @@ export interface Outgoing {
   readonly entry: CopyEntry
   /** Whether to send the ancestor's value instead of its version. */
   readonly byValue: boolean
+  /** The link that was loaded from the storage, if newer edits have been joined with it. */
+  readonly loaded: Link | undefined
 }
 
-/** The store's answers to a request, or 'unknown' if the request is too old to find out whether it was merged. */
+/** The store's answers to a request, or 'unknown' if it cannot be found out whether its edits were merged. */
 type Answers = readonly MergeAnswer[] | 'unknown'
 
 /** The value on which a copy continues after the store has merged the edit that the copy sent. */
@@ -59,7 +62,8 @@ export class Sender {
   async send(outgoing: readonly Outgoing[], txn: string | undefined, call: Call): Promise<Answers> {
     const id = this.#ports.randomId()
     const edits = outgoing.map(editOf)
-    const request: Request = { id, sentAtMs: this.#ports.wallMs(), edits, txn }
+    const senders = outgoing.map(({ entry }) => entry.sender)
+    const request: Request = { id, sentAtMs: this.#ports.wallMs(), edits, senders, txn }
     const keys = edits.map(({ key }) => key)
     const all = outgoing.map(({ entry }) => entry)
     this.#latest = { id, atMs: this.#ports.monotonicMs() }
@@ -71,7 +75,15 @@ export class Sender {
       this.assumeLost(all)
       throw error
     }
-    return this.#submit(request, all, true, call)
+    const joined = all.map(({ state }) => state.links[0])
+    const answers = await this.#submit(request, all, true, call)
+    // Only the loaded edits are in doubt, so `settle` must not cover those that were made since.
+    for (const [i, { entry, loaded }] of outgoing.entries()) {
+      const { links, sent } = entry.state
+      if (sent?.isDuplicate === true && loaded !== undefined && links[0] === joined[i])
+        this.#state.set(entry, { ...entry.state, links: [loaded, ...links] })
+    }
+    return answers
   }
 
   /** Repeats the request that was in flight when the process or the network failed. */
@@ -102,12 +114,21 @@ export class Sender {
     this.#state.change({ request: undefined })
   }
 
+  /** Gives a copy an identity that no duplicate has, so that the store accepts its edits. */
+  renew(entry: CopyEntry): void {
+    entry.sender = this.#state.newSender()
+    entry.loadedLinks = 0
+  }
+
   async #submit(request: Request, all: readonly CopyEntry[], isFirst: boolean, call: Call): Promise<Answers> {
     if (!this.#canRepeat(request)) return this.#investigate(all, call)
     const entries = new Map(all.map((entry) => [entry.kind.key, entry]))
     let answers: readonly MergeAnswer[]
     try {
-      const edits = request.edits.map((edit) => withValue(edit, entries.get(edit.key)))
+      const edits = request.edits.map((edit, i) => ({
+        ...withValue(edit, entries.get(edit.key)),
+        sender: request.senders?.[i],
+      }))
       answers = await this.#store.merge(edits, request.id, call)
     } catch (error) {
       // This error means that another release sent the same request in a different encoding, and the store has already
@@ -124,8 +145,27 @@ export class Sender {
         return this.#settlementOf(entry, request.edits[i]!, answers[i]!, call)
       })
       this.#settle(all, request.txn, await Promise.all(settlements))
-    } else this.assumeLost(all)
-    return answers
+      return answers
+    }
+    this.assumeLost(all)
+    const duplicated = request.edits.flatMap(({ key }, i) => (isDuplicate(answers[i]!) ? (entries.get(key) ?? []) : []))
+    return this.#doubt(duplicated, all, request.txn) ? 'unknown' : answers
+  }
+
+  /**
+   * Handles the copies of a request whose duplicates have merged edits. Returns whether those may include edits of the
+   * request, whose outcome is then unknown. A duplicate cannot have the edits that this process has made.
+   */
+  #doubt(duplicated: readonly CopyEntry[], all: readonly CopyEntry[], txn: string | undefined): boolean {
+    const doubted = duplicated.filter(({ loadedLinks }) => loadedLinks > 0)
+    for (const entry of duplicated) if (!doubted.includes(entry)) this.renew(entry)
+    if (doubted.length === 0) return false
+    // The duplicate may have sent other edits in other requests, but a transaction only as a whole.
+    for (const parts of txn === undefined ? doubted.map((entry) => [entry]) : [all]) {
+      const sent = { keys: parts.map(({ kind }) => kind.key), txn, isUnknown: true, isDuplicate: true }
+      for (const entry of parts) this.#state.set(entry, { ...entry.state, sent })
+    }
+    return true
   }
 
   async #settlementOf(entry: CopyEntry, edit: MergeEdit, answer: MergedAnswer, call: Call): Promise<Settlement> {
@@ -160,6 +200,8 @@ export class Sender {
       return settled(type, { ...state, superseded: combined(state.superseded, lost) }, 1, baseOf(entry, remote), stamps)
     })
     for (const [i, entry] of all.entries()) {
+      entry.sender = { id: entry.sender.id, merges: entry.sender.merges + 1 }
+      entry.loadedLinks = Math.max(0, entry.loadedLinks - 1)
       this.#state.set(entry, states[i]!)
       entry.theirs = undefined
     }
@@ -203,6 +245,10 @@ export class Sender {
     }
     return false
   }
+}
+
+export function isDuplicate(answer: MergeAnswer): boolean {
+  return 'conflict' in answer && answer.conflict.code === 'DUPLICATE_SENDER'
 }
 
 function editOf({ entry: { kind, type, state }, byValue }: Outgoing): MergeEdit {

@@ -11,7 +11,7 @@ import { HELD, MERGED, type SyncOutcome } from './outcomes.ts'
 import type { Puller } from './puller.ts'
 import { hasUnstable, rebased } from './rebase.ts'
 import { baseOf } from '../copy/retype.ts'
-import type { Sender } from './sender.ts'
+import { isDuplicate, type Sender } from './sender.ts'
 import type { PendingTxn, WorkspaceState } from '../storage/workspace-state.ts'
 
 export type Outcomes = ReadonlyMap<CopyEntry, SyncOutcome>
@@ -94,8 +94,9 @@ export class Syncing {
     if (sent === undefined || isInFlight)
       throw new CopiesError('INVALID_ARGUMENT', `settle: ${kind.key} has no sync with an unknown outcome`)
     const all = await this.#state.partsOf(sent.keys, call)
-    if (belief === 'merged') await this.#sender.assumeMerged(all, sent.txn, call)
-    else this.#sender.assumeLost(all)
+    if (belief === 'merged') return this.#sender.assumeMerged(all, sent.txn, call)
+    for (const entry of all) this.#sender.renew(entry)
+    this.#sender.assumeLost(all)
   }
 
   /**
@@ -176,8 +177,12 @@ export class Syncing {
       if (stale.length > 0) return failing(stale.map((entry) => [entry, { changed: true }]))
       const sending = txn === undefined ? all.filter((entry) => this.#hasEdits(entry)) : all
       if (sending.length > MAX_EDITS_PER_REQUEST) return failing(sending.map((entry) => [entry, { tooLarge: true }]))
-      for (const entry of sending) entry.state = joinedHead(entry.state)
-      const outgoing = sending.map((entry) => ({ entry, byValue: byValue.has(entry) }))
+      const outgoing = sending.map((entry) => {
+        const [first] = entry.state.links
+        entry.state = joinedHead(entry.state)
+        const loaded = first?.isLoaded === true && first !== entry.state.links[0] ? first : undefined
+        return { entry, byValue: byValue.has(entry), loaded }
+      })
       const answers = sending.length === 0 ? [] : await this.#sender.send(outgoing, txn, call)
       if (answers === 'unknown') return unknownOf(all)
       if (answers.every((answer) => 'ok' in answer)) return new Map(all.map((entry) => [entry, MERGED]))
@@ -213,7 +218,7 @@ export class Syncing {
 function isOutdated({ state }: CopyEntry, answer: MergeAnswer, attempt: number): boolean {
   if (attempt >= MAX_ATTEMPTS) return false
   if ('typeMismatch' in answer) return attempt <= ATTEMPTS_BY_VERSION
-  return 'needLca' in answer || ('changed' in answer && state.links[0]?.isRead !== true)
+  return 'needLca' in answer || isDuplicate(answer) || ('changed' in answer && state.links[0]?.isRead !== true)
 }
 
 /**

@@ -5,10 +5,20 @@
 //   types:  key → u53 born · u32 typeVersion · u8 n · rule · u16 n · type · n × (u53 version · u53 id)
 //   past:   u53 id, big-endian · key → u8 0 · delta  |  u8 1 · text  |  u8 2 · delta · newline · patch
 //           u53 TRAIL, big-endian · key → trail.ts
+//           u53 SENDERS, big-endian · key → n × (u32 checksum of a sender's id · u32 its merges)      latest last
 //
 // A delta turns the next version's text into this one's, and a patch does the opposite. Forms 0 and 1
 // are those of vkv/4 to vkv/6. Retention depends only on the log: on counts, indexes and lengths.
-import { KEPT_ENTRIES, KEPT_VERSIONS, readU32, readU53, Writer, type BytesPort, type Index } from '@coppice/protocol'
+import {
+  EMPTY_BYTES,
+  KEPT_ENTRIES,
+  KEPT_VERSIONS,
+  readU32,
+  readU53,
+  Writer,
+  type BytesPort,
+  type Index,
+} from '@coppice/protocol'
 import { applyDelta, composeDeltas, type Delta, deltaOf } from '@coppice/mergeable/core'
 import { compareBytes } from '../table/compare-bytes.ts'
 import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.ts'
@@ -40,6 +50,10 @@ const MIN_STAMPS = 256
 /** Added to the id of a version that does not expire, so that it sorts after all versions that do expire. */
 const LASTING = 2 ** 52
 const TRAIL = Number.MAX_SAFE_INTEGER
+const SENDERS = TRAIL - 1
+const SENDER_BYTES = 8
+/** A key forgets the working copy that has merged least recently when it has more than this many. */
+const MAX_SENDERS = 1_024
 /** The maximum number of expired versions that one merge drops. */
 const MAX_DROPS = 1_000
 /** The lists of versions of this many keys stay decoded, if they are longer than KEPT_VERSIONS. */
@@ -201,6 +215,30 @@ export class MergeTable {
     return stamp
   }
 
+  /** Returns the number of merges that a working copy has written to the key, or 0 if it is not known. */
+  mergesOf(key: Uint8Array, sender: number): number {
+    const row = this.#sendersOf(key)
+    const at = offsetOfSender(row, sender)
+    return at < row.length ? readU32(row, at + 4) : 0
+  }
+
+  setMerges(index: Index, key: Uint8Array, sender: number, merges: number): void {
+    const row = this.#sendersOf(key)
+    const at = offsetOfSender(row, sender)
+    const w = this.#record
+    w.reset()
+    w.rawRange(row, at === MAX_SENDERS * SENDER_BYTES ? SENDER_BYTES : 0, at)
+    if (at < row.length) w.rawRange(row, at + SENDER_BYTES, row.length)
+    w.u32(sender)
+    w.u32(merges)
+    this.#putPast(index, SENDERS, key)
+  }
+
+  #sendersOf(key: Uint8Array): Uint8Array {
+    const handle = this.#findPast(SENDERS, key)
+    return handle === 0 ? EMPTY_BYTES : this.past.valueOf(handle)
+  }
+
   /** Like `written`, but for vkv/4 to vkv/6. `before` is undefined if the key was missing. */
   writtenLegacy(
     index: Index,
@@ -228,6 +266,7 @@ export class MergeTable {
     const key = b.subarray(start, end)
     for (const { id } of info.past) this.#drop(index, id, key)
     this.#drop(index, TRAIL, key)
+    this.#drop(index, SENDERS, key)
     this.types.remove(this.types.find(b, start, end), index)
     this.#forgetDecoded(key)
   }
@@ -338,6 +377,13 @@ export class MergeTable {
     const at = w.grow(this.#bytes.utf8Length(text))
     this.#bytes.writeUtf8(w.buffer, text, at)
   }
+}
+
+/** Returns the length of the row if it lacks the sender. */
+function offsetOfSender(row: Uint8Array, sender: number): number {
+  let at = 0
+  while (at < row.length && readU32(row, at) !== sender) at += SENDER_BYTES
+  return at
 }
 
 function decodePast(record: Uint8Array, from: number): PastVersion[] {

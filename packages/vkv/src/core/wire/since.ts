@@ -47,6 +47,8 @@ export const SINCE_ITEM_DELTAS = 13
 export const SINCE_JOB_RULES = 14
 /** The history keeps the rule of a mergeable key. */
 export const SINCE_RULE_HISTORY = 14
+/** A mergeable key counts the merges of each working copy that has written it. */
+export const SINCE_SENDERS = 14
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 14

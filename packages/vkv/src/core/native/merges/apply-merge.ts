@@ -120,9 +120,11 @@ export class Merges {
     }
     const textAt = (found: number): Utf8Text => this.#textAt(found)
     const bytesAt = (found: number): Uint8Array => this.#largeAt(found) ?? keys.valueOf(found)
+    const { sender } = edit
     return {
       edit,
       key,
+      sender: sender && { id: bytes.crc32(b, sender.idStart, sender.idEnd) >>> 0, merges: sender.merges },
       index,
       info,
       version: handle === 0 ? 0 : keys.versionOf(handle),
@@ -175,6 +177,7 @@ export class Merges {
       const large = keys.largeOf(keys.find(key, 0, key.length))
       if (large !== undefined) this.#texts.replaced(at.value, version, text, large)
     }
+    if (at.sender !== undefined) table.setMerges(index, key, at.sender.id, at.sender.merges + 1)
     const info = { ...rest, born: at.info?.born ?? index, past: at.info?.past ?? [] }
     if (!registry.isLegacy) return table.written(index, key, info, version, step, value)
     const minPastBytes = registry.isBrief ? MIN_PAST_BYTES : FIRST_MIN_PAST_BYTES

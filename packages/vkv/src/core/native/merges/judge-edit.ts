@@ -27,6 +27,7 @@ import {
   type Context,
   parseJson,
   refusalOf,
+  refusalOfSender,
   ruleOf,
   type Verdict,
   wasDeleted,
@@ -48,6 +49,8 @@ interface Types {
 export function judgeEdit(context: Context, at: Case): Verdict {
   const { registry } = context
   const { edit, version, info, decode } = at
+  const duplicate = refusalOfSender(context, at)
+  if (duplicate !== undefined) return duplicate
   if (edit.ifVersion >= 0 && edit.ifVersion !== version) return { changed: version }
   if (version !== 0 && info === undefined) return { typeMismatch: null }
   const client = registry.typeOf(decode(edit.typeStart, edit.typeEnd))

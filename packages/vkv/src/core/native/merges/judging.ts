@@ -35,6 +35,8 @@ export interface Case {
   readonly valueIfRead: Utf8Text | undefined
   /** Undefined if the key is missing or has an ordinary value. */
   readonly info: KeyInfo | undefined
+  /** The working copy that sends the edit, by the checksum of its id. */
+  readonly sender: { readonly id: number; readonly merges: number } | undefined
   /** Decodes a range of the operation. */
   decode(start: number, end: number): string
 }
@@ -88,6 +90,12 @@ function problem(code: MergeProblem['code'], message: string): MergeProblem {
  */
 export function wasDeleted({ edit: { lcaVersion }, version, info }: Case): boolean {
   return version === 0 ? lcaVersion !== 0 : lcaVersion > 0 && lcaVersion < info!.born
+}
+
+/** Refuses the edit of a working copy that knows fewer of its own merges than the key does, as a restored one does. */
+export function refusalOfSender({ table }: Context, { key, sender }: Case): MergeAnswer | undefined {
+  if (sender === undefined || table.mergesOf(key, sender.id) <= sender.merges) return undefined
+  return { conflict: problem('DUPLICATE_SENDER', 'a duplicate of this working copy has merged edits') }
 }
 
 /** The name of the rule that applies to the edit, or an empty string. */

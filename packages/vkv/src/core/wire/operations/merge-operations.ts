@@ -3,7 +3,7 @@
 //
 //   merge:  u8 kind · u8 n · n × guard · u16 n · n × edit
 //   edit:   u8 flags · u16 n · key · u32 typeVersion · u16 n · type · u8 n · rule · [u53 ifVersion] · [u32 stamp] ·
-//           (u53 version | u32 n · value) · u32 n · (value | delta | patch)
+//           [u8 n · sender · u32 merges] · (u53 version | u32 n · value) · u32 n · (value | delta | patch)
 import { MAX_MERGE_BYTES, MAX_MERGED_BYTES, MAX_MERGES, readU32, Writer, type Index } from '@coppice/protocol'
 import { compareBytes } from '../../table/compare-bytes.ts'
 import { guardsEnd, keyEnd, readU16, writeGuard, writeKey, writeU16, type Guard } from '../operation-parts.ts'
@@ -18,7 +18,10 @@ const FLAG_IF_VERSION = 4
 const FLAG_PATCH = 8
 const FLAG_STAMP = 16
 const FLAG_MIGRATES = 32
-const KNOWN_FLAGS = FLAG_LCA_VALUE | FLAG_DELTA | FLAG_IF_VERSION | FLAG_PATCH | FLAG_STAMP | FLAG_MIGRATES
+/** Needs vkv/14. */
+const FLAG_SENDER = 64
+const KNOWN_FLAGS =
+  FLAG_LCA_VALUE | FLAG_DELTA | FLAG_IF_VERSION | FLAG_PATCH | FLAG_STAMP | FLAG_MIGRATES | FLAG_SENDER
 
 /** The limits of vkv/4 to vkv/6 for a value and for an operation, in bytes. */
 export const LEGACY_MAX_MERGED_BYTES = 1_024 * 1_024
@@ -38,6 +41,7 @@ export interface MergeStep {
   readonly ifVersion?: Index | undefined
   readonly stamp?: number | undefined
   readonly migrates?: boolean | undefined
+  readonly sender?: { readonly id: Uint8Array; readonly merges: number } | undefined
   readonly lca: { readonly version: Index } | { readonly value: Uint8Array }
   readonly incoming: { readonly value: Uint8Array } | { readonly delta: Uint8Array } | { readonly patch: Uint8Array }
 }
@@ -49,13 +53,14 @@ export function encodeMerge(steps: readonly MergeStep[], guards: readonly Guard[
   w.u8(guards.length)
   for (const guard of guards) writeGuard(w, guard)
   writeU16(w, steps.length)
-  for (const { key, type, typeVersion, rule, ifVersion, stamp, migrates, lca, incoming } of steps) {
+  for (const { key, type, typeVersion, rule, ifVersion, stamp, migrates, sender, lca, incoming } of steps) {
     w.u8(
       ('value' in lca ? FLAG_LCA_VALUE : 0) |
         ('delta' in incoming ? FLAG_DELTA : 0) |
         ('patch' in incoming ? FLAG_PATCH : 0) |
         (ifVersion === undefined ? 0 : FLAG_IF_VERSION) |
         (stamp === undefined ? 0 : FLAG_STAMP) |
+        (sender === undefined ? 0 : FLAG_SENDER) |
         (migrates === true ? FLAG_MIGRATES : 0),
     )
     writeKey(w, key)
@@ -65,6 +70,11 @@ export function encodeMerge(steps: readonly MergeStep[], guards: readonly Guard[
     w.raw(rule)
     if (ifVersion !== undefined) w.u53(ifVersion)
     if (stamp !== undefined) w.u32(stamp)
+    if (sender !== undefined) {
+      w.u8(sender.id.length)
+      w.raw(sender.id)
+      w.u32(sender.merges)
+    }
     if ('value' in lca) w.bytes(lca.value)
     else w.u53(lca.version)
     w.bytes('value' in incoming ? incoming.value : 'delta' in incoming ? incoming.delta : incoming.patch)
@@ -82,6 +92,7 @@ export function keysOfMerge(b: Uint8Array, start: number): Uint8Array[] {
     at += 2 + readU16(b, at) // the type
     at += 1 + b[at]! // the rule
     at += (flags & FLAG_IF_VERSION ? 8 : 0) + (flags & FLAG_STAMP ? 4 : 0)
+    if (flags & FLAG_SENDER) at += 1 + b[at]! + 4
     at += flags & FLAG_LCA_VALUE ? 4 + readU32(b, at) : 8
     at += 4 + readU32(b, at) // the incoming value
     return key
@@ -108,6 +119,8 @@ export interface ParsedEdit {
    * condition.
    */
   stamp: number
+  /** The working copy that sends the edit, and the number of its merges that it knows of. */
+  sender: { readonly idStart: number; readonly idEnd: number; readonly merges: number } | undefined
   isDelta: boolean
   isPatch: boolean
   migrates: boolean
@@ -119,6 +132,10 @@ export class ParsedMerge {
   guards = 0
   guardsAt = 0
   edits: ParsedEdit[] = []
+
+  get hasSenders(): boolean {
+    return this.edits.some(({ sender }) => sender !== undefined)
+  }
 
   /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
@@ -173,6 +190,13 @@ function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | stri
     stamp = readU32(b, at)
     at += 4
   }
+  let sender: ParsedEdit['sender']
+  if ((flags & FLAG_SENDER) !== 0) {
+    const idEnd = at + 1 + (at < end ? b[at]! : 0)
+    if (idEnd + 4 > end) return 'sender is truncated'
+    sender = { idStart: at + 1, idEnd, merges: readU32(b, idEnd) }
+    at = idEnd + 4
+  }
   const form = flags & (FLAG_DELTA | FLAG_PATCH | FLAG_MIGRATES)
   if ((form & (form - 1)) !== 0) return 'an edit can be only one of a delta, a patch and a migration'
   if (form === FLAG_MIGRATES && ifVersion < 0) return 'a migration needs ifVersion'
@@ -189,6 +213,7 @@ function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | stri
     lcaStart: at,
     lcaEnd: at,
     stamp,
+    sender,
     isDelta: form === FLAG_DELTA,
     isPatch: form === FLAG_PATCH,
     migrates: form === FLAG_MIGRATES,
