@@ -72,7 +72,7 @@ test('the code cites exactly the rules of the protocol', () => {
   // The tests' kit checks the invariants of progress.
   const code = [...sources, 'test/simulation/kit/progress.ts'].map(read).join('\n')
   const cited = new Set([
-    ...[...code.matchAll(/\b([APMLCRDIOSHGF]\d{1,2}|[VQ][1-7]|(?<=rule )K\d)\b/g)].map(([, rule]) => rule!),
+    ...[...code.matchAll(/\b([APMLCRDIOSHGFQ]\d{1,2}|V[1-7]|(?<=rule )K\d)\b/g)].map(([, rule]) => rule!),
     ...[...code.matchAll(/PROTOCOL (\d(?:\.\d)?)/g)].map(([, section]) => section!),
     // Some invariants are checked only by the simulator's scenarios.
     ...['test/simulation/directed', 'test/simulation/kit']

@@ -167,6 +167,7 @@ export {
   JOB_GIVEN_UP,
   JOB_KEPT,
   JOB_POSTPONED,
+  JOB_REFUSED,
   JOB_RELEASED,
   OP_WORK,
   readClaim,

@@ -31,10 +31,30 @@ test('a completion that a quota refuses uses no attempt', async () => {
     (job) => (runs++, job.complete(db.kv.txn().enqueue(thumbs, 1).enqueue(thumbs, 2)).catch(() => undefined)),
   )
   await world.pass(20_000)
-  expect([runs, await run(uploads.counts())]).toEqual([5 * 6, { ...NONE, delayed: 5 }])
+  expect([runs, await run(uploads.counts())]).toEqual([5 * 5, { ...NONE, delayed: 5 }])
+  expect((await run(uploads.jobs().next())).value).toMatchObject({
+    attempt: 0,
+    error: expect.stringMatching(/NO_SPACE/),
+  })
   await run(db.quotas.set('app/', 10_000))
   await world.pass(20_000)
   expect([await run(uploads.counts()), await run(thumbs.counts())]).toEqual([NONE, { ...NONE, ready: 10 }])
+})
+
+test('a worker whose completions are all refused does not run the whole queue', async () => {
+  const { world, space, db, run } = setUp()
+  const queue = db.queue('mail')
+  const txn = db.kv.txn().dynamic()
+  for (let i = 0; i < 2_000; i++) txn.enqueue(queue, i)
+  await run(txn.commit())
+  space.isFull = true
+  let runs = 0
+  queue.work((job) => (runs++, job.complete(db.kv.txn().put(job.id, 'r'.repeat(450)))), { concurrency: 8 })
+  await world.pass(60_000)
+  expect(runs).toBeLessThan(500)
+  space.isFull = false
+  await world.pass(120_000)
+  expect([await run(db.kv.count({ prefix: '@' })), await run(queue.counts())]).toEqual([2_000, NONE])
 })
 
 test.each(['fail', 'write a little', 'write much'])('a full group does not grow while jobs %s', async (how) => {
@@ -62,8 +82,13 @@ test.each(['fail', 'write a little', 'write much'])('a full group does not grow 
   await world.pass(10_000)
   await run(worker.close())
   await run(queue.limit(null))
-  const left = { fail: { dead: 300 }, 'write a little': {}, 'write much': { delayed: 300 } }[how]
+  const left = {
+    fail: { dead: 300 },
+    'write a little': {},
+    'write much': { ready: expect.any(Number), delayed: expect.any(Number) },
+  }[how]
   expect(await run(queue.counts())).toEqual({ ...NONE, ...left })
+  expect(Object.values(await run(queue.counts())).reduce((a, b) => a + b)).toBe(how === 'write a little' ? 0 : 300)
   expect(machine.size.bytes).toBeLessThanOrEqual(before)
   if (how === 'fail')
     expect((await run(queue.dead().next())).value).toMatchObject({ error: expect.stringMatching(/no room/) })

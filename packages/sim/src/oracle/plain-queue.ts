@@ -122,6 +122,7 @@ export class PlainQueue {
     else if (outcome === wire.JOB_RELEASED) this.#release(job)
     else if (outcome === wire.JOB_FAILED) this.#fail(job, retry!.pauseMs)
     else if (outcome === wire.JOB_GIVEN_UP) Object.assign(job, this.#placeAfter(0), { state: 'dead' })
+    else if (outcome === wire.JOB_REFUSED) this.#giveBack(Object.assign(job, { returns: job.returns || 1 }))
     else if (retry!.pauseMs === 0) this.#giveBack(job)
     else Object.assign(job, this.#placeAfter(retry!.pauseMs), { attempt: job.attempt - 1 })
     return true

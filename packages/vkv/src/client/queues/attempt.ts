@@ -4,7 +4,14 @@ import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS } from '@coppice/protocol'
 import type { AbortSignalLike, Duration, Index, Millis } from '@coppice/protocol'
 import { STEP_COMPLETE } from '../../core/wire/operations/step-cursor.ts'
 import { jobName, MAX_JOB_ERROR_BYTES, shortened } from '../../core/wire/queues/job-names.ts'
-import { JOB_DONE, JOB_FAILED, JOB_GIVEN_UP, JOB_POSTPONED, JOB_RELEASED } from '../../core/wire/queues/work.ts'
+import {
+  JOB_DONE,
+  JOB_FAILED,
+  JOB_GIVEN_UP,
+  JOB_POSTPONED,
+  JOB_REFUSED,
+  JOB_RELEASED,
+} from '../../core/wire/queues/work.ts'
 import type { Claim, JobReport, RetryPolicy } from '../../core/wire/queues/work.ts'
 import { plainAbort } from '../calls/abort.ts'
 import type { Transaction } from '../kv/transactions/transact.ts'
@@ -80,7 +87,12 @@ export class Attempt implements JobCalls {
 
   /** Whether the attempt has an outcome. Its handler may still run. */
   get isSettled(): boolean {
-    return this.#isReported || this.#completion?.isDone === true
+    return this.#isReported || this.hasCommitted
+  }
+
+  /** Whether the handler has completed the job with a transaction. */
+  get hasCommitted(): boolean {
+    return this.#completion?.isDone === true
   }
 
   get isLast(): boolean {
@@ -143,7 +155,8 @@ export class Attempt implements JobCalls {
     if (this.isSettled) this.#tell(error, false, 'has a handler that failed after it had ended the attempt')
     else if (this.#isRevoked) return this.release()
     else if (this.#isReplaced) this.#tell(error, false, 'has failed after another job had replaced it')
-    else if (!isFinal && (this.#wasInterrupted || this.#lacksSpace(refusal?.error))) this.#giveBack(error)
+    else if (!isFinal && this.#lacksSpace(refusal?.error)) this.#giveBack(JOB_REFUSED, refusal!.error)
+    else if (!isFinal && this.#wasInterrupted) this.#giveBack(JOB_POSTPONED, error)
     else this.#reportFailure(error, isFinal)
     this.release()
   }
@@ -216,7 +229,7 @@ export class Attempt implements JobCalls {
   }
 
   #stop(reason: unknown): void {
-    if (this.#reason !== undefined || this.#hasEnded || this.#completion?.isDone === true) return
+    if (this.#reason !== undefined || this.#hasEnded || this.hasCommitted) return
     this.#reason = reason
     this.#rules.inContext(() => this.#abort?.abort(reason))
   }
@@ -235,20 +248,26 @@ export class Attempt implements JobCalls {
     return error instanceof CoppiceError && error.code === 'NO_SPACE' && this.claim.extension !== undefined
   }
 
-  #giveBack(error: unknown): void {
+  #giveBack(outcome: number, error: unknown): void {
+    const text = errorText(error)
     if (this.claim.extension === undefined) this.#report(JOB_RELEASED)
-    else this.#report(JOB_POSTPONED, 0)
-    this.#tell(error, false, 'goes back to its queue')
+    else this.#report(outcome, 0, outcome === JOB_REFUSED ? this.#stored(text) : EMPTY_BYTES)
+    this.#tell(error, false, 'goes back to its queue', text)
+  }
+
+  #stored(text: string): Uint8Array {
+    return shortened(this.#rules.ports.text.encode(text), MAX_JOB_ERROR_BYTES)
   }
 
   #reportFailure(error: unknown, isFinal: boolean): void {
     const backoffMs = this.isLast || isFinal ? false : this.#rules.backoffMs(this.claim.attempt, error)
-    const text = shortened(this.#rules.ports.text.encode(errorText(error)), MAX_JOB_ERROR_BYTES)
+    const text = errorText(error)
     // Before vkv/14, a worker cannot give up on a job, but it can keep it from running again.
-    if (backoffMs === false && this.claim.extension === undefined) this.#report(JOB_FAILED, MAX_TTL_MS, text)
-    else this.#report(backoffMs === false ? JOB_GIVEN_UP : JOB_FAILED, backoffMs || 0, text)
+    if (backoffMs === false && this.claim.extension === undefined)
+      this.#report(JOB_FAILED, MAX_TTL_MS, this.#stored(text))
+    else this.#report(backoffMs === false ? JOB_GIVEN_UP : JOB_FAILED, backoffMs || 0, this.#stored(text))
     const next = backoffMs === false ? 'is dead' : `runs again in ${backoffMs} ms`
-    this.#tell(error, backoffMs === false, `has failed in ${this.#shownAttempt}, and ${next}`)
+    this.#tell(error, backoffMs === false, `has failed in ${this.#shownAttempt}, and ${next}`, text)
   }
 
   #report(outcome: number, afterMs?: Millis, error: Uint8Array = EMPTY_BYTES): void {
@@ -265,8 +284,8 @@ export class Attempt implements JobCalls {
     this.#owner.onEnd(this)
   }
 
-  #tell(error: unknown, isDead: boolean, what: string): void {
-    this.#rules.log.tell(error, { id: this.#id, data: this.#data, attempt: this.claim.attempt, isDead }, what)
+  #tell(error: unknown, isDead: boolean, what: string, text?: string): void {
+    this.#rules.log.tell(error, { id: this.#id, data: this.#data, attempt: this.claim.attempt, isDead }, what, text)
   }
 
   #fenced(why: string, cause?: unknown): CoppiceError {

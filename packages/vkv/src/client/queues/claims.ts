@@ -14,6 +14,7 @@ import {
   CHANGE_JOB_REVOKED,
   JOB_DONE,
   JOB_KEPT,
+  JOB_REFUSED,
   JOB_RELEASED,
 } from '../../core/wire/queues/work.ts'
 import { decodeWorkReply, encodeWork, readClaim } from '../../core/wire/queues/work.ts'
@@ -53,6 +54,9 @@ interface Unsent {
 const PLAIN_MS = 60_000
 /** If a session's deadline is noticed this late, the process has not been running. */
 const BLOCKED_MS = 100
+/** After a completion has lacked space, its place rests this long for each such refusal in a row. */
+const REST_MS = 5
+const MAX_REST_MS = 30_000
 
 const nothingUnsent = (): Unsent => ({ reports: [], done: [], waiters: [] })
 
@@ -80,6 +84,8 @@ export class Claims implements AttemptOwner {
   #earlyChanges: Change[] = []
   #watch: WatchHandle | undefined
   #wasBlocked = false
+  #refusals = 0
+  #restingPlaces = 0
 
   constructor(owner: ClaimsOwner, session: Session) {
     this.#owner = owner
@@ -118,6 +124,8 @@ export class Claims implements AttemptOwner {
   report(attempt: Attempt, report: JobReport): void {
     this.#unsent.reports.push(report)
     if (report.outcome === JOB_DONE) this.#unsent.done.push(attempt)
+    if (report.outcome === JOB_DONE) this.#refusals = 0
+    if (report.outcome === JOB_REFUSED) this.#rest()
     this.schedule()
   }
 
@@ -126,6 +134,7 @@ export class Claims implements AttemptOwner {
   }
 
   onEnd(attempt: Attempt): void {
+    if (attempt.hasCommitted) this.#refusals = 0
     this.#attempts.delete(attempt)
     this.#owner.attempts.delete(attempt)
     this.#owner.onProgress()
@@ -139,7 +148,16 @@ export class Claims implements AttemptOwner {
   get #wanted(): number {
     const { attempts, concurrency } = this.#owner
     const canRun = this.#watch !== undefined && !this.#owner.isClosing() && this.session.valid
-    return canRun ? concurrency - attempts.size : 0
+    return canRun ? concurrency - attempts.size - this.#restingPlaces : 0
+  }
+
+  /** The worker would otherwise run every handler of a long queue in vain, and repeat all their effects later. */
+  #rest(): void {
+    this.#restingPlaces++
+    this.rules.part.clerk.clock.after(Math.min(++this.#refusals * REST_MS, MAX_REST_MS), () => {
+      this.#restingPlaces--
+      this.schedule()
+    })
   }
 
   #onHeld(): void {

@@ -1,12 +1,11 @@
 // Describes whatever a handler has thrown, for the store and the log. The reasons come first, so that a cut loses only frames.
+import { CoppiceError } from '@coppice/protocol'
 import { MAX_JOB_ERROR_BYTES } from '../../core/wire/queues/job-names.ts'
 import { kindOf } from '../values/codecs.ts'
 
 const MAX_ERRORS = 5
 const MAX_FRAMES = 4
-/** A stack begins with the message, which can have any size. */
-const MAX_STACK_CHARS = 16_384
-const FRAME = /^ {4}at .*$/gm
+const FRAME_START = '\n    at '
 /** The frames from the method that calls the handler on are the same in every error. */
 const WORKER_FRAME = '#callHandler '
 
@@ -58,19 +57,21 @@ function headOf(error: unknown): string {
   return head || `${read(() => kindOf(error)) ?? 'an object'} without a message was thrown`
 }
 
+/** An error of this package names its call, and its frames would show only the package's own code. */
 function framesOf(error: unknown): string[] {
-  const frames = textOf(error, 'stack').slice(-MAX_STACK_CHARS).match(FRAME)?.slice(0, MAX_FRAMES) ?? []
+  if (read(() => error instanceof CoppiceError) === true) return []
+  const stack = textOf(error, 'stack')
+  const start = stack.indexOf(FRAME_START)
+  const frames = start < 0 ? [] : stack.slice(start + 1).split('\n', MAX_FRAMES)
   const workerAt = frames.findIndex((frame) => frame.includes(WORKER_FRAME))
   return workerAt < 0 ? frames : frames.slice(0, workerAt)
 }
 
 /** Cuts the text to about `maxBytes` of UTF-8. */
 function cut(text: string, maxBytes: number): string {
-  let [bytes, end] = [0, 0]
-  for (const char of text) {
-    bytes += char < '\u0080' ? 1 : char.length + 2
+  for (let [bytes, end] = [0, 0]; end < text.length; end++) {
+    bytes += text.charCodeAt(end) < 0x80 ? 1 : 3
     if (bytes > maxBytes) return `${text.slice(0, end)}…`
-    end += char.length
   }
   return text
 }

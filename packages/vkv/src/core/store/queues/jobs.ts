@@ -129,12 +129,19 @@ export class Jobs {
     this.#set(name, job, this.#unclaimed(job, job.attempt - 1, job.place))
   }
 
-  /** Ends a claim without using an attempt. A job that comes back again and again waits longer each time. */
-  giveBack(name: Uint8Array, job: JobRecord): void {
-    const { returns } = job
+  /**
+   * Ends a claim without using an attempt. A job that comes back again and again waits longer each time. After a `refusal` of
+   * its completion, it waits even the first time.
+   */
+  giveBack(name: Uint8Array, job: JobRecord, refusal?: Uint8Array): void {
+    const returns = Math.max(job.returns, refusal === undefined ? 0 : 1)
     const place = returns === 0 ? job.place : this.#place(backoffMs(returns - 1, FIRST_RETURN_MS, MAX_RETURN_MS))
     const next = this.#unclaimed(job, job.attempt - 1, place)
-    this.#set(name, job, { ...next, returns: Math.min(returns + 1, MAX_RETURNS) })
+    this.#set(name, job, {
+      ...next,
+      error: refusal?.length ? refusal : job.error,
+      returns: Math.min(returns + 1, MAX_RETURNS),
+    })
   }
 
   postpone(name: Uint8Array, job: JobRecord, { pauseMs, earlierMs }: Retry): void {

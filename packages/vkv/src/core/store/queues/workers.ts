@@ -4,7 +4,7 @@ import { EMPTY_BYTES, MAX_STORED_REPLY_BYTES, type Index, type Writer } from '@c
 import type { Job } from '@coppice/replica'
 import { jobName, MAX_JOB_ID_BYTES, MAX_TRACE_BYTES } from '../../wire/queues/job-names.ts'
 import { CHANGE_WORKER_ENDED, JOB_DONE, JOB_GIVEN_UP, JOB_KEPT, JOB_POSTPONED } from '../../wire/queues/work.ts'
-import { REPLY_COUNTS_STARTS, REPLY_EXTENDED, REPLY_WAITING } from '../../wire/queues/work.ts'
+import { JOB_REFUSED, REPLY_COUNTS_STARTS, REPLY_EXTENDED, REPLY_WAITING } from '../../wire/queues/work.ts'
 import type { JobReport, WorkRequest } from '../../wire/queues/work.ts'
 import { WRITE_OK, WRITE_SESSION_ENDED } from '../../wire/replies/replies.ts'
 import type { Dispatcher } from './dispatcher.ts'
@@ -99,6 +99,7 @@ export class Workers {
     } else if (outcome === JOB_KEPT) jobs.accept(name, job)
     else if (retry === undefined) jobs.release(name, job)
     else if (outcome === JOB_POSTPONED) jobs.postpone(name, job, retry)
+    else if (outcome === JOB_REFUSED) jobs.giveBack(name, job, retry.error)
     else {
       jobs.fail(name, job, outcome === JOB_GIVEN_UP ? 0 : attemptsOf(job, worker), retry)
       counts.failed++

@@ -37,6 +37,8 @@ export const JOB_RELEASED = 3
 export const JOB_POSTPONED = 4
 /** The attempt has failed, and must be the last. */
 export const JOB_GIVEN_UP = 5
+/** The store had no space for the completion. The attempt does not count, and the store paces the job. */
+export const JOB_REFUSED = 6
 
 /** Queue change: the store has handed a job to this waiting worker. The index of the change is the token. */
 export const CHANGE_JOB_OFFERED = 0
@@ -66,7 +68,7 @@ export interface JobReport {
   readonly outcome: number
   readonly token: Index
   readonly id: Uint8Array
-  /** Present for a failure and a postponement. */
+  /** Present for a failure, a postponement and a refusal. */
   readonly retry?: Retry | undefined
 }
 
@@ -188,7 +190,7 @@ function policyEnd(b: Uint8Array, at: number, end: number): number | string {
 }
 
 function reportEnd(b: Uint8Array, at: number, end: number, isTimed: boolean, isExtended: boolean): number | string {
-  if (wholeNumber(b, at + 1, end) < 1 || b[at]! > (isExtended ? JOB_GIVEN_UP : JOB_RELEASED))
+  if (wholeNumber(b, at + 1, end) < 1 || b[at]! > (isExtended ? JOB_REFUSED : JOB_RELEASED))
     return 'work: a report is not valid'
   const idEnd = keyEnd(b, at + 9, end, 'work: id of a job')
   if (typeof idEnd === 'string') return idEnd
