@@ -148,11 +148,16 @@ function schemasOf(library: Library, next: () => number, depth: number): fc.Arbi
   )
 }
 
-/** Returns the parts of `read` at the fields of `given`. */
+/** Returns the parts of `read` at the fields of `given`. An undefined field counts as an omitted one. */
 function givenPartsOf(read: Part, given: Part): unknown {
   if (Array.isArray(given) && Array.isArray(read)) return read.map((each, i) => givenPartsOf(each, given[i]))
   if (given?.constructor !== Object || read?.constructor !== Object) return read
-  return Object.fromEntries(Object.keys(given).map((name) => [name, givenPartsOf(read[name], given[name])]))
+  return Object.fromEntries(
+    Object.keys(given).map((name) => [
+      name,
+      given[name] === undefined ? undefined : givenPartsOf(read[name], given[name]),
+    ]),
+  )
 }
 
 test.each(LIBRARIES)(
@@ -207,13 +212,19 @@ test('the error names the field and says to normalize first, which then succeeds
   const { world, kv } = setUp()
   const schema = z.object({ tags: z.array(z.string().trim()), role: z.string().default('guest') })
   const view = kv.typed(schema)
-  for (const [form, message] of [
-    [{ tags: ['a', ' b'] }, /"k" is invalid at tags\[1\]: .*normalize the value first/],
-    [{ tags: [], role: undefined }, /at role: it is undefined.*normalize the value first/],
-  ] as const) {
-    await expect(world.run(view.put('k', form as never))).rejects.toThrow(message)
-    await world.run(view.put('k', schema.parse(form)))
-  }
+  const form = { tags: ['a', ' b'] }
+  await expect(world.run(view.put('k', form))).rejects.toThrow(
+    /"k" is invalid at tags\[1\]: .*normalize the value first/,
+  )
+  await world.run(view.put('k', schema.parse(form)))
+})
+
+test('an undefined field gets its default, like an omitted one', async () => {
+  const { world, kv } = setUp()
+  const view = kv.typed(z.object({ users: z.array(z.object({ role: z.string().default('guest') })) }))
+  const stored = { users: [{ role: 'guest' }] }
+  expect((await world.run(view.put('k', { users: [{ role: undefined }] }))).value).toEqual(stored)
+  expect(await world.run(kv.json().get('k'))).toEqual(stored)
 })
 
 test('codecs convert given fields and defaults', async () => {

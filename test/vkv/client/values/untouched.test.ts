@@ -20,6 +20,23 @@ function setUp() {
 // The functions edit JSON of any shape.
 // oxlint-disable-next-line typescript/no-explicit-any
 type Data = any
+class Money {
+  readonly currency = 'EUR'
+  readonly #cents = 500
+  format(): string {
+    return `${this.#cents}`
+  }
+}
+/** What a compiler makes of a private field. */
+const secrets = new WeakMap<object, string>()
+class Compiled {
+  constructor() {
+    secrets.set(this, 'secret')
+  }
+  get secret(): string | undefined {
+    return secrets.get(this)
+  }
+}
 const REFUSED = { code: 'INVALID_VALUE', outcome: 'not-applied' }
 
 const anything = fc.anything({
@@ -96,12 +113,24 @@ describe('kv.json()', () => {
     ['-Infinity', { a: [-Infinity] }, ['a', 0]],
     ['undefined', [1, undefined], [1]],
     ['a function', { a: () => 1 }, ['a']],
+    ['the type Uint8Array', { a: Buffer.from('a') }, ['a']],
+    ['the private fields of Money', { price: new Money() }, ['price']],
+    ['the private fields of Price', [new (class Price extends Money {})()], [0]],
+    ['the private fields of Compiled', new Compiled(), []],
+    ['the type Set', { a: { toJSON: () => ({ roles: new Set() }) } }, ['a', 'roles']],
+    ['NaN', { a: { toJSON: () => NaN } }, ['a']],
+    ['undefined', [{ toJSON: () => undefined }], [0]],
     ['an invalid Date', { a: new Date(NaN) }, ['a']],
   ])('refuses %s, and names its path', async (what, value, path) => {
     const json = setUp().kv.json()
     const refusal = { ...REFUSED, path, message: expect.stringContaining(`JSON cannot hold ${what};`) as string }
     await expect(json.put('k', value)).rejects.toMatchObject(refusal)
     await expect(json.putMany([{ key: 'k', value }])).rejects.toMatchObject(refusal)
+  })
+
+  test('private fields are also refused where a schema accepts anything', async () => {
+    const typed = setUp().kv.typed(z.object({ price: z.unknown() }))
+    await expect(typed.put('k', { price: new Money() })).rejects.toMatchObject({ ...REFUSED, path: ['price'] })
   })
 
   test('refuses a schema, which it would not apply', () => {
@@ -113,6 +142,15 @@ describe('kv.json()', () => {
     const { world, kv } = setUp()
     const instance = new (class {
       n = 1
+      get twice(): number {
+        return 2 * this.n
+      }
+      thrice(): number {
+        return this.#times(3)
+      }
+      #times(factor: number): number {
+        return factor * this.n
+      }
     })()
     const value = { at: new Date(0), own: { toJSON: () => 7, hidden: new Set() }, instance, gone: undefined }
     await world.run(kv.json().put('k', value))
@@ -247,10 +285,12 @@ describe('an update', () => {
     ['edits all', (items) => items.map(counted), [a, b, c].map(counted)],
     ['reorders', (items) => items.toReversed(), [c, b, a]],
     ['removes one of', (items) => items.slice(1), [b, c]],
+    ['edits and reorders', (items) => items.map(counted).reverse(), [c, b, a].map(counted)],
+    ['edits in place and removes', (items) => (items[2].n++, items.slice(1)), [b, counted(c)]],
     ['adds to', (items) => [added, ...items], [added, a, b, c]],
   ])('that %s the elements keeps what its schema does not declare', async (_name, change, items) => {
     const { kv, updated } = setUp()
-    const f = (user: Data) => ({ ...user, address: { city: 'Rye' }, items: change(user.items) })
+    const f = (user: Data) => ({ ...user, address: { ...user.address, city: 'Rye' }, items: change(user.items) })
     const stored = await updated(kv.typed(older), JSON.stringify(newer), f)
     expect(JSON.parse(stored!)).toEqual({ ...newer, address: { city: 'Rye', floor: 2 }, items })
   })
@@ -258,14 +298,112 @@ describe('an update', () => {
   test.each<[string, (items: Data[]) => unknown[]]>([
     ['removes one element and adds another', (items) => [...items.slice(1), added]],
     ['puts another element in the place of one', (items) => items.with(1, { id: 4, n: 1 })],
-    ['edits and reorders the elements', (items) => items.map(counted).reverse()],
+    ['replaces an element by one with an equal field', (items) => items.with(1, added)],
+    ['rebuilds the elements', (items) => structuredClone(items)],
+    ['uses an element as a template', (items) => [...items, { ...items[0], id: 4 }]],
+    ['merges two elements', (items) => [{ ...items[0], ...items[1] }]],
   ])('that %s fails rather than guess whose undeclared fields to keep', async (_name, change) => {
     const { kv, updated } = setUp()
     const f = (user: Data) => ({ ...user, items: change(user.items) })
     await expect(updated(kv.typed(older), JSON.stringify(newer), f)).rejects.toMatchObject({
       ...REFUSED,
-      path: ['items'],
+      path: ['items', expect.any(Number)],
     })
+  })
+
+  test('that puts a new object in the place of one with undeclared fields fails', async () => {
+    const { kv, updated } = setUp()
+    const f = (user: Data) => ({ ...user, address: { city: 'Rye' } })
+    await expect(updated(kv.typed(older), JSON.stringify(newer), f)).rejects.toMatchObject({ path: ['address'] })
+  })
+
+  const member = z.object({ name: z.string(), role: z.string() })
+  const MEMBERS = {
+    plain: z.array(member),
+    frozen: z.array(member.readonly()).readonly(),
+    'with a codec': z.array(
+      member.extend({
+        role: z.codec(z.string(), z.string(), { decode: (s) => `${s}!`, encode: (s) => s.slice(0, -1) }),
+      }),
+    ),
+  }
+  const action = fc.record({
+    kind: fc.constantFrom('spread', 'assign', 'remove', 'move', 'swap', 'insert', 'replace', 'rebuild'),
+    list: fc.constantFrom('a', 'b'),
+    at: fc.nat(3),
+    name: fc.constantFrom('ada', 'ida'),
+  })
+  const teams = fc.array(fc.record({ name: fc.constantFrom('ada', 'ida'), hasKey: fc.boolean() }), { maxLength: 4 })
+
+  test.each(Object.entries(MEMBERS))(
+    'of a list (%s) moves no undeclared field to another element',
+    async (_n, list) => {
+      const { kv, updated } = setUp()
+      const view = kv.typed<Data>(z.object({ a: list, b: list }))
+      let accepted = 0
+      const property = fc.property(teams, teams, fc.array(action, { maxLength: 4 }), async (first, second, actions) => {
+        let keys = 0
+        const members = (team: typeof first) =>
+          team.map(({ name, hasKey }) => ({ name, role: 'dev', ...(hasKey && { key: ++keys }) }))
+        const stored = { a: members(first), b: members(second) }
+        /** The same edit of the whole objects is the model. */
+        const edit = (value: Data, role: string) => {
+          const lists: Data = { a: [...value.a], b: [...value.b] }
+          for (const { kind, list: name, at, name: person } of actions) {
+            const [own, old] = [lists[name], lists[name][at]]
+            if (kind === 'insert') own.splice(at, 0, { name: person, role })
+            else if (old === undefined) continue
+            else if (kind === 'spread' || (kind === 'assign' && Object.isFrozen(old)))
+              own[at] = { ...old, name: person }
+            else if (kind === 'assign') old.name = person
+            else if (kind === 'swap') [own[0], own[at]] = [old, own[0]]
+            else if (kind === 'replace' || kind === 'rebuild')
+              own[at] = { name: kind === 'replace' ? person : old.name, role }
+            else if (own.splice(at, 1) && kind === 'move') lists[name === 'a' ? 'b' : 'a'].push(old)
+          }
+          return lists
+        }
+        const role = list === MEMBERS['with a codec'] ? 'dev!' : 'dev'
+        const result = await updated(view, JSON.stringify(stored), (value) => edit(value, role)).catch(
+          (error: Error) => error,
+        )
+        const expected = edit(stored, 'dev')
+        const all: Data[] = [...expected.a, ...expected.b]
+        const isAnyLost = all.filter((each) => 'key' in each).length < keys
+        const isAnyNew = all.length > 0 && actions.some(({ kind }) => ['insert', 'replace', 'rebuild'].includes(kind))
+        if (result instanceof Error)
+          return void expect([result, isAnyLost, isAnyNew]).toMatchObject([REFUSED, true, true])
+        accepted++
+        expect(JSON.parse(result!)).toEqual(expected)
+        if (isAnyLost) expect(actions.some(({ kind }) => kind === 'remove')).toBe(true)
+      })
+      await fc.assert(property, { numRuns: 300 })
+      expect(accepted).toBeGreaterThan(150)
+    },
+  )
+
+  test('leaves no marks on its result or on the objects that its function has kept', async () => {
+    const { world, kv } = setUp()
+    await world.run(kv.put('k', JSON.stringify(newer)))
+    let removed: unknown
+    const entry = await world.run(kv.typed(older).update('k', (user) => ((removed = user!.items.pop()), user)))
+    for (const object of [removed, entry!.value.address, ...entry!.value.items])
+      expect(Object.getOwnPropertySymbols(object)).toEqual([])
+  })
+
+  test.each<[string, Data]>([
+    ['a Set', { decode: (all: Data[]) => new Set(all), encode: (all: Set<Data>) => [...all] }],
+    ['another order', { decode: (all: Data[]) => all.toReversed(), encode: (all: Data[]) => all.toReversed() }],
+  ])('guesses nothing about the elements that a codec puts in %s', async (name, conversion) => {
+    const { kv, updated } = setUp()
+    const view = kv.typed<Data>(z.object({ all: z.codec(z.array(member), z.any(), conversion) }))
+    const stored = JSON.stringify({ all: ['ada', 'ida'].map((person) => ({ name: person, role: 'dev', key: person })) })
+    const replace = ({ all }: Data) => {
+      const next = [...all].with(0, { name: 'eve', role: 'dev' })
+      return { all: name === 'a Set' ? new Set(next) : next }
+    }
+    await expect(updated(view, stored, replace)).rejects.toMatchObject(REFUSED)
+    expect(await updated(view, stored, (same) => same)).toBe(stored)
   })
 
   test('removes a declared field, and stores a default that it has read', async () => {

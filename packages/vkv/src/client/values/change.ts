@@ -31,8 +31,8 @@ export function changed<K, V>(
   }
   const present = stored && view.decode(key, stored)
   // This precedes `f`, which may change the value in place.
-  const keepingTheRest = stored && keyed(() => (view.values as Comparing).edit?.(stored, present))
-  const next = f(present)
+  const editing = stored && keyed(() => (view.values as Comparing).edit?.(stored, present))
+  const next = editing?.run === undefined ? f(present) : editing.run((value) => f(value as V))
   // The codec rejects a promise. No other code holds it, and an unhandled rejection would end the process.
   if (next instanceof Promise) next.catch(() => undefined)
   if (next === DELETE || (next === undefined && stored === undefined)) return undefined
@@ -42,8 +42,8 @@ export function changed<K, V>(
     )
   const encoded = view.value(key, next, 'value')
   const value = recordOf(next, encoded)
-  if (keepingTheRest === undefined || encoded === next) return { value, bytes: encoded }
-  const bytes = keyed(() => keepingTheRest(encoded, value))
+  if (editing === undefined || encoded === next) return { value, bytes: encoded }
+  const bytes = keyed(() => editing.bytesOf(encoded, value))
   checkValue(key, bytes, 'value', view.text)
   return { value, bytes }
 }

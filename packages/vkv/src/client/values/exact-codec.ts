@@ -4,19 +4,19 @@ import { readJson } from '@coppice/mergeable/internal/helpers'
 import type { TextPort } from '@coppice/protocol'
 import { sameBytes } from '@coppice/protocol'
 import { jsonTextOf } from '../../core/native/json/json-text.ts'
-import type { Codec, Comparing } from './codecs.ts'
+import type { Codec, Comparing, Editing } from './codecs.ts'
 import { noteDefaults } from './filled-defaults.ts'
 import { ValueProblem } from './invalid-value.ts'
 import { jsonText } from './json-codec.ts'
 import { editedJson } from './json-edit.ts'
+import { Origins } from './origins.ts'
 import { differenceOf, differencesOf } from './same-value.ts'
 import { inputOf, parseData, parserOf, type Schema, type StandardSchema } from './schema.ts'
-import { hasPart, withAddedFields } from './value-paths.ts'
+import { withAddedFields } from './value-paths.ts'
 import { shortcutsOf, type Shortcuts } from './zod-shortcuts.ts'
 
 const CHANGED =
   'it would not read back as it was given; normalize the value first, for example by parsing it, and convert types and units with z.codec'
-const UNDEFINED = 'it is undefined, but would read back with a value; normalize the value first, or omit the field'
 const UNSTORABLE =
   'the value that the schema supplies would not read back once it is stored; declare the field, and convert it with z.codec instead of a transform'
 const OVERRIDDEN =
@@ -65,12 +65,16 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
 
   const edit: NonNullable<Comparing['edit']> = (stored, present) => {
     const before = jsonOf(inputFor(present).input)
-    return (encoded, value) => {
-      const edited = editedJson(stored, before, encoded, text)
+    const json = jsonTextOf(stored, text)
+    const print = shortcuts!.mayConvert ? jsonOf : undefined
+    const origins = json === before ? undefined : new Origins(readJson(json), readJson(before), present, print)
+    const bytesOf: Editing['bytesOf'] = (encoded, value) => {
+      const edited = editedJson(stored, before, encoded, text, origins)
       const affected = sameBytes(edited, encoded) ? undefined : differenceOf(value, decode(edited))
       if (affected !== undefined) throw new ValueProblem(OVERRIDDEN, affected, undefined)
       return edited
     }
+    return origins === undefined ? { bytesOf } : { run: (f) => origins.run(f), bytesOf }
   }
 
   return {
@@ -82,12 +86,10 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
   }
 }
 
-/** Throws unless `read` has every field of `given`, with an equal value. */
+/** Throws unless `read` has every field of `given`, with an equal value. An undefined field counts as an omitted one. */
 function checkGivenFields(given: unknown, read: unknown): void {
   const changed = differenceOf(given, read, { added: true })
   if (changed !== undefined) throw new ValueProblem(CHANGED, changed, undefined)
-  const replaced = differencesOf(given, read).find((path) => hasPart(given, path))
-  if (replaced !== undefined) throw new ValueProblem(UNDEFINED, replaced, undefined)
 }
 
 /** JSON refuses a bigint without naming its field. As a string, it either reads back or fails at its path. */

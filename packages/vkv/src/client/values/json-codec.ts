@@ -5,6 +5,7 @@ import { jsonTextOf } from '../../core/native/json/json-text.ts'
 import { invalid, kindOf, type PlaceCodec } from './codecs.ts'
 import { ValueProblem } from './invalid-value.ts'
 import { editedJson } from './json-edit.ts'
+import { hasPrivateState } from './private-state.ts'
 import { differenceOf, isDate } from './same-value.ts'
 
 export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
@@ -18,7 +19,7 @@ export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
     isJson: true,
     edit(stored, read) {
       const before = JSON.stringify(read)
-      return (encoded) => editedJson(stored, before, encoded, text)
+      return { bytesOf: (encoded) => editedJson(stored, before, encoded, text) }
     },
   }
 }
@@ -46,25 +47,38 @@ interface Loss {
   readonly path: (string | number)[]
 }
 
-/** Returns the first part that would not read back. An undefined field, and a value with `toJSON`, count as intended. */
-function lossIn(value: unknown): Loss | undefined {
+/** Returns the first part that would not read back. An undefined field counts as a missing one. `step` is the value's name. */
+function lossIn(value: unknown, step: string | number = ''): Loss | undefined {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
+  const { toJSON } = (value ?? {}) as { toJSON?: unknown }
+  // The `toJSON` of a Buffer gives an object that is no Buffer when it is read.
+  if (typeof toJSON !== 'function' || ArrayBuffer.isView(value)) return lossInData(value)
+  if (isDate(value)) return Number.isNaN(value.getTime()) ? { what: 'an invalid Date', path: [] } : undefined
+  const data: unknown = toJSON.call(value, String(step))
+  return data === undefined && typeof step === 'string' ? undefined : lossInData(data)
+}
+
+/** Like `lossIn`, for a value whose `toJSON` is not called. */
+function lossInData(value: unknown): Loss | undefined {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : { what: String(value), path: [] }
-  if (typeof (value as { toJSON?: unknown } | undefined)?.toJSON === 'function')
-    return isDate(value) && Number.isNaN(value.getTime()) ? { what: 'an invalid Date', path: [] } : undefined
   if (typeof value !== 'object') return { what: value === undefined ? 'undefined' : `a ${typeof value}`, path: [] }
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const loss = lossIn(value[i])
+      const loss = lossIn(value[i], i)
       if (loss !== undefined) return { ...loss, path: [i, ...loss.path] }
     }
     return undefined
   }
-  // Sets, maps, byte arrays, errors and the like keep their content outside their fields.
-  if (value.constructor !== Object && kindOf(value) !== 'Object') return { what: `the type ${kindOf(value)}`, path: [] }
+  if (value.constructor !== Object) {
+    // Sets, maps, byte arrays, errors and the like keep their content outside their fields.
+    if (kindOf(value) !== 'Object') return { what: `the type ${kindOf(value)}`, path: [] }
+    if (hasPrivateState(value))
+      return { what: `the private fields of ${value.constructor.name || 'a class'}`, path: [] }
+  }
   for (const name in value) {
     const field = (value as Record<string, unknown>)[name]
-    const loss = field === undefined ? undefined : lossIn(field)
+    const loss = field === undefined ? undefined : lossIn(field, name)
     if (loss !== undefined && Object.hasOwn(value, name)) return { ...loss, path: [name, ...loss.path] }
   }
   return undefined

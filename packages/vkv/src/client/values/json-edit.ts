@@ -5,8 +5,9 @@ import type { TextPort } from '@coppice/protocol'
 import { jsonTextOf } from '../../core/native/json/json-text.ts'
 import { editedText } from './codecs.ts'
 import { ValueProblem, type ValuePath } from './invalid-value.ts'
+import type { Origin, Origins } from './origins.ts'
 import { differenceOf } from './same-value.ts'
-import { fieldOf, isObject } from './value-paths.ts'
+import { fieldOf, isObject, isRecord } from './value-paths.ts'
 
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/.source
 const PUNCTUATION = new RegExp(`${STRING}|[[\\]{},]`, 'g')
@@ -20,21 +21,45 @@ const AMBIGUOUS =
 const ROUNDED = 'the update would store a number that was rounded when it was read; edit the value as text'
 
 /**
- * `before` is the view's own JSON of the value that it has read from `stored`, and `encoded` that of the new value. Throws a
- * ValueProblem if untouched content cannot be kept.
+ * `before` is the view's own JSON of the value that it has read from `stored`, and `encoded` that of the new value. A view
+ * that hides content passes `origins`. Throws a ValueProblem if untouched content cannot be kept.
  */
-export function editedJson(stored: Uint8Array, before: string, encoded: Uint8Array, text: TextPort): Uint8Array {
-  const [json, after] = [jsonTextOf(stored, text), text.decode(encoded)]
-  const edited = json === before ? after : new Edit(json).apply(json, readJson(before), readJson(after), [])
+export function editedJson(
+  stored: Uint8Array,
+  before: string,
+  encoded: Uint8Array,
+  text: TextPort,
+  origins?: Origins,
+): Uint8Array {
+  const json = jsonTextOf(stored, text)
+  let edited = text.decode(encoded)
+  if (json !== before) {
+    const after = readJson(edited)
+    edited = new Edit(json, origins, after).apply(
+      json,
+      origins === undefined ? readJson(before) : origins.before,
+      after,
+      [],
+    )
+  }
   const mark = stored[0] === 0xef ? '\ufeff' : ''
   return editedText(stored, mark + json, mark + edited, text)
 }
 
 class Edit {
+  readonly #json: string
   readonly #rounded: ReadonlySet<unknown>
+  readonly #origins: Origins | undefined
+  /** The origins of the objects of the new value. */
+  readonly #inherited: ReadonlyMap<unknown, Origin>
+  /** The texts of the fields or elements of stored containers, by the JSON of their paths. */
+  readonly #texts = new Map<string, ReadonlyMap<string | number, string>>()
 
-  constructor(json: string) {
+  constructor(json: string, origins: Origins | undefined, after: unknown) {
+    this.#json = json
     this.#rounded = roundedIn(json)
+    this.#origins = origins
+    this.#inherited = origins?.in(after) ?? new Map()
   }
 
   /** Returns the text of `after`, given that `json` was read as `before`. The white space around `json` stays. */
@@ -45,6 +70,7 @@ class Edit {
   }
 
   #value(json: string, before: unknown, after: unknown, path: ValuePath): string {
+    if (this.#inherited.has(after) || this.#origins?.isOrigin(before) === true) return this.#fresh(after, path)
     if (json[0] === '{' && isRecord(before) && isRecord(after)) return this.#object(json, before, after, path)
     const parts = json[0] === '[' ? partsOf(json) : undefined
     if (parts !== undefined && Array.isArray(before) && Array.isArray(after) && parts.length === before.length)
@@ -79,42 +105,72 @@ class Edit {
   }
 
   #elements(parts: readonly string[], before: unknown[], after: unknown[], path: ValuePath): string[] {
-    const origins = originsOf(parts, before, after)
-    if (origins === undefined) throw new ValueProblem(AMBIGUOUS, path, undefined)
+    const places = placesBefore(parts, before, after, this.#origins?.isUnfollowed(before) === true)
+    if (places === undefined) throw new ValueProblem(AMBIGUOUS, path, undefined)
     return after.map((element, i) => {
-      const from = origins[i]
+      const from = places[i]
       if (from === undefined) return this.#fresh(element, [...path, i])
       return this.apply(parts[from]!.trimStart(), before[from], element, [...path, i])
     })
   }
 
+  /** Returns the text of a value that has no counterpart at its place. Its objects may come from other places. */
   #fresh(value: unknown, path: ValuePath): string {
+    const origin = this.#inherited.get(value)
+    if (origin !== undefined) return this.#object(this.#textAt(origin.path), origin.before, value as object, path)
+    if (this.#inherited.size > 0 && isObject(value)) {
+      if (Array.isArray(value)) return `[${value.map((element, i) => this.#fresh(element, [...path, i])).join()}]`
+      return this.#object('{}', {}, value, path)
+    }
     return JSON.stringify(value, (_name, part: unknown) => {
       if (this.#rounded.has(part)) throw new ValueProblem(ROUNDED, path, undefined)
       return part
     })
   }
+
+  #textAt(path: ValuePath): string {
+    if (path.length === 0) return this.#json.trim()
+    const parent = path.slice(0, -1)
+    const texts = this.#texts.getOrInsertComputed(JSON.stringify(parent), () => {
+      const json = this.#textAt(parent)
+      const entries = partsOf(json).map((part, i): [string | number, string] => {
+        if (json[0] === '[') return [i, part.trim()]
+        const [head, quoted] = FIELD_NAME.exec(part)!
+        return [readJson(quoted!) as string, part.slice(head.length).trim()]
+      })
+      return new Map(entries)
+    })
+    return texts.get(path.at(-1)!)!
+  }
 }
 
 /**
- * Returns for each element of `after` its position in `before`, or undefined if it is new. The whole result is undefined
- * if a wrong guess could lose content that the view does not read, or give it to another element.
+ * Returns for each element of `after` the position in `before` whose spelling it keeps, or undefined if there is none. That is a
+ * guess, which moves no hidden content of the objects that `Origins` follows. `mayHide` says that the list has other hidden
+ * content. The whole result is undefined if a wrong guess could lose that content or a rounded number's digits.
  */
-function originsOf(parts: readonly string[], before: unknown[], after: unknown[]): (number | undefined)[] | undefined {
-  const hides = (i: number): boolean => differenceOf(readJson(parts[i]!), before[i], { added: true }) !== undefined
-  const origins = new Array<number | undefined>(after.length)
+function placesBefore(
+  parts: readonly string[],
+  before: unknown[],
+  after: unknown[],
+  mayHide: boolean,
+): (number | undefined)[] | undefined {
+  const hides = (i: number): boolean =>
+    mayHide && differenceOf(readJson(parts[i]!), before[i], { added: true }) !== undefined
+  const from = new Array<number | undefined>(after.length)
   const places = placesOf(after)
   for (const [json, old] of placesOf(before)) {
     const now = places.get(json) ?? []
     const isInPlace = before.length === after.length && now.every((i) => JSON.stringify(before[i]) === json)
     const isGuess = !isInPlace && now.length > 0 && now.length < old.length
     if (isGuess && old.some((i) => hides(i) || roundedIn(parts[i]!).size > 0)) return undefined
-    now.forEach((i, nth) => (origins[i] = isInPlace ? i : old[nth]))
+    now.forEach((i, nth) => (from[i] = isInPlace ? i : old[nth]))
   }
-  const kept = new Set(origins)
+  const kept = new Set(from)
   const gone = [...before.keys()].filter((i) => !kept.has(i))
-  const added = [...after.keys()].filter((i) => origins[i] === undefined)
-  if (gone.length === 0 || added.length === 0) return origins
+  const added = [...after.keys()].filter((i) => from[i] === undefined)
+  if (gone.length === 0 || added.length === 0) return from
+  if (gone.some((i) => isObject(before[i]) && hides(i))) return undefined
   // Elements count as edited if they are still in their places, and if there is only one, or a field identifies them all.
   // One that has changed in each of its several fields may just as well be another element.
   const isRelated = (i: number): boolean => {
@@ -127,11 +183,10 @@ function originsOf(parts: readonly string[], before: unknown[], after: unknown[]
     new Set(before.map((element) => JSON.stringify(fieldOf(element, name)))).size === before.length &&
     gone.every((i) => differenceOf(fieldOf(before[i], name), fieldOf(after[i], name)) === undefined)
   const isEdited =
-    gone.every((i) => i < after.length && origins[i] === undefined) &&
+    gone.every((i) => i < after.length && from[i] === undefined) &&
     ((gone.length === 1 && added.length === 1 && isRelated(gone[0]!)) || Object.keys(before[gone[0]!] ?? {}).some(isId))
-  if (!isEdited) return gone.some((i) => isObject(before[i]) && hides(i)) ? undefined : origins
-  for (const i of gone) origins[i] = i
-  return origins
+  if (isEdited) for (const i of gone) from[i] = i
+  return from
 }
 
 /** Returns the positions of the elements by their JSON. */
@@ -177,5 +232,3 @@ function joined(json: string, parts: readonly string[], items: readonly string[]
   const indented = items.map((item, i) => /^\s*/.exec(parts[i] ?? parts.at(-1) ?? '')![0] + item)
   return json[0] + indented.join(',') + json.slice(json.slice(0, -1).trimEnd().length)
 }
-
-const isRecord = (value: unknown): value is object => isObject(value) && !Array.isArray(value)

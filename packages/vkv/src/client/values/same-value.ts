@@ -1,6 +1,7 @@
 // Compares decoded values. Comparing their JSON texts would not work, because the order of fields does not matter, 1.0
 // equals 1, and a Date has the same text as a string.
 import type { ValuePath } from './invalid-value.ts'
+import { hasPrivateState } from './private-state.ts'
 import { fieldOf } from './value-paths.ts'
 
 /** The differences that do not count. */
@@ -42,6 +43,7 @@ export function differencesOf(a: unknown, b: unknown, tolerated: Tolerated = {})
     const inState = differencesOf(left.call(a), left.call(b), tolerated)
     if (inState.length > 0 || method === 'toJSON') return inState
   }
+  if (isPlain(b) && !('toJSON' in a) && hasPrivateState(a)) return WHOLE
   return fieldDifferences(a, b, tolerated)
 }
 

@@ -4,15 +4,13 @@ import type { ValuePath } from './invalid-value.ts'
 export const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null
 
+export const isRecord = (value: unknown): value is object => isObject(value) && !Array.isArray(value)
+
 /** Returns an own field or an element, or undefined if there is none. */
 export const fieldOf = (value: unknown, step: string | number): unknown =>
   isObject(value) && Object.hasOwn(value, step) ? value[step] : undefined
 
 export const partAt = (value: unknown, path: ValuePath): unknown => path.reduce(fieldOf, value)
-
-/** Returns whether `path` exists, even if its part is undefined. */
-export const hasPart = (value: unknown, path: ValuePath): boolean =>
-  path.length === 0 || path.at(-1)! in Object(partAt(value, path.slice(0, -1)))
 
 /** Returns `value` with the fields that only `read` has. A part without such fields is not copied. */
 export function withAddedFields(value: unknown, read: unknown): unknown {
