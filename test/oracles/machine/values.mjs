@@ -111,7 +111,7 @@ export function treeOf(root, isMessage = false, seen = undefined) {
     if (typeof value === 'function' || typeof value === 'symbol') throw new NotData()
     if (typeof value !== 'object' || value === null) return value
     if (ancestors.includes(value) || seen?.has(value)) throw new NotData()
-    seen?.add(value)
+    if (kindOf(value) !== 'date') seen?.add(value)
     ancestors.push(value)
     const copy = copyOf(value, kindOf(value))
     ancestors.pop()

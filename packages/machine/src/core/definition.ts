@@ -61,8 +61,8 @@ export interface Definition<
    * - Non-enumerable properties are not stored. Nor are the named properties of byte arrays, of regular expression
    *   matches, and of new arrays with more than 64 elements. A new frozen object is stored unfrozen.
    * - Maps, Sets and dates can be instances of subclasses. Copy them with `structuredClone` before you use
-   *   `util.isDeepStrictEqual` or `Map.prototype.get.call(map)`. Call their methods directly, because a write such as
-   *   `Map.prototype.set.call(map, …)` is not replicated.
+   *   `util.isDeepStrictEqual` or `Map.prototype.get.call(map)`. A command fails if it writes with
+   *   `Map.prototype.set.call(map, …)` or the like, and a query must not do so.
    * - A query gets a copy of each byte array that it reads, and a property that holds one can be a getter.
    * - A query's write is ignored if it comes from an unbundled library outside strict mode. Only `simulate` reports it.
    */
@@ -94,7 +94,7 @@ export interface Definition<
   readonly timeLimit?: Duration
   /**
    * The treatment of a command that stores one object in two places of the state. With 'reject', the command fails with
-   * NOT_DATA. With 'copy', later commands see two independent objects. Default: 'reject'.
+   * NOT_DATA. With 'copy', later commands see two independent objects. A date is always copied. Default: 'reject'.
    */
   readonly aliases?: 'reject' | 'copy'
 }

@@ -6,6 +6,7 @@ import type { Guard, GuardScope } from '../core/ports.ts'
 import { uuidOf } from '../core/sources.ts'
 import { guardClocks } from './clocks.ts'
 import { cloneState } from './clone.ts'
+import { patchCollections } from './collections.ts'
 import { forbidden, running, sourced, TIME } from './forbidden.ts'
 import { fixedDate, fixedIntl, patchPrototypes } from './locale.ts'
 import { enterCallerZone, inTimeZone, leaveCallerZone } from './time-zones.ts'
@@ -125,6 +126,7 @@ let guardsCaptured = false
 export function guardCapturedFunctions(): void {
   if (guardsCaptured) return
   guardsCaptured = true
+  patchCollections()
   guardClocks()
   const { random, now } = readGlobals()
   Math.random = () => (running.scope?.rules.hasStrictGuard === true ? RESTRICTED.random() : random())
@@ -159,6 +161,7 @@ function runNested<T>(scope: GuardScope, task: () => T): T {
 function run<T>(scope: GuardScope, task: () => T): T {
   if (running.scope !== undefined) return runNested(scope, task)
   patchPrototypes()
+  patchCollections()
   guardClocks()
   const { Date: hostDate, Intl: hostIntl, structuredClone: hostClone } = globalThis
   const host = readGlobals()

@@ -82,3 +82,20 @@ test('an upgrade step that stores an alias fails and changes nothing', () => {
   expect(replica.problem).toContain('the upgrade to shop/2 has failed')
   expect(replica.ask('queue', undefined).value).toEqual([])
 })
+
+test('one date in two fields becomes two dates', () => {
+  const stamps = defineMachine({
+    name: 'stamps',
+    version: 1,
+    initial: () => ({ created: new Date(0), updated: new Date(0), seen: new Date(0) }),
+    commands: {
+      create: command((s) => void (s.created = s.updated = new Date(1))),
+      see: command((s) => void (s.seen = s.created)),
+      touch: command((s) => void s.updated.setTime(2)),
+    },
+    queries: { times: query((s) => Object.values(s).map(Number)) },
+  })
+  const replica = hosted(stamps)
+  for (const name of ['create', 'see', 'touch']) expect(replica.do(name, undefined).kind).toBe('done')
+  expect(replica.ask('times', undefined).value).toEqual([1, 2, 1])
+})

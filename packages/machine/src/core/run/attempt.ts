@@ -48,6 +48,8 @@ export function commitOf(
 ): Commit | undefined {
   scope.beginStoring?.()
   legacy?.finish()
+  // Entries that every replica runs must replay as they first ran, when such a write was dropped.
+  if (scope.rules.records === 'outcomes') transaction.detectBypasses()
   const commit =
     legacy === undefined ? new Commit(transaction, true, aliasRuleOf(aliases, scope)) : new Commit(transaction, false)
   return transaction.root.isDirty ? commit : undefined

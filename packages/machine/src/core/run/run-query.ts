@@ -68,6 +68,7 @@ export function queryTask(
     try {
       const outcome = look(transaction.root.view as Root, scope)
       transaction.detectWrites()
+      transaction.detectBypasses()
       return outcome
     } catch (thrown) {
       return failed(thrown, task, scope, ports)

@@ -23,6 +23,16 @@ export class CollectionDraft extends Draft<Collection> {
     if (name !== undefined) throw new StateError(`${String(this.key)}.${name}: ${NO_PROPERTIES}`)
   }
 
+  /** Throws if a method of `Map.prototype` or `Set.prototype` has written to the view itself, which the overlay does not see. */
+  detectBypass(): void {
+    const { prototype } = this.base instanceof Map ? Map : Set
+    if (Reflect.get(prototype, 'size', this.view) === 1 && prototype.has.call(this.view, UNCLONEABLE)) return
+    const advice = 'call the method on the collection itself, as in map.set(key, value)'
+    throw new StateError(
+      `${String(this.key)}: a write such as Map.prototype.set.call(map, …) cannot be stored; ${advice}`,
+    )
+  }
+
   settle(commit: Settlement): object {
     this.overlay.settle(commit, this.changedChildren)
     return this.base

@@ -183,7 +183,8 @@ export class Commit implements Change, Settlement {
   #place(value: object): object {
     const draft = this.#transaction.draftOf(value)
     if (draft?.claim() === true) return this.#settle(draft)
-    if (this.#aliasRule === 'copy' || this.#ancestors.includes(value)) return this.copy(value)
+    // Programs use a date like a number, as in `{ createdAt: now, updatedAt: now }`.
+    if (this.#aliasRule === 'copy' || isDate(value) || this.#ancestors.includes(value)) return this.copy(value)
     // If only a descendant of this object is shared (`isSplit`), do not throw here. Copying the object
     // reaches that descendant, whose path is more useful in the message.
     if (draft === undefined ? this.#copied.some((each) => each.has(value)) : !draft.isSplit)

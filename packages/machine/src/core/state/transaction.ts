@@ -140,6 +140,11 @@ export class Transaction {
     for (const draft of this.#untrapped) draft.detectWrite()
   }
 
+  /** Throws if a write has bypassed the methods of a Map's or a Set's view. */
+  detectBypasses(): void {
+    for (const draft of this.#untrapped) if (draft instanceof CollectionDraft) draft.detectBypass()
+  }
+
   /** Makes the views usable again after another transaction has run on the same state. */
   resume(): void {
     this.#drafts.forEach(({ base }, slot) => Mark.setSlot(base, slot))
