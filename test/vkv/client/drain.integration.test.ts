@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { command, defineMachine } from '@coppice/machine'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { latch, start, untilWaiters } from '../../embedded/support/start.ts'
 
 const CLOSED = { code: 'CLOSED', outcome: 'not-applied' }
@@ -88,6 +88,15 @@ test('a drain ends although new work keeps arriving, and cuts off none that it h
   await busy.opened
   await Promise.all([db.drain(), ...ends])
   expect(await other.kv.get('ended')).toBe(await other.kv.get('begun'))
+})
+
+test('waitUntil causes no unhandled rejection, and logs an error for which nothing awaits its result', async () => {
+  const { db } = await start()
+  const warn = vi.spyOn(db.clerk.diagnostics!, 'warn').mockImplementation(() => undefined)
+  await expect(db.waitUntil(Promise.reject(new Error('awaited')))).rejects.toThrow('awaited')
+  void db.waitUntil(Promise.reject(new Error('unheard')))
+  await vi.waitUntil(() => warn.mock.calls.length > 0)
+  expect(warn.mock.calls).toEqual([['waitUntil: the work has failed: unheard']])
 })
 
 test('a drain shows in the state, and waitUntil joins it and passes the outcome on', async () => {

@@ -17,6 +17,7 @@ import {
 import { Bank, type BankOptions } from './bank/bank.ts'
 import { heldResourcesOf, FAREWELL_MS } from './calls/held-resources.ts'
 import { Budget, type Options } from './calls/budget.ts'
+import { WatchedPromise } from './calls/watched-promise.ts'
 import { windDown } from './calls/wind-down.ts'
 import { Cache, type CacheOptions } from './cache/cache.ts'
 import { campaign, elect, type CampaignOptions, type ElectOptions, type Leadership } from './locks/election.ts'
@@ -281,16 +282,26 @@ export class Db {
 
   /**
    * Makes a drain wait for `work`, such as an HTTP request or the end of a server, whether or not the drain has begun.
-   * Returns a promise that settles like `work`.
+   * Returns a promise that settles like `work`. If nothing awaits that promise, an error is logged as a warning.
    */
-  async waitUntil<T>(work: PromiseLike<T>): Promise<T> {
-    if (typeof work?.then !== 'function') throw invalid(`waitUntil: expected a promise, not ${kindOf(work)}`)
+  waitUntil<T>(work: PromiseLike<T>): Promise<T> {
+    if (typeof work?.then !== 'function')
+      return Promise.reject(invalid(`waitUntil: expected a promise, not ${kindOf(work)}`))
     const leave = drainOf(this.clerk).work.enter()
-    try {
-      return await work
-    } finally {
-      leave()
-    }
+    const result = new WatchedPromise<T>((resolve, reject) => {
+      Promise.resolve(work)
+        .finally(leave)
+        .then(resolve, (error: unknown) => {
+          reject(error)
+          const reason = error instanceof Error ? error.message : typeof error === 'string' ? error : kindOf(error)
+          // The program may have handled the error of `work` itself, which cannot be seen.
+          this.clerk.clock.endOfTurn(() => {
+            if (!result.isAwaited) this.clerk.diagnostics?.warn(`waitUntil: the work has failed: ${reason}`)
+          })
+        })
+    })
+    result.silence()
+    return result
   }
 
   /** Closes the connection, or waits for a drain that has begun. */

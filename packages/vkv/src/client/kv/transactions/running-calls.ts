@@ -2,36 +2,14 @@
 // its error fails the transaction. A callback that outlives the function, as in `forEach(async …)`, could do anything later,
 // so it fails the transaction too.
 import type { Clock, CoppiceError } from '@coppice/protocol'
+import { WatchedPromise } from '../../calls/watched-promise.ts'
 import { invalid } from '../../values/codecs.ts'
-
-/** A promise that knows whether anything waits for it. `await` calls the `then` of a subclass. */
-class Call<T> extends Promise<T> {
-  static override get [Symbol.species](): PromiseConstructor {
-    return Promise
-  }
-
-  isAwaited = false
-
-  // oxlint-disable-next-line unicorn/no-thenable
-  override then<A = T, B = never>(
-    onValue?: ((value: T) => A | PromiseLike<A>) | null,
-    onError?: ((error: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<A | B> {
-    this.isAwaited = true
-    return super.then(onValue, onError)
-  }
-
-  /** Keeps a rejection from counting as unhandled. */
-  silence(): void {
-    super.then(undefined, () => undefined)
-  }
-}
 
 /** The calls of one run of the function. */
 export class RunningCalls {
   #state: 'running' | 'returned' | 'ended' = 'running'
   readonly #running = new Set<Promise<void>>()
-  readonly #failed: { readonly call: Call<unknown>; readonly error: unknown }[] = []
+  readonly #failed: { readonly call: WatchedPromise<unknown>; readonly error: unknown }[] = []
   /** The error for the first sign of a callback that has outlived the function. */
   #outlived: CoppiceError | undefined
 
@@ -52,8 +30,8 @@ export class RunningCalls {
   start<T>(what: string, work: () => Promise<T>): Promise<T> {
     if (this.#state === 'ended') return Promise.try(() => (this.admit(what), work()))
     this.admit(what)
-    const { promise, resolve, reject } = Call.withResolvers<T>()
-    const call = promise as Call<T>
+    const { promise, resolve, reject } = WatchedPromise.withResolvers<T>()
+    const call = promise as WatchedPromise<T>
     const end = (): void => {
       this.#running.delete(running)
       if (this.#state === 'returned' && call.isAwaited) this.#noteOutlived(what)
