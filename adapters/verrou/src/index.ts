@@ -1,7 +1,7 @@
 // @coppice/verrou: a lock store for Verrou. A Verrou lock expires by its time to live, and another process can take it
 // over by naming its owner. It is therefore a key whose value is the owner, and not one of the KV store's own locks.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
+import { DELETE, openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
 import { hasExpired, requireLibrary, storedKey, storedTtl } from '@coppice/vkv/adapter'
 import { E_LOCK_NOT_OWNED } from '@verrou/core'
 import type { LockStore } from '@verrou/core/types'
@@ -42,7 +42,7 @@ export class CoppiceStore implements LockStore {
   }
 
   async delete(key: string, owner: string): Promise<void> {
-    if (!(await this.#kv.condPut(this.#key(key), owner, undefined)).ok) throw new E_LOCK_NOT_OWNED()
+    if (!(await this.#kv.condPut(this.#key(key), owner, DELETE)).ok) throw new E_LOCK_NOT_OWNED()
   }
 
   async forceDelete(key: string): Promise<void> {

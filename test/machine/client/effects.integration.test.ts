@@ -48,6 +48,7 @@ test('workers share the effects, each effect has one key, and failed effects are
   ])
   expect([...keysOf.keys()].sort((a, b) => a - b)).toEqual(Array.from({ length: 20 }, (_, i) => i + 1))
   expect([...keysOf.values()].every((keys) => keys.size === 1)).toBe(true)
+  await expect(orders.retryDeadEffects(first, undefined)).rejects.toThrow('ids is undefined')
   expect(await orders.retryDeadEffects(first)).toBe(1)
   await Promise.all(workers.map((worker) => worker.close()))
   await cluster.close()

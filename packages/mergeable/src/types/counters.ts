@@ -34,8 +34,8 @@ export function counter(): MergeType<number, number, CounterDraft> {
           get value() {
             return now
           },
-          add(by = 1) {
-            now = sum(0, now, integerOf(by))
+          add(...by) {
+            now = sum(0, now, amountOf(by))
           },
         },
         result: () => now,
@@ -76,8 +76,8 @@ export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
           get value() {
             return now.inc - now.dec
           },
-          add(by = 1) {
-            const n = integerOf(by)
+          add(...by) {
+            const n = amountOf(by)
             now = merge({ inc: 0, dec: 0 }, now, n < 0 ? { inc: 0, dec: -n } : { inc: n, dec: 0 })
           },
         },
@@ -86,6 +86,9 @@ export function pncounter(): MergeType<CountsOfBoth, number, CounterDraft> {
     },
   })
 }
+
+/** Only an omitted amount is 1. */
+const amountOf = (given: readonly unknown[]): number => (given.length === 0 ? 1 : integerOf(given[0]))
 
 /** Returns current + incoming − lca. The result must be a safe integer, but intermediate results need not be. */
 function sum(lca: number, current: number, incoming: number): number {

@@ -1,7 +1,7 @@
 // The store's client over a machine in memory.
 import { expect, test } from 'vitest'
 import { CoppiceError, MAX_VALUE_BYTES } from '@coppice/protocol'
-import { textKv } from '@coppice/vkv/core'
+import { DELETE, textKv } from '@coppice/vkv/core'
 import { World } from '../../support/memory-clerk.ts'
 import { bytes } from '../../support/machine-help.ts'
 
@@ -43,7 +43,7 @@ test('condPut tells a missing key from an empty value', async () => {
   expect(await world.run(kv.condPut('a', '', 'x'))).toEqual({ ok: false, current: undefined })
   expect(await world.run(kv.condPut('a', undefined, ''))).toMatchObject({ ok: true, value: '' })
   expect(await world.run(kv.condPut('a', undefined, 'x'))).toMatchObject({ ok: false, current: { value: '' } })
-  expect(await world.run(kv.condPut('a', '', undefined))).toMatchObject({ ok: true })
+  expect(await world.run(kv.condPut('a', '', DELETE))).toMatchObject({ ok: true })
   expect(await world.run(kv.get('a'))).toBeUndefined()
 })
 

@@ -1,4 +1,5 @@
 // The typed views of 0.10.0 stored values that their schemas normalize, and marked generated defaults with spaces.
+import { DELETE } from '@coppice/vkv/core'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -166,8 +167,8 @@ test('a value with marked defaults can be read, compared and updated by both rel
   expect(await world.run(kv.get('a'))).toMatch(/"id": "[^"]+" .* $/)
   const [a, b, c] = await world.run(oldJobs.getMany(['a', 'b', 'c']))
   expect(await world.run(jobs.getMany(['a', 'b', 'c']))).toEqual([a, b, c])
-  expect(await world.run(jobs.condPut('a', a, undefined))).toMatchObject({ ok: true })
-  expect(await world.run(kv.json().condPut('b', JSON.parse(JSON.stringify(b)), undefined))).toMatchObject({ ok: true })
+  expect(await world.run(jobs.condPut('a', a, DELETE))).toMatchObject({ ok: true })
+  expect(await world.run(kv.json().condPut('b', JSON.parse(JSON.stringify(b)), DELETE))).toMatchObject({ ok: true })
   const steps = [...c!.steps, { at: new Date(5), note: 'new' }]
   await world.run(jobs.update('c', (job) => ({ ...job!, steps })))
   expect(await world.run(Promise.all([jobs.get('c'), oldJobs.get('c')]))).toEqual([0, 1].map(() => ({ ...c, steps })))

@@ -1,7 +1,7 @@
 // A value that a view acknowledges reads back, and an update alters only the parts that its function has changed.
 import { describe, expect, test } from 'vitest'
 import * as z from 'zod'
-import { textKv, type Kv } from '@coppice/vkv/core'
+import { DELETE, textKv, type Kv } from '@coppice/vkv/core'
 import fc from '../../../kit/seeded-fast-check.ts'
 import { World } from '../../support/memory-clerk.ts'
 
@@ -185,7 +185,7 @@ describe('kv.json()', () => {
             .commit(),
         ),
       ).toMatchObject({ ok: true })
-      expect(await world.run(view.condPut('k', { name: 'Zoë' }, undefined))).toMatchObject({ ok: true })
+      expect(await world.run(view.condPut('k', { name: 'Zoë' }, DELETE))).toMatchObject({ ok: true })
     }
   })
 
@@ -193,7 +193,7 @@ describe('kv.json()', () => {
     const { world, kv } = setUp()
     world.driven.machine.use('vkv/12')
     await world.run(kv.put('k', saved))
-    expect(await world.run(kv.json().condPut('k', { name: 'Zoë' }, undefined))).toMatchObject({ ok: false })
+    expect(await world.run(kv.json().condPut('k', { name: 'Zoë' }, DELETE))).toMatchObject({ ok: false })
   })
 })
 

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test, vi } from 'vitest'
 import * as z from 'zod'
-import { Db, type Kv } from '@coppice/vkv/core'
+import { DELETE, Db, type Kv } from '@coppice/vkv/core'
 import fc from '../../../kit/seeded-fast-check.ts'
 import { World } from '../../support/memory-clerk.ts'
 
@@ -51,7 +51,7 @@ const CONDITIONS: Record<string, Condition> = {
   valueWithElse: (view, value, options) => withElse(view, { value }).commit(options),
   valueNot: (view, valueNot, options) => txn(view, { valueNot }).commit(options),
   valueNotWithElse: (view, valueNot, options) => withElse(view, { valueNot }).commit(options),
-  condPut: (view, value, options) => view.condPut('job', value, undefined, options),
+  condPut: (view, value, options) => view.condPut('job', value, DELETE, options),
 }
 
 const nameIn = <T extends object>(table: T) => fc.constantFrom(...(Object.keys(table) as (keyof T & string)[]))

@@ -251,6 +251,7 @@ test('a comparison with the value that was read is refused if it could never hol
   const [value, next] = [await world.run(typed.get('k')), { status: 'closed' }]
   const swaps = [
     () => typed.condPut('k', value, next),
+    () => typed.update('k', (same) => same),
     async () => typed.txn().if('k', { value }).put('k', next).commit(),
   ]
   for (const swap of swaps)

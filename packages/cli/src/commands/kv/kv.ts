@@ -104,9 +104,10 @@ function addCondPut(kv: Command): void {
         if (flags.delete === true ? next !== undefined : next === undefined)
           throw new ExitError(EXIT.usage, 'give the expected value, followed by either the new value or --delete')
         const from = expected === undefined ? undefined : Buffer.from(expected)
+        const vkv = await import('@coppice/vkv')
         const to = next === undefined ? undefined : await valueOfArgument(next)
         const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) =>
-          db.kv.bytes.condPut(key, from, to, { ttl: flags.ttl }),
+          db.kv.bytes.condPut(key, from, to ?? vkv.DELETE, { ttl: flags.ttl }),
         )
         showConditional(settings.output === 'json', key, result)
       },

@@ -63,7 +63,7 @@ export const KNOWN = {
 // Every call that can time out can also fail fast.
 for (const names of Object.values(KNOWN)) if (names.has('timeout')) names.add('failFast')
 
-/** The conditions and bounds, which an undefined value would remove, with what their callers may have meant. */
+/** The conditions, bounds and amounts, which an undefined value would remove, with what their callers may have meant. */
 const NARROWING: ReadonlyMap<string, string> = new Map([
   ['ifVersion', 'a version, which is 0 for a missing key'],
   ['ifAbsent', 'true or false'],
@@ -73,6 +73,7 @@ const NARROWING: ReadonlyMap<string, string> = new Map([
   ['end', 'a key'],
   ['through', 'a key'],
   ['token', 'a fencing token'],
+  ['weight', 'an integer of at least 1'],
 ])
 
 /** Throws INVALID_ARGUMENT for an unknown option, and for a condition or a bound that is present but undefined. */

@@ -3,7 +3,7 @@ import { checkValue, invalid, shown, type Comparing } from './codecs.ts'
 import { recordOf } from './filled-defaults.ts'
 import type { View } from './view.ts'
 
-/** The function of an `update` returns this to delete the key. */
+/** Deletes the key, as the result of an `update`'s function or as the new value of `condPut`. */
 export const DELETE: unique symbol = Symbol.for('coppice.delete')
 
 /** Computes a key's next value from its present one. It may return undefined only for a missing key, which stays missing. */

@@ -5,15 +5,15 @@ import type { TextPort } from '@coppice/protocol'
 import { sameBytes } from '@coppice/protocol'
 import { jsonTextOf } from '../../core/native/json/json-text.ts'
 import type { Codec, Comparing, Editing } from './codecs.ts'
-import { noteDefaults } from './filled-defaults.ts'
+import { checkUndefined, noteDefaults } from './filled-defaults.ts'
 import { ValueProblem } from './invalid-value.ts'
 import { jsonText } from './json-codec.ts'
 import { editedJson } from './json-edit.ts'
 import { Origins } from './origins.ts'
 import { differenceOf, differencesOf } from './same-value.ts'
 import { inputOf, parseData, parserOf, type Schema, type StandardSchema } from './schema.ts'
-import { withAddedFields } from './value-paths.ts'
-import { shortcutsOf, type Shortcuts } from './zod-shortcuts.ts'
+import { partAt, withAddedFields } from './value-paths.ts'
+import { acceptsEverySum, shortcutsOf, type Shortcuts } from './zod-shortcuts.ts'
 
 const CHANGED =
   'it would not read back as it was given; normalize the value first, for example by parsing it, and convert types and units with z.codec'
@@ -67,8 +67,10 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
     const before = jsonOf(inputFor(present).input)
     const json = jsonTextOf(stored, text)
     const print = shortcuts!.mayConvert ? jsonOf : undefined
-    const origins = json === before ? undefined : new Origins(readJson(json), readJson(before), present, print)
+    const data = json === before ? undefined : readJson(json)
+    const origins = data === undefined ? undefined : new Origins(data, readJson(before), present, print)
     const bytesOf: Editing['bytesOf'] = (encoded, value) => {
+      checkUndefined(encoded, (path) => partAt(data, path) !== undefined && partAt(origins?.before, path) === undefined)
       const edited = editedJson(stored, before, encoded, text, origins)
       const affected = sameBytes(edited, encoded) ? undefined : differenceOf(value, decode(edited))
       if (affected !== undefined) throw new ValueProblem(OVERRIDDEN, affected, undefined)
@@ -81,6 +83,10 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
     encode,
     decode,
     edit,
+    acceptsEverySum: (by) => acceptsEverySum(schema, by),
+    checkSum(sum) {
+      if (!sameBytes(encode(decode(sum)), sum)) throw new ValueProblem(CHANGED, [], undefined)
+    },
     means: (stored, given) => !differenceOf(decode(stored), decode(given)),
     encodesBytes: (value) => inputFor(value).input !== value,
   }

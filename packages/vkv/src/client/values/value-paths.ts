@@ -12,6 +12,10 @@ export const fieldOf = (value: unknown, step: string | number): unknown =>
 
 export const partAt = (value: unknown, path: ValuePath): unknown => path.reduce(fieldOf, value)
 
+/** Returns whether `path` exists, even if its part is undefined. */
+export const hasPart = (value: unknown, path: ValuePath): boolean =>
+  path.length === 0 || path.at(-1)! in Object(partAt(value, path.slice(0, -1)))
+
 /** Returns `value` with the fields that only `read` has. A part without such fields is not copied. */
 export function withAddedFields(value: unknown, read: unknown): unknown {
   if (value === undefined) return read

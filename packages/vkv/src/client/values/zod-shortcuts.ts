@@ -22,10 +22,14 @@ interface Definition {
   readonly options?: readonly object[]
   readonly keyType?: object
   readonly valueType?: object
+  readonly check?: string
+  readonly format?: string
+  readonly checks?: readonly object[]
 }
 
 const UNKNOWN: Shortcuts = { mayConvert: true, revive: undefined }
 const PLAIN: Shortcuts = { mayConvert: false, revive: undefined }
+const WRAPPERS = ['optional', 'nullable', 'default', 'readonly']
 const LEAVES = ['string', 'number', 'boolean', 'null', 'literal', 'enum', 'unknown', 'any', 'never']
 
 const known = new WeakMap<object, Shortcuts>()
@@ -35,23 +39,34 @@ export function shortcutsOf(schema: object): Shortcuts {
   if (shortcuts !== undefined) return shortcuts
   // A recursive schema finds this entry when it reaches itself.
   known.set(schema, UNKNOWN)
-  const definition = (schema as { readonly _zod?: { readonly def?: Definition } })._zod?.def
+  const definition = definitionOf(schema)
   shortcuts = definition === undefined ? UNKNOWN : shortcutsIn(definition)
   known.set(schema, shortcuts)
   return shortcuts
 }
 
+const definitionOf = (schema: object): Definition | undefined =>
+  (schema as { readonly _zod?: { readonly def?: Definition } })._zod?.def
+
+/** Whether the schema is known to accept the sum of `by` and any integer that it accepts, as long as the sum is safe. */
+export function acceptsEverySum(schema: object, by: number): boolean {
+  const definition = definitionOf(schema)
+  if (definition === undefined) return false
+  const { type, innerType, checks = [] } = definition
+  const survives = ({ check, format }: Partial<Definition> = {}): boolean =>
+    check === 'number_format' ? format === 'safeint' : check === (by < 0 ? 'less_than' : 'greater_than')
+  if (!checks.map(definitionOf).every(survives)) return false
+  if (WRAPPERS.includes(type)) return acceptsEverySum(innerType!, by)
+  return type === 'number' && (definition.check === undefined || survives(definition))
+}
+
 function shortcutsIn(definition: Definition): Shortcuts {
   const mayConvert = (parts: readonly (object | undefined)[]): boolean =>
     parts.some((part) => part !== undefined && shortcutsOf(part).mayConvert)
+  if (WRAPPERS.includes(definition.type)) return shortcutsOf(definition.innerType!)
   switch (definition.type) {
     case 'date':
       return definition.coerce === true ? PLAIN : { mayConvert: false, revive: (data) => dateOf(data) ?? data }
-    case 'optional':
-    case 'nullable':
-    case 'default':
-    case 'readonly':
-      return shortcutsOf(definition.innerType!)
     case 'array': {
       const { revive, ...element } = shortcutsOf(definition.element!)
       return { ...element, revive: revive && ((data) => (Array.isArray(data) ? data.map(revive) : data)) }

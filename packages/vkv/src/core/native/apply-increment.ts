@@ -68,7 +68,7 @@ function refuse(out: Writer, status: number): false {
 }
 
 /** Parses a safe integer in the exact form that `String` produces. Returns undefined for anything else. */
-function numberIn(value: Uint8Array): number | undefined {
+export function numberIn(value: Uint8Array): number | undefined {
   const start = value[0] === MINUS ? 1 : 0
   const digits = value.length - start
   if (digits === 0) return undefined

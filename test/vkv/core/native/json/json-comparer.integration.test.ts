@@ -1,4 +1,5 @@
 // A conditional write on plain JSON is one request, whatever the spelling of the stored value, and keeps its place.
+import { DELETE } from '@coppice/vkv/core'
 import { startEmbedded } from '@coppice/embedded'
 import type { Db, Kv, Options } from '@coppice/vkv'
 import { MAX_PARSED_BYTES } from '@coppice/vkv/internal'
@@ -19,7 +20,7 @@ type Step = (json: Kv<string, object>, key: string, value: object, options?: Opt
 const not = (result: Result): Result => ({ ...result, ok: !result.ok })
 const ifValue = (json: Kv<string, object>, key: string, value: object) => json.txn().if(key, { value }).delete(key)
 const UNKEYED: [string, Step][] = [
-  ['condPut', (json, key, value, options) => json.condPut(key, value, undefined, options)],
+  ['condPut', (json, key, value, options) => json.condPut(key, value, DELETE, options)],
   ['value', (json, key, value, options) => ifValue(json, key, value).put('last', {}).commit(options)],
   [
     'value with else',

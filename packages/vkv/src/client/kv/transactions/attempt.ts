@@ -11,7 +11,7 @@ import type { KvPorts } from '../../ports.ts'
 import { bytesCodec, invalid, shown } from '../../values/codecs.ts'
 import { ownEncoding } from '../../values/filled-defaults.ts'
 import { View } from '../../values/view.ts'
-import type { IncrementOptions, LifetimeOptions } from '../kv-types.ts'
+import type { IncrementOptions, KeyLike, LifetimeOptions } from '../kv-types.ts'
 import { keepingByDefault } from '../writes/write-options.ts'
 import { ReadSet, type Seen } from './read-set.ts'
 import { RunningCalls } from './running-calls.ts'
@@ -205,10 +205,11 @@ export class Attempt {
     }
   }
 
-  increment(key: Uint8Array, by: number, options: Pick<IncrementOptions, 'ttl'> | undefined): void {
+  increment<K, V>(view: View<K, V>, name: K | KeyLike, by: number, options?: Pick<IncrementOptions, 'ttl'>): void {
+    const key = view.key(name)
     this.#admitWrite('increment', key)
     this.#add((txn) => {
-      txn.increment(key, by, options)
+      txn.in({ part: { clerk: this.#part.clerk, view, guards: [] } }).increment(name, by, options)
       this.#pending.set(byteName(key), { key, value: 'incremented', lifetime: {} })
     })
   }

@@ -16,6 +16,7 @@ import type { View } from '../../values/view.ts'
 import type { IncrementOptions, KeyLike, LifetimeOptions, RangeOptions, SpanOptions } from '../kv-types.ts'
 import { planOf, Range, spanOf } from '../reads/range.ts'
 import { Attempt, WHAT, type Commit, type Conflict } from './attempt.ts'
+import { amountOf } from '../writes/increment.ts'
 import type { TxnPart } from './txn.ts'
 
 /** A run that takes longer no longer holds up the next in its line. It may be waiting for that one. */
@@ -161,9 +162,9 @@ export class Transaction<K = string, V = string, W = never> {
     this.#attempt.write(this.#view.key(key), undefined)
   }
 
-  /** Adds to the key's number like `kv.increment`. This reads nothing, so other writes of the key cause no new run. */
-  increment(key: K | KeyLike, by = 1, options?: Pick<IncrementOptions, 'ttl'>): void {
-    this.#attempt.increment(this.#view.key(key), by, options)
+  /** Adds to the key's number like `kv.increment`. Other writes of the key cause no new run. */
+  increment(key: K | KeyLike, by?: number, options?: Pick<IncrementOptions, 'ttl'>): void {
+    this.#attempt.increment(this.#view, key, amountOf(by, arguments.length), options)
   }
 
   /** Adds a job to the queue when the transaction commits. A job with the same id is replaced. */

@@ -45,6 +45,14 @@ export async function increment(
   }
 }
 
+/** Returns the amount of a call of `increment` with this many arguments. Only an omitted amount is 1. */
+export function amountOf(by: number | undefined, argumentCount: number): number {
+  if (by === undefined && argumentCount > 1) throw invalid('increment: the amount is undefined; pass 1 to add one')
+  const amount = argumentCount > 1 ? by! : 1
+  checkedIncrement(amount, {})
+  return amount
+}
+
 /** Checks the arguments of an increment, and returns its ttl. */
 export function checkedIncrement(by: number, options: Pick<IncrementOptions, 'ttl'>): Millis | undefined {
   if (!Number.isSafeInteger(by)) throw invalid(`increment: ${String(by)} is not an integer below 2^53`)
