@@ -44,6 +44,19 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
+    name: 'reserve of a full store has no limit',
+    rule: 'PROTOCOL 5 R4',
+    edits: [
+      {
+        file: 'replica/src/core/parts/writes/operations.ts',
+        find: ' && this.#s.state.takeReserve(index, buffer, start, end, asker)',
+        replace: '',
+      },
+    ],
+    scenario: 'reserves-of-a-full-group-run-out',
+    seeds: 1,
+  },
+  {
     name: 'member without room is kept to its end',
     rule: 'PROTOCOL 2',
     edits: [

@@ -196,8 +196,8 @@ export const ENDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'vkv/src/core/operation-table.ts',
-        find: 'OP_CACHE_LEASE]: { ...ofCache, readsTime: always }',
-        replace: 'OP_CACHE_LEASE]: ofCache',
+        find: 'OP_CACHE_LEASE]: { ...ofCache, readsTime: always, growth: cacheGrowth }',
+        replace: 'OP_CACHE_LEASE]: { ...ofCache, growth: cacheGrowth }',
       },
     ],
     scenario: 'key-that-ends-is-cached-in-a-record-begun-earlier',

@@ -1,6 +1,7 @@
 // Directed scenarios about full and slow disks, which the group must detect and handle automatically.
 import { CoppiceError, FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
+import { RESERVE_BYTES } from '@coppice/vkv/internal'
 import { check, FREE_BYTES } from '@coppice/sim/internal/kit'
 import type { Scenario } from '../kit/scenario.ts'
 import { scripted } from '../kit/script.ts'
@@ -51,6 +52,31 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     for (const member of s.members) member.freeDiskBytes = FREE_BYTES
     await s.sleep(1_000)
     await client.puts('x', 2)
+  }),
+  // Stored replies and cache leases use up their reserves in a full group. Reads and plain deletes go on.
+  scripted('reserves-of-a-full-group-run-out', async (s) => {
+    const db = new Db(s.client('writer').clerk, { text: s.c.text })
+    const { kv } = db
+    await Promise.all([kv.put('large', 'x'.repeat(60_000)), kv.put('small', 'x')])
+    const setDisks = async (freeBytes: number): Promise<void> => {
+      for (const member of s.members) member.freeDiskBytes = freeBytes
+      await s.sleep(1_500)
+    }
+    const take = (idempotencyKey: string): Promise<string> =>
+      ended(kv.txn().get('large').delete('none').commit({ idempotencyKey }).catch(codeOf))
+    await setDisks(1_000_000)
+    const taken = await Promise.all(Array.from({ length: 50 }, (_, i) => take(`take ${i}`)))
+    const done = taken.filter((each) => each === 'done').length
+    check(done > 20 && done * 60_000 <= RESERVE_BYTES, 'disk', () => `${done} large replies are stored`)
+    check((await take('take 0')) === 'done', 'disk', () => 'a repetition is refused')
+    const cache = db.cached({ lease: '1m' })
+    await Promise.all(Array.from({ length: 1_200 }, (_, i) => cache.get(`${i}`.padStart(1_000))))
+    check(cache.size > 0 && cache.size * 2_000 <= RESERVE_BYTES, 'disk', () => `${cache.size} long keys are leased`)
+    await cache.close()
+    check((await kv.delete('small')).existed, 'disk', () => 'a plain delete has no effect')
+    await setDisks(FREE_BYTES)
+    await setDisks(1_000_000)
+    check((await take('later')) === 'done', 'disk', () => 'the reserve is not renewed after the group has had space')
   }),
   // A member's disk fills up, and there is no spare. The group removes the member before the full disk makes that
   // member exit, and adds the member again when it has free space.

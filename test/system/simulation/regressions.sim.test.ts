@@ -142,6 +142,13 @@ test('on full disks, writes are refused, deletes succeed, and the group recovers
   )
 })
 
+test('a full group stores replies and leases only up to its reserves', async () => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === 'reserves-of-a-full-group-run-out')!,
+    1,
+  )
+})
+
 test.each([
   'holders-through-outages',
   'holders-wait-to-connect',

@@ -32,6 +32,7 @@ import {
   SINCE_GRACE,
   SINCE_JOB_RULES,
   SINCE_LEASE_GRACE,
+  SINCE_LIMITED_MARKS,
   SINCE_ENDED_TOKENS,
   SINCE_ORDER_MARKS,
   SINCE_OWN_LIFETIMES,
@@ -311,6 +312,7 @@ export abstract class KvState extends KvRules {
     this.store.jobs.isExtended = this.registry.has(SINCE_JOB_RULES)
     this.store.readsOrderMarks = this.registry.has(SINCE_ORDER_MARKS)
     this.store.history.keepsRules = this.registry.has(SINCE_RULE_HISTORY)
+    this.store.caches.limitsMarks = this.registry.has(SINCE_LIMITED_MARKS)
     this.store.ttlUnbinds = this.registry.has(SINCE_OWN_LIFETIMES)
     this.store.locks.knowsPlain = this.registry.has(SINCE_SHORT_GRACE)
     this.store.sessions.owners.hasOwnLimits = this.registry.has(SINCE_TOKEN_LIMITS)

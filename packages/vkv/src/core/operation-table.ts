@@ -7,6 +7,7 @@ import { etcdDenial } from './access/etcd-denial.ts'
 import * as denials from './access/operation-denial.ts'
 import { applyEtcd } from './etcd/apply.ts'
 import { putDirectly } from './etcd/direct-put.ts'
+import { cacheGrowth, renewalGrowth, workerGrowth } from './growth.ts'
 import { applyDeleteRange } from './native/apply-delete-range.ts'
 import { applyExpire } from './native/apply-expire.ts'
 import { applyIncrement } from './native/apply-increment.ts'
@@ -18,6 +19,7 @@ import type { Merges } from './native/merges/apply-merge.ts'
 import { applySetQuota } from './quota-requests.ts'
 import { endSession } from './store/expiry.ts'
 import type { KeyStore } from './store/key-store.ts'
+import type { Growth } from './store/reserve.ts'
 import * as cache from './wire/operations/cache-operations.ts'
 import { OP_DELETE_RANGE } from './wire/operations/delete-range.ts'
 import { someStep } from './wire/etcd/model.ts'
@@ -73,6 +75,8 @@ export interface Operation {
   denial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined
   /** Whether it is accepted on nearly full servers, because it only removes something or keeps something alive. */
   allowedWhenFull?(op: ParsedOperation, b: Uint8Array, store: KeyStore): boolean
+  /** What it may add although it is allowed when the store is full. It then needs room in the reserve. */
+  growth?(op: ParsedOperation, b: Uint8Array, store: KeyStore): Growth | undefined
   /** Whether the effect or the reply of the operation at `start` depends on the log time. */
   readsTime?(b: Uint8Array, start: number): boolean
   /** True if it only keeps something from expiring. An overloaded primary admits it first (PROTOCOL 5 R9). */
@@ -162,6 +166,7 @@ const ROWS: Readonly<Record<number, Operation>> = {
     apply: (op, index, b, { locks, elapsedMs }, out, changes) => locks.at(index, elapsedMs, changes).renew(op, b, out),
     denial: denials.lockDenial,
     allowedWhenFull: always,
+    growth: renewalGrowth,
     isRenewal: true,
   },
   [OP_RELEASE]: {
@@ -175,7 +180,7 @@ const ROWS: Readonly<Record<number, Operation>> = {
   },
   [OP_OPEN_SESSION]: openSession,
   [OP_OPEN_STICKY_SESSION]: openSession,
-  [OP_OPEN_WORKER_SESSION]: { ...openSession, allowedWhenFull: always },
+  [OP_OPEN_WORKER_SESSION]: { ...openSession, allowedWhenFull: always, growth: workerGrowth },
   [OP_WORK]: {
     name: 'work',
     apply(op, index, b, { jobs, workers, sessions, elapsedMs }, out, changes) {
@@ -226,9 +231,9 @@ const ROWS: Readonly<Record<number, Operation>> = {
     denial: denials.revokeLeasesDenial,
   },
   // A client computes from these three replies when its cache or a leased key expires.
-  [cache.OP_CACHE_OPEN]: { ...ofCache, readsTime: always },
+  [cache.OP_CACHE_OPEN]: { ...ofCache, readsTime: always, growth: cacheGrowth },
   [cache.OP_CACHE_KEEP]: { ...ofCache, readsTime: always, isRenewal: true },
-  [cache.OP_CACHE_LEASE]: { ...ofCache, readsTime: always },
+  [cache.OP_CACHE_LEASE]: { ...ofCache, readsTime: always, growth: cacheGrowth },
   [cache.OP_CACHE_FORGET]: ofCache,
   [cache.OP_CACHE_DROP]: ofCache,
   [cache.OP_CACHE_CLOSE]: ofCache,

@@ -25,6 +25,17 @@ test('a repeated get is answered from memory, also for a missing key', async () 
   expect(cache).toMatchObject({ hits: 2, misses: 2, size: 2 })
 })
 
+test('a cache reads without leases while a full store refuses them', async () => {
+  const world = new World(1)
+  const { clerk, db } = open(world)
+  const [opened, unopened] = [db.cached({ lease: '10s' }), db.cached()]
+  await world.run(db.kv.put('k', 'v'))
+  await world.run(opened.get('other'))
+  clerk.onSubmit = () => new CoppiceError('full', { code: 'NO_SPACE', outcome: 'not-applied' })
+  expect(await world.run(Promise.all([opened.get('k'), unopened.get('k')]))).toEqual(['v', 'v'])
+  expect([opened.size, unopened.size]).toEqual([1, 0])
+})
+
 test('a put waits one round trip for a live holder, not for its lease', async () => {
   const world = new World(2)
   const reader = open(world).db.cached({ lease: '5s' })

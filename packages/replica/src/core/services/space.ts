@@ -83,6 +83,11 @@ export class Space implements Room {
     return this.diskRefusal ?? shortageOf(this)
   }
 
+  /** Whether operations that need space are rejected. */
+  get isFull(): boolean {
+    return this.ofGroup !== undefined || this.shortage !== undefined
+  }
+
   /**
    * The length that the log may have now, as a fraction of its usual length. When the free space is below twice the
    * watermark, snapshots are taken sooner and less log is retained.

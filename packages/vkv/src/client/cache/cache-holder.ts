@@ -3,6 +3,7 @@
 // writer is waiting for. The client counts the holder's ttl on its own clock from the moment at which it sent each
 // request. The holder therefore expires on the client before it expires in the store.
 import {
+  CoppiceError,
   isPermanent,
   latestOf,
   LeaseDeadline,
@@ -59,6 +60,12 @@ export interface LeaseEvents {
   allRevoked(index: Index): void
 }
 
+/** A full store may refuse a holder or a lease. The cache then reads without one. */
+export function ignoreNoSpace(error: unknown): undefined {
+  if (!(error instanceof CoppiceError && error.code === 'NO_SPACE')) throw error
+  return undefined
+}
+
 export class CacheHolder {
   readonly ttlMs: number
   readonly #clerk: ClerkLike
@@ -94,7 +101,7 @@ export class CacheHolder {
 
   /**
    * Returns the id of the cache's lease holder, and opens a holder in the store if needed. Returns 0 if the store
-   * already has too many holders.
+   * already has too many holders, or no space.
    */
   async ensure(budget: Budget): Promise<Index> {
     this.#usedAt = latestOf(this.#clerk.clock)
@@ -112,7 +119,8 @@ export class CacheHolder {
 
   async #open(): Promise<Index> {
     const sentAt = latestOf(this.#clerk.clock)
-    const id = decodeCacheOpened(await this.#clerk.submit(encodeCacheOpen(this.ttlMs), UNORDERED))
+    const reply = await this.#clerk.submit(encodeCacheOpen(this.ttlMs), UNORDERED).catch(ignoreNoSpace)
+    const id = reply === undefined ? 0 : decodeCacheOpened(reply)
     if (id === 0) return 0
     if (this.#unwanted) {
       void tryToFree(this.#clerk, this.#closeRequest(id))

@@ -52,6 +52,11 @@ export const MAX_LEASED_VALUE_BYTES = 32 * 1024
 /** A waiting writer prevents new leases for this long after its last attempt. */
 const MARK_MS = 5_000
 /**
+ * While writers wait for this many keys, no key is leased, so that further ones need no mark. A blocked delete of a
+ * large range would otherwise double the memory of its keys, also in a full store.
+ */
+export const MAX_MARKS = 8_192
+/**
  * If writers have waited for a cache's lease for longer than this multiple of the cache's TTL, the store rejects that
  * cache's keep-alives.
  */
@@ -72,6 +77,8 @@ export interface LeasedKeys {
 }
 
 export class CacheLeases {
+  /** Whether MAX_MARKS applies (vkv/14). */
+  limitsMarks = false
   readonly holders: Table
   readonly interests: Table
   readonly held: Table
@@ -102,6 +109,10 @@ export class CacheLeases {
   /** True if there are no leases and no waiting writers, so that writes can skip the check. */
   get idle(): boolean {
     return this.interests.count === 0 && this.marks.count === 0
+  }
+
+  get #hasMostMarks(): boolean {
+    return this.limitsMarks && this.marks.count >= MAX_MARKS
   }
 
   /** Counts the caches and their leases, after a snapshot has been loaded. */
@@ -291,6 +302,7 @@ export class CacheLeases {
 
   #grant(index: Index, now: Millis, holder: Index, b: Uint8Array, keyStart: number, keyEnd: number): boolean {
     if (this.marks.count > 0) {
+      if (this.#hasMostMarks) return false
       const mark = this.marks.find(b, keyStart, keyEnd)
       if (mark !== 0 && readU53(this.marks.valueOf(mark), 0) > now) return false
     }
@@ -342,6 +354,7 @@ export class CacheLeases {
   /** Records that a writer is waiting for the key. */
   mark(index: Index, now: Millis, b: Uint8Array, keyStart: number, keyEnd: number): void {
     const known = this.marks.find(b, keyStart, keyEnd)
+    if (known === 0 && this.#hasMostMarks) return
     if (known !== 0)
       this.#expiries.remove(index, readU53(this.marks.valueOf(known), 0), EXPIRY_MARK, b, keyStart, keyEnd)
     const value = this.#value

@@ -25,6 +25,7 @@ import { Dispatcher } from './queues/dispatcher.ts'
 import { Jobs } from './queues/jobs.ts'
 import { Workers } from './queues/workers.ts'
 import { Quotas } from './quotas.ts'
+import { Reserve } from './reserve.ts'
 
 /** The searches of the history are freed after this long without a query, in ms. */
 const SEARCHES_KEPT_MS = 60_000
@@ -50,6 +51,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly settings: Table
   readonly etcd: EtcdState
   readonly quotas: Quotas
+  readonly reserve: Reserve
   readonly grace: Grace
   readonly vkv9Grace: LeaseGrace
   /** The tables of the first state machine version, in snapshot order. */
@@ -102,6 +104,15 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.mergingTables = [...this.firstTables, this.merges.types, this.merges.past]
     this.etcdTables = [...this.mergingTables, ...this.etcd.tables]
     this.tables = [...this.etcdTables, this.jobs.rows.table, this.jobs.payloads]
+    this.reserve = new Reserve(
+      {
+        idempotencyKeys: [once.table],
+        caches: [caches.holders, caches.interests, caches.held],
+        workers: [sessions.table],
+        lockValues: [locks.table],
+      },
+      this.tables,
+    )
   }
 
   /** The searches of the history that queries have begun. */

@@ -49,6 +49,8 @@ export const SINCE_JOB_RULES = 14
 export const SINCE_RULE_HISTORY = 14
 /** A mergeable key counts the merges of each working copy that has written it. */
 export const SINCE_SENDERS = 14
+/** The number of keys that waiting writers keep from being cached is limited. */
+export const SINCE_LIMITED_MARKS = 14
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 14

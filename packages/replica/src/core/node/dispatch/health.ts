@@ -14,6 +14,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   const copyBytes = s.recovered.changes.values?.copyBytes(now)
   s.space.look(health.freeDiskBytes, health.memory, s.log, s.state.machineSize, copyBytes)
   s.state.limitHistory(s.space.historyGrowthBytes)
+  s.state.setFull(s.space.isFull)
   s.space.forecast.look(now, s.space)
   s.recovered.journalIo.trim(now, s.space.freeDiskBytes)
   parts.snapshots.onHealth()
