@@ -1,8 +1,7 @@
-// Codecs, schemas and listeners run in the async context of the call that needs or registers them: a tracer or a tenant
-// found there is that of the caller.
+// Codecs and schemas run in the async context of the call that needs them: a tracer or a tenant found there is that of
+// the caller. callback-contexts.isolated.test.ts has the other callbacks.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { startEmbedded } from '@coppice/embedded'
-import { command, defineMachine } from '@coppice/machine'
 import { expect, onTestFinished, test } from 'vitest'
 import { Db, type Codec } from '@coppice/vkv/core'
 import { World } from '../support/memory-clerk.ts'
@@ -79,41 +78,6 @@ test('a codec runs in the async context of its caller', async () => {
   }
   await Promise.all(names.map((name) => caller.run(name, () => kv.update('u', inOwn))))
   expect([...ran].sort()).toEqual([...names, ...names.map((name) => `f in ${name}`)].sort())
-})
-
-test('a listener runs in the async context of the call that has registered it', async () => {
-  const mailer = defineMachine({
-    name: 'mailer',
-    version: 1,
-    initial: () => ({}),
-    commands: { send: command((_state: object, _: void, context) => context.emit('mail')) },
-  })
-  const ran = new Set<string>()
-  const as = <T>(name: string, register: (listener: () => void) => T): T =>
-    caller.run(name, register, () => void ran.add(`${name} in ${caller.getStore()}`))
-  const cluster = await as('onLog', (onLog) => startEmbedded({ replicas: 1, groups: { mailer }, onLog }))
-  onTestFinished(() => cluster.close())
-  const [db, machines] = await caller.run('opener', () =>
-    Promise.all([cluster.connect(), cluster.connect({ group: 'mailer' })]),
-  )
-  const mirror = await as('onInvalid', (onInvalid) => db.kv.json().mirror('', { onInvalid }))
-  as('onChange', (listener) => mirror.onChange(listener))
-  as('onConnection', (listener) => mirror.onConnection(listener))
-  as('db.onState', (listener) => db.onState(listener))
-  const lock = await as('signal', async (listener) => {
-    const held = await db.lock('lock')
-    held.signal.addEventListener('abort', listener)
-    return held
-  })
-  as('lock.onState', (listener) => lock.onState(listener))
-  as('handler', (mail) => mailer.handleEffects(machines, { mail }))
-
-  await mirror.waitFor(await db.kv.putMany(['1', 'no JSON'].map((value) => ({ key: value, value }))))
-  await machines.machine(mailer).send()
-  await cluster.advance('1m')
-  await cluster.crash('r1')
-  const names = ['onLog', 'onInvalid', 'onChange', 'onConnection', 'db.onState', 'signal', 'lock.onState', 'handler']
-  await expect.poll(() => ran).toEqual(new Set(names.map((name) => `${name} in ${name}`)))
 })
 
 test('a delayed put writes the object as it was at the call', async () => {

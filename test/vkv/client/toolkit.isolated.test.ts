@@ -1,5 +1,4 @@
 // The client as a Node library: traces, names in timeouts, warnings, `await using`, and the ends of the recipes.
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -162,17 +161,6 @@ test('a misspelt option is refused by machines, typed views and working copies',
     const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining(`unknown option "${name}"`) as string }
     await expect((async () => call())()).rejects.toMatchObject(refusal)
   }
-})
-
-test("a text's listener runs in the async context of the call that has registered it", async () => {
-  const workspace = await openWorkspace(db, { dir })
-  const text = (await workspace.open('context', record({ text: sharedText() }))).text('text')
-  const caller = new AsyncLocalStorage<string>()
-  const contexts: unknown[] = []
-  caller.run('listener', () => text.onChange(() => contexts.push(caller.getStore())))
-  caller.run('editor', () => text.splice(0, 0, 'x'))
-  expect(contexts).toEqual(['listener'])
-  await workspace.close()
 })
 
 test('await using ends everything that can be closed', async () => {

@@ -32,5 +32,13 @@ export interface CopyPorts {
   /** @internal Resolves after the pending promise callbacks, where the platform can do that without a delay. */
   endOfTurn?(): Promise<void>
   /** @internal Returns a function that calls `listener` in the present async context, where the platform has one. */
-  bind?<Event>(listener: (event: Event) => void): (event: Event) => void
+  bind?<Args extends unknown[], Result>(listener: (...args: Args) => Result): (...args: Args) => Result
+}
+
+/** Binds a callback to the async context of the call that supplies it, because any other call may cause it to run. */
+export function inContext<Args extends unknown[], Result>(
+  ports: CopyPorts,
+  callback: (...args: Args) => Result,
+): (...args: Args) => Result {
+  return ports.bind?.(callback) ?? callback
 }

@@ -14,7 +14,7 @@ import { MAX_EDITS_PER_REQUEST, MAX_VALUE_CHARS } from './limits.ts'
 import { follow, StopSignal } from './copy/live.ts'
 import type { CallOptions } from './store/merge-store.ts'
 import type { SyncOutcome } from './sync/outcomes.ts'
-import type { CopyPorts } from './ports.ts'
+import { type CopyPorts, inContext } from './ports.ts'
 import { Puller } from './sync/puller.ts'
 import { Reader } from './sync/reader.ts'
 import { Sender } from './sync/sender.ts'
@@ -81,11 +81,20 @@ export class Workspace {
   private constructor(source: StoreSource, ports: CopyPorts, state: WorkspaceState, options: WorkspaceOptions) {
     const { onConflict, types: _types, ...unknown } = options
     refuseOptions(unknown)
-    const connection = (this.#connection = new Connection(source))
+    if (onConflict && typeof onConflict !== 'function') throw invalidArgument('onConflict must be a function')
+    const connection = (this.#connection = new Connection(
+      typeof source === 'function' ? inContext(ports, source) : source,
+    ))
     const reader = new Reader(connection, state)
     const puller = new Puller(state, reader)
     const sender = new Sender(connection, state, reader, ports)
-    const txns = (this.#txns = new Transactions(state, reader, puller, ports, onConflict))
+    const txns = (this.#txns = new Transactions(
+      state,
+      reader,
+      puller,
+      ports,
+      onConflict && inContext(ports, onConflict),
+    ))
     const syncing = (this.#syncing = new Syncing(state, sender, puller, (...failed) => txns.rollBack(...failed)))
     const pull = (entry: CopyEntry, options: CallOptions) => this.#enqueue(options, (call) => syncing.pull(entry, call))
     this.#ports = ports
@@ -133,7 +142,7 @@ export class Workspace {
       type,
       typeVersion,
       accept,
-      migrate: migrate && guardedMigrate(migrate as Migrate),
+      migrate: migrate && inContext(this.#ports, guardedMigrate(migrate as Migrate)),
     })
     let copy = this.#copies.get(entry)
     if (copy === undefined) this.#copies.set(entry, (copy = new Copy(this.#host, entry)))

@@ -1,6 +1,6 @@
 // Traces a call, and names it in a timeout.
 import { CoppiceError, type ErrorCode } from '@coppice/protocol'
-import type { ClerkLike } from '../api.ts'
+import type { ClerkLike, WatchHandler } from '../api.ts'
 import { SHED } from './failures.ts'
 
 /** The codes of a call whose time has run out. Their stack traces show only a timer. */
@@ -56,4 +56,16 @@ export function inContext<Args extends unknown[], Result>(
   callback: (...args: Args) => Result,
 ): (...args: Args) => Result {
   return diagnostics?.bind?.(callback) ?? callback
+}
+
+/** Binds all methods of a watch's handler with `inContext`. */
+export function handlerInContext(clerk: Pick<ClerkLike, 'diagnostics'>, handler: WatchHandler): WatchHandler {
+  const run = inContext(clerk, (call: () => void) => call())
+  return {
+    changes: (batch, next) => run(() => handler.changes(batch, next)),
+    synced: (next) => run(() => handler.synced?.(next)),
+    accepted: () => run(() => handler.accepted?.()),
+    interrupted: () => run(() => handler.interrupted?.()),
+    end: (error) => run(() => handler.end(error)),
+  }
 }

@@ -1,5 +1,5 @@
 // One shared text of a working copy, as an editor uses it.
-import type { CopyPorts } from '../ports.ts'
+import { type CopyPorts, inContext } from '../ports.ts'
 import { indexOfAnchor, parsePosition, positionAt } from '../../editing/positions.ts'
 import type { Direction, Reversal } from '../../editing/text-history.ts'
 import type { Stamps } from '../../merge-type.ts'
@@ -83,7 +83,7 @@ export class TextHandle {
   onChange(listener: (change: TextChange) => void): () => void {
     if (typeof listener !== 'function') throw invalid('onChange: the listener must be a function')
     const { subscriptions } = this.#opened
-    const subscription = { listener: this.#host!.ports.bind?.(listener) ?? listener }
+    const subscription = { listener: inContext(this.#host!.ports, listener) }
     subscriptions.add(subscription)
     return () => void subscriptions.delete(subscription)
   }
