@@ -10,7 +10,7 @@ import * as z from 'zod'
 import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine } from '@coppice/machine'
 import { counter, openWorkspace, record, sharedText } from '@coppice/mergeable'
-import type { Codec, Db } from '@coppice/vkv'
+import type { Codec, Db, Job, Transaction } from '@coppice/vkv'
 import { STREAM_KEYS } from '../../../packages/vkv/src/core/wire/changes.ts'
 
 const context = new AsyncLocalStorage<string>()
@@ -181,6 +181,31 @@ const ROWS: Record<string, (t: Tenant) => Promise<unknown>> = {
     await put('raw')
     await changed.promise
     await asStranger(() => own.close())
+  },
+  async 'jobs that complete'(t) {
+    const name = `jobs of ${t.name}`
+    const queue = db.queue(name, { schema: { parse: t.spy('schema', (data: unknown) => data) } })
+    const book = t.spy('job.transact', async (txn: Transaction) => txn.put('booked', `${await txn.get('booked')}+`))
+    const handler = t.spy('handler', (job: Job) => job.transact(book))
+    await using _worker = queue.work(handler, { concurrency: 2 })
+    await asStranger(() => Promise.all([1, 2, 3, 4].map((n) => db.queue(name).enqueue(n))))
+    await queue.idle()
+  },
+  async 'jobs that fail or are cancelled'(t) {
+    const name = `failing jobs of ${t.name}`
+    const queue = db.queue(name, { attempts: 2, backoff: t.spy('backoff', () => 0) })
+    const started = Promise.withResolvers<void>()
+    const handler = t.spy('handler', (job: Job) => {
+      if (job.attempt === 1) throw new Error('the first attempt fails')
+      t.onAbort('job', job)
+      started.resolve()
+      return new Promise((resolve) => job.signal.addEventListener('abort', resolve))
+    })
+    await using _worker = queue.work(handler, { onError: t.spy('onError') })
+    await asStranger(() => db.queue(name).enqueue(1, { id: 'job' }))
+    await started.promise
+    await asStranger(() => db.queue(name).cancel('job'))
+    await t.allHaveRun()
   },
   async bank(t) {
     const bank = db.bank({ crashPoint: t.spy('crashPoint') })

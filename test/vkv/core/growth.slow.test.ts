@@ -15,6 +15,7 @@ import * as session from '../../../packages/vkv/src/core/wire/operations/session
 import * as step from '../../../packages/vkv/src/core/wire/operations/step-cursor.ts'
 import * as txn from '../../../packages/vkv/src/core/wire/operations/txn-operations.ts'
 import { jobName } from '../../../packages/vkv/src/core/wire/queues/job-names.ts'
+import { encodeClear, encodeLimit } from '../../../packages/vkv/src/core/wire/queues/queue-operations.ts'
 import { encodeWork } from '../../../packages/vkv/src/core/wire/queues/work.ts'
 import { encodeSetQuota } from '../../../packages/vkv/src/core/wire/quotas.ts'
 import { bytes, DrivenMachine } from '../support/machine-help.ts'
@@ -88,6 +89,12 @@ const withKeys =
     s.addMany((i) => encodePut(key(i), new Uint8Array(valueBytes)))
     return operationOf
   }
+const withJobs =
+  (operationOf: (i: number) => Uint8Array): Load =>
+  (s) => {
+    s.addMany((i) => steps({ kind: step.STEP_ENQUEUE, key: jobName(QUEUE, key(i)), delayMs: 0, value: ME }))
+    return operationOf
+  }
 const withLocks =
   (operationOf: (i: number, token: number) => Uint8Array): Load =>
   (s) => {
@@ -121,10 +128,11 @@ const FREE: Record<string, Load> = {
   'conditional delete': withKeys((i) => encodeCondPut(key(i), new Uint8Array(1), undefined)),
   'delete of a range': withKeys((i) => encodeDeleteRange({ prefix: key(i) }, 0)),
   'transaction that reads and deletes': withKeys(readAndDelete),
-  'transaction that cancels and retries jobs': (s) => {
-    s.addMany((i) => steps({ kind: step.STEP_ENQUEUE, key: jobName(QUEUE, key(i)), delayMs: 0, value: ME }))
-    return (i) => steps({ kind: i % 2 === 0 ? step.STEP_CANCEL : step.STEP_RETRY, key: jobName(QUEUE, key(i)) })
-  },
+  'transaction that cancels and retries jobs': withJobs((i) =>
+    steps({ kind: i % 2 === 0 ? step.STEP_CANCEL : step.STEP_RETRY, key: jobName(QUEUE, key(i)) }),
+  ),
+  'limit of a queue': withJobs((running) => encodeLimit(QUEUE, { running })),
+  'clearing of a queue': withJobs(() => encodeClear({ queue: QUEUE, state: 'ready', minAgeMs: 0, cursor: bytes('') })),
   'transaction that reads the time': withKeys((i) => readAndDelete(i).with(0, txn.OP_TXN_TIMED)),
   'delete that frees more than its idempotency key takes': withKeys((i) => once(i, encodeDelete(key(i))), 400),
   'repetition with an idempotency key': (s) => {
