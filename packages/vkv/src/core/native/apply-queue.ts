@@ -5,6 +5,7 @@ import type { KeyStore } from '../store/key-store.ts'
 import { ageOf, jobsIn } from '../store/queues/job-lists.ts'
 import { Limit } from '../store/queues/limit.ts'
 import { queuesIn } from '../store/queues/read-queues.ts'
+import { readOrdered } from '../table/expiry-index.ts'
 import type { ParsedOperation } from '../wire/operations/operations.ts'
 import { decodeClear, decodeLimit, queueOfOperation } from '../wire/queues/queue-operations.ts'
 
@@ -48,6 +49,8 @@ export function applyClear(
     let [visited, deleted] = [0, 0]
     let last: Uint8Array | undefined
     for (const listed of jobsIn(rows, queue, state, cursor.subarray(8), now)) {
+      // All later jobs have become ready, or have died, even later.
+      if (state !== 'delayed' && readOrdered(listed.cursor, 0) > Math.min(begunAt, now - minAgeMs)) break
       const job = rows.job(listed.name)!
       if (ageOf(job, now) >= minAgeMs && (job.since ?? 0) <= begunAt) {
         jobs.remove(listed.name, job)
