@@ -102,7 +102,7 @@ function unpackBundle(archive, installed) {
     write(path, "import '../../../coppice/bin/coppice.js'\n")
 }
 
-/** Unpacks a release's `examples`, the pages of its `manual` that have programs, or the `data` that it wrote. */
+/** Unpacks a release's `examples`, its `chart`, the pages of its `manual` that have programs, or the `data` that it wrote. */
 export function unpackReleased(what, into, release) {
   unpack(join(dirOf(release), `${what}.json.gz`), into)
 }

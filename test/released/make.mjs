@@ -4,6 +4,7 @@
 //
 //   bundle.json.gz     its package, without the declarations and the copy in CommonJS
 //   examples.json.gz   its directory examples/
+//   chart.json.gz      its Helm chart, from 0.11.0 on
 //   manual.json.gz     those of its READMEs and pages of docs/ that have programs
 //   data.json.gz       a small data directory that its programs wrote (write-data.mjs)
 //   surface.json       its documented exports, commands, flags and exit codes
@@ -31,6 +32,7 @@ try {
   const archive = execFileSync('git', ['archive', COMMITS[version]], { cwd: built, maxBuffer: 2 ** 30 })
   execFileSync('tar', ['x'], { cwd: sources, input: archive })
   pack(join(sources, 'examples'), /./, join(target, 'examples.json.gz'))
+  pack(join(sources, 'deploy/helm/coppice'), /./, join(target, 'chart.json.gz'))
   // The code blocks of the API reference are declarations.
   const hasProgram = (path) =>
     /^(?!docs\/api\/).*\.md$/.test(path) && /^```(ts|js|cjs)$/m.test(readFileSync(join(sources, path), 'utf8'))

@@ -12,8 +12,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# With OnDelete, an upgrade replaces no pod, and each pod gets the new values when you delete it. Use it to repair a pod
-# that is down, because the chart refuses a RollingUpdate that would stop a second pod.
+# With RollingUpdate, the chart's own rollout replaces one pod at a time. With OnDelete, an upgrade replaces no pod, and
+# each pod gets the new values when you delete it.
 updateStrategy: RollingUpdate
 
 persistence:

@@ -13,6 +13,8 @@ import { findTool, TOOLS_PATH } from '../support/tools.ts'
 export const CHART = fileURLToPath(new URL('../../../deploy/helm/coppice', import.meta.url))
 export const PORT = 6443
 export const SLOW_MS = 240_000
+/** This gate changes the rolling update of StatefulSets, and the defaults of their fields. */
+const FEATURE_GATES = '--feature-gates=MaxUnavailableStatefulSet=true'
 const hasTools = ['helm', 'etcd', 'kube-apiserver', 'kube-controller-manager', 'kubectl'].every(
   (name) => findTool(name) !== undefined,
 )
@@ -27,6 +29,7 @@ const env = {
   no_proxy: '*',
 }
 const controlPlane: ChildProcess[] = []
+let kubelet: ChildProcess | undefined
 
 /** Runs a program on the host of the control plane, and returns its output. */
 export async function run(command: readonly string[], stdin = ''): Promise<string> {
@@ -66,11 +69,11 @@ export async function startControlPlane(): Promise<void> {
     --cert-dir=${dir} --service-cluster-ip-range=192.0.2.0/24 --token-auth-file=${dir}/tokens.csv --authorization-mode=RBAC
     --service-account-issuer=https://${address} --service-account-key-file=${dir}/sa.key --service-account-signing-key-file=${dir}/sa.key`
   startProgram(['etcd', '--data-dir', join(dir, 'etcd'), '--unsafe-no-fsync'])
-  startProgram(apiServer.split(/\s+/))
+  startProgram([...apiServer.split(/\s+/), FEATURE_GATES])
   await until('the API server', () => run(['kubectl', 'get', '--raw', '/readyz']), SLOW_MS)
 }
 
-/** Starts the controller that creates and replaces the pods of StatefulSets. */
+/** Starts the controllers that create pods and maintain disruption budgets. */
 export function startControllers(): void {
   startProgram([
     'kube-controller-manager',
@@ -78,11 +81,21 @@ export function startControllers(): void {
     `--flex-volume-plugin-dir=${join(dir, 'flex')}`,
     '--secure-port=0',
     '--leader-elect=false',
-    '--controllers=statefulset,disruption,serviceaccount',
+    '--controllers=statefulset,deployment,replicaset,disruption,serviceaccount,garbagecollector',
+    FEATURE_GATES,
   ])
 }
 
+/** Starts the stand-in for the kubelets. */
+export function startKubelet(): void {
+  const main = fileURLToPath(new URL('kubelet-main.mjs', import.meta.url))
+  const [program, ...args] = [...network!.on(4), process.execPath, main, dir]
+  kubelet = spawn(program!, args, { stdio: ['ignore', 'ignore', 'inherit'] })
+}
+
 export function removeControlPlane(): void {
+  // After this signal, it ends the programs that it has started.
+  kubelet?.kill('SIGTERM')
   for (const child of controlPlane) child.kill('SIGKILL')
   network?.remove()
   rmSync(dir, { recursive: true, force: true, maxRetries: 5 })

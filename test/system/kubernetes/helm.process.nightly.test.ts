@@ -16,7 +16,6 @@ const BACKUP_VOLUME = {
 }
 let pods: Pod[] = []
 let readinessPath = ''
-let startupProbe: string[] = []
 
 afterAll(async () => {
   await Promise.all(pods.map((pod) => pod.stop('SIGINT')))
@@ -47,7 +46,6 @@ async function preparePods(): Promise<void> {
   copyFileSync(join(dir, 'apiserver.crt'), join(dir, 'account', 'ca.crt'))
   const { containers } = spec.template.spec
   readinessPath = containers[0].readinessProbe.httpGet.path
-  startupProbe = containers[1].startupProbe.exec.command
   const apiServer = { host: network!.addressOf(4), port: PORT }
   pods = names.map(
     (name, i) =>
@@ -121,9 +119,13 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
       spec: { ...spec, volumes },
     }
     await run(['kubectl', 'create', '--namespace', 'shop', '--dry-run=server', '-f', '-'], JSON.stringify(pod))
+    const rollout = (await object('deployment/db-coppice-rollout')).spec.template
+    const rolloutPod = { ...pod, metadata: { ...rollout.metadata, name: 'rollout' }, spec: rollout.spec }
+    await run(['kubectl', 'create', '--namespace', 'shop', '--dry-run=server', '-f', '-'], JSON.stringify(rolloutPod))
     const budget = (await object('poddisruptionbudget/db-coppice')).spec
     expect(budget.maxUnavailable).toBe(1)
     expect(metadata.labels).toMatchObject(budget.selector.matchLabels)
+    expect(rollout.metadata.labels).not.toMatchObject(budget.selector.matchLabels)
     expect(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector).toEqual(
       budget.selector,
     )
@@ -198,18 +200,6 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
     pods[2]!.start()
     await untilHealthy('c1 c2 c3 r1 r2 r3')
     expect(await secret('app')).toEqual(before)
-  })
-
-  test('a pod passes its startup probe only while the pods with lower numbers are ready', async () => {
-    expect(await pods[2]!.exec(...startupProbe)).toMatchObject({ code: 0 })
-    await pods[0]!.stop()
-    expect(await pods[2]!.exec(...startupProbe)).toMatchObject({
-      code: 1,
-      out: expect.stringContaining('db-coppice-0'),
-    })
-    pods[0]!.start()
-    await untilHealthy('c1 c2 c3 r1 r2 r3')
-    for (const pod of pods) expect(await pod.exec(...startupProbe)).toMatchObject({ code: 0 })
   })
 
   test('the first pod joins the same cluster after the loss of its volume, and its former servers are removed', async () => {

@@ -83,12 +83,6 @@ spec:
       resources:
         requests: { cpu: 10m, memory: 64Mi }
         limits: { memory: 384Mi }
-      # A rolling update goes on when the replaced pod is ready, so this probe pauses it while another pod is down.
-      startupProbe:
-        exec: { command: [node, /run/coppice/check-lower-pods.mjs] }
-        periodSeconds: 5
-        timeoutSeconds: 10
-        failureThreshold: 17280
   volumes:
     - name: scripts
       configMap: { name: {{ include "coppice.name" . }}-scripts }
@@ -100,4 +94,9 @@ spec:
       secret: { secretName: {{ $identity | quote }}, optional: true }
     {{- end }}
     {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
+{{- end -}}
+
+{{/* Changes with everything that a rollout acts on or waits for. */}}
+{{- define "coppice.rolloutChecksum" -}}
+{{- print (int .Values.replicas) (eq .Values.updateStrategy "OnDelete") (include "coppice.pod" .) | sha256sum -}}
 {{- end -}}

@@ -1,29 +1,23 @@
-{{- $pod := include "coppice.pod" . }}
-{{- $strategy := .Values.updateStrategy | default "RollingUpdate" }}
-{{- $checksum := print $strategy $pod | sha256sum }}
-{{- if eq $strategy "RollingUpdate" }}{{ include "coppice.refuseUnsafeUpgrade" (list . $checksum) }}{{ end }}
+{{- if ne .Values.updateStrategy "OnDelete" }}{{ include "coppice.refuseUnsafeScaleDown" . }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "coppice.name" . }}
   labels: {{- include "coppice.labels" . | nindent 4 }}
   annotations:
-    checksum/pods: {{ $checksum | quote }}
+    checksum/rollout: {{ include "coppice.rolloutChecksum" . | quote }}
 spec:
   serviceName: {{ include "coppice.name" . }}
   replicas: {{ .Values.replicas }}
   # After a full outage, no pod becomes ready until a quorum is running.
   podManagementPolicy: Parallel
-  {{- if eq $strategy "OnDelete" }}
-  updateStrategy: { type: OnDelete, rollingUpdate: null }
-  {{- else }}
-  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
-  {{- end }}
-  minReadySeconds: 10
+  # With "Parallel", Kubernetes' own rolling update can stop a serving pod while another is down. See rollout.yaml.
+  # "rollingUpdate: null" would make a server-side apply keep the defaults of an earlier chart's strategy, and fail.
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: {{- include "coppice.selector" . | nindent 6 }}
   template:
-    {{- $pod | nindent 4 }}
+    {{- include "coppice.pod" . | nindent 4 }}
   volumeClaimTemplates:
     - metadata:
         name: data
