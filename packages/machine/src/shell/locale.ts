@@ -56,6 +56,7 @@ export function patchPrototypes(): void {
     native.call(self as never, other, locales === undefined ? LOCALE : localesOr(locales), options),
   )
   patchDateTimeFormat(NativeIntl.DateTimeFormat.prototype)
+  patchTemporal()
   wrap(Array.prototype, 'fill', (self, args, native) => {
     if (self.length <= MAX_FILLED_LENGTH) return native.apply(self as never, args)
     const message = `${running.scope!.name} would fill an array of ${self.length} elements and was aborted`
@@ -96,6 +97,23 @@ function patchDates(prototype: Date): void {
     wrap(prototype, name, (date, [locales, options], native) =>
       native.call(date as never, localesOr(locales), enterCallerZone() ? options : inUtc(options)),
     )
+}
+
+function patchTemporal(): void {
+  // Node can be built without Temporal.
+  const { Temporal = {} } = globalThis as { Temporal?: Record<string, { readonly prototype?: object }> }
+  for (const name of Object.getOwnPropertyNames(Temporal)) {
+    const { prototype } = Temporal[name]!
+    if (prototype === undefined || !Object.hasOwn(prototype, 'toLocaleString')) continue
+    // A ZonedDateTime has its own zone, and refuses the option.
+    const takesZone = name !== 'ZonedDateTime'
+    wrap(prototype, 'toLocaleString', (self, args, native) => {
+      // Entries of older log formats ran with the host's settings, and must replay in the same way.
+      if (running.scope!.rules.records !== 'outcomes') return native.apply(self as never, args)
+      const [locales, options] = args
+      return native.call(self as never, localesOr(locales), takesZone && !enterCallerZone() ? inUtc(options) : options)
+    })
+  }
 }
 
 /** The arguments of the formats that user code has created without a time zone. Libraries keep them for later commands. */
