@@ -40,7 +40,7 @@ export function createClient(url: string, settings: AwsSettings): S3Client {
   if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
     throw new ExitError(EXIT.usage, 'AWS_ENDPOINT_URL must be a URL that starts with https:// or http://')
   if (!/^[\w.-]+$/.test(region)) throw new ExitError(EXIT.usage, `AWS_REGION is not the name of a region: ${region}`)
-  const style = settings.variable('COPPICE_S3_ADDRESSING_STYLE') ?? settings.profile['s3.addressing_style'] ?? 'path'
+  const style = settings.variable('COPPICE_S3_ADDRESSING_STYLE') ?? settings.profile['s3.addressing_style'] ?? 'auto'
   if (!['path', 'virtual', 'auto'].includes(style))
     throw new ExitError(EXIT.usage, `COPPICE_S3_ADDRESSING_STYLE must be path, virtual or auto, not ${style}`)
   // A server refuses an unusable proxy when it starts, and not only at its first backup.
@@ -51,6 +51,7 @@ export function createClient(url: string, settings: AwsSettings): S3Client {
     profile: settings.chosenProfile ?? 'default',
     // The FIPS and dual-stack settings choose among Amazon's endpoints. The SDK would refuse them beside another one.
     ...(endpoint !== undefined && { endpoint, useFipsEndpoint: false, useDualstackEndpoint: false }),
+    // Amazon's FIPS endpoints need the bucket in the host name, whereas most other servers have no such names.
     forcePathStyle: style === 'path' || (style === 'auto' && endpoint !== undefined),
     // Many other servers refuse the checksums that the SDK adds by default, and many proxies its Expect header.
     requestChecksumCalculation: 'WHEN_REQUIRED',
