@@ -2,7 +2,7 @@
 // runs that script from V8's code cache, which Node has only for scripts.
 import { createHash } from 'node:crypto'
 import { basename, join } from 'node:path'
-import { bundle, COMPACT, placeOf, withDistUrl } from './bundler.mjs'
+import { bundle, COMPACT, placeOf, withDistUrl, withRequiredAddons } from './bundler.mjs'
 import { DIST, manifestOf, read, root, specifierOf } from './files.mjs'
 import { moduleParts } from './module-parts.mjs'
 
@@ -29,7 +29,7 @@ export async function bundleCommand(entry, declarations) {
     await bundle({
       ...OPTIONS,
       inputs: new Map([[SCRIPT, { contents }]]),
-      edit: (code) => OPTIONS.edit(code).replace(IMPORT_OUTSIDE, 'await importOutside('),
+      edit: (code) => withRequiredAddons(OPTIONS.edit(code)).replace(IMPORT_OUTSIDE, 'await importOutside('),
       plugins: [moduleParts(declarations)],
       format: 'cjs',
     })

@@ -90,9 +90,14 @@ export function withDistUrl(code, file, ownUrl) {
   return `const ${DIST_URL} = ${ownUrl} && new URL('${specifierOf(file, DIST)}/', String(${ownUrl}));\n${code}`
 }
 
+const LATE_ADDON = /\bimport\(\s*(["'](?:lmdb|@node-rs\/crc32)["'])\s*\)/g
+
+/** CommonJS requires the native libraries that are loaded late, because Jest and a cached script cannot import. */
+export const withRequiredAddons = (code) => code.replace(LATE_ADDON, 'Promise.resolve().then(() => require($1))')
+
 /** Converts an output to CommonJS. esbuild makes shared chunks only of ECMAScript modules. */
 export async function asCommonJs(module, file) {
-  const located = withDistUrl(module, file, "require('node:url').pathToFileURL(__filename)")
+  const located = withDistUrl(withRequiredAddons(module), file, "require('node:url').pathToFileURL(__filename)")
   const { code } = await transform(located, {
     ...COMPACT,
     format: 'cjs',

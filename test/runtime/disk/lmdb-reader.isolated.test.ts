@@ -5,9 +5,12 @@ import { join } from 'node:path'
 import { open } from 'lmdb'
 import { expect, onTestFinished, test } from 'vitest'
 import { checkLmdbFile } from '../../../packages/runtime/src/disk/lmdb-file.ts'
+import { loadLmdb } from '../../../packages/runtime/src/disk/lmdb-library.ts'
 import { LmdbReader, type LmdbKey } from '../../../packages/runtime/src/disk/lmdb-reader.ts'
 import { Prng } from '../../../packages/sim/src/kernel/prng.ts'
 import { rounds } from '../../kit/index.mjs'
+
+await loadLmdb()
 
 const TRANSACTIONS = rounds(12, 400)
 const LOOKUPS = 50

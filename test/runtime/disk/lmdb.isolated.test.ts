@@ -5,10 +5,12 @@ import { once } from 'node:events'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openLmdb, type Lmdb, type LmdbKey } from '@coppice/runtime/server'
+import { loadLmdb, openLmdb, type Lmdb, type LmdbKey } from '@coppice/runtime/server'
 import { open } from 'lmdb'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { seeded } from '../../kit/random.mjs'
+
+await loadLmdb()
 
 let dir: string
 let failures: string[]
@@ -152,7 +154,8 @@ test('a file that is not a store is refused with a clear error', () => {
 
 const WRITER = `
   import { writeSync } from 'node:fs'
-  import { openLmdb } from '@coppice/runtime/server'
+  import { loadLmdb, openLmdb } from '@coppice/runtime/server'
+  await loadLmdb()
   const store = openLmdb(process.argv[1], { tables: ['log', 'meta'], onFailure: () => process.exit(3) })
   const log = store.table('log')
   const meta = store.table('meta')
@@ -192,7 +195,8 @@ test('acknowledged commits survive kill -9 whole', async () => {
 
 const FULL = `
   import { writeSync } from 'node:fs'
-  import { openLmdb } from '@coppice/runtime/server'
+  import { loadLmdb, openLmdb } from '@coppice/runtime/server'
+  await loadLmdb()
   const onFailure = async (reason) => {
     writeSync(1, 'failed ' + reason + '\\n')
     store.commit(() => log.put(0, new Uint8Array(1)), () => writeSync(1, 'acknowledged after a failure\\n'))

@@ -63,7 +63,8 @@ test.runIf(canMount)('a directory lock of another container is refused on a disk
 /** Commits batches of many sizes, each on a full disk that is freed at the first warning. Then it reads them all back. */
 const REPEAT = `
   import { appendFileSync, rmSync } from 'node:fs'
-  import { openLmdb, SpaceWait } from '@coppice/runtime/server'
+  import { loadLmdb, openLmdb, SpaceWait } from '@coppice/runtime/server'
+  await loadLmdb()
   const [path, filler] = ['/store', '/filler'].map((name) => process.argv[1] + name)
   const options = { tables: ['t'], onFailure: console.log }
   const space = new SpaceWait()
@@ -94,7 +95,8 @@ test.runIf(canMount)('lmdb commits a refused transaction, and those behind it, o
 /** Attempts one commit twenty times on a full disk, and once more after it is freed. */
 const STAY_FULL = `
   import { appendFileSync, rmSync } from 'node:fs'
-  import { openLmdb } from '@coppice/runtime/server'
+  import { loadLmdb, openLmdb } from '@coppice/runtime/server'
+  await loadLmdb()
   const [path, filler] = ['/store', '/filler'].map((name) => process.argv[1] + name)
   let refusals = 0
   async function retry(transact) {

@@ -74,6 +74,36 @@ test('a client loads no server code', () => {
   expect([hasServer(own), hasServer(loadedBy('coppice/embedded', '.js').own)]).toEqual([false, true])
 })
 
+test.each(['mjs', 'cjs'])(
+  "under Node's permission model, a cluster runs in memory, and one on disk says why it cannot: %s",
+  async (ending) => {
+    const load =
+      ending === 'mjs'
+        ? "import { startEmbedded } from 'coppice/embedded'"
+        : "const { startEmbedded } = require('coppice/embedded')"
+    project.write(
+      `permission.${ending}`,
+      `${load}
+    async function main() {
+      await using cluster = await startEmbedded({ storage: process.argv[2] })
+      const { kv } = await cluster.connect()
+      await kv.put('key', 'long'.repeat(10_000))
+      console.log((await kv.get('key')).length)
+    }
+    main().catch((error) => console.log(error.message))`,
+    )
+    const printed = async (storage: string, ...flags: string[]) =>
+      (await project.run([...flags, '--no-experimental-require-module', `permission.${ending}`, storage])).out.trim()
+    const restricted = ['--permission', '--allow-fs-read=*']
+    const dir = join(project.dir, `data-${ending}`)
+    expect(await printed('memory', ...restricted)).toBe('40000')
+    expect(await printed(dir, ...restricted, '--allow-fs-write=*', '--allow-addons', '--allow-net')).toContain(
+      "needs fsync, which Node's permission model forbids",
+    )
+    expect(await printed(dir)).toBe('40000')
+  },
+)
+
 test('no file names an asset, which the build of a Next.js application would fail to find', () => {
   const asset = /new URL\([^()]*,\s*import\.meta\.url\s*\)/
   expect(filesIn(join(installed, 'dist')).filter((file) => asset.test(read(file)))).toEqual([])

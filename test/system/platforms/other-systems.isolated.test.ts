@@ -50,7 +50,8 @@ test('on macOS, the log flushes the drive before it acknowledges a small or a la
 })
 
 test('on macOS, the store flushes the drive before it acknowledges a commit', async () => {
-  const { openLmdb } = await import('@coppice/runtime/server')
+  const { loadLmdb, openLmdb } = await import('@coppice/runtime/server')
+  await loadLmdb()
   const store = openLmdb(join(pretend('darwin'), 'store'), { tables: ['meta'], onFailure: expect.fail })
   calls.length = 0
   const durable = new Promise((resolve) =>
@@ -66,6 +67,7 @@ test('on macOS, the store flushes the drive before it acknowledges a commit', as
 test('on Windows, which cannot replace an open file, the store closes its file before it shrinks it', async () => {
   const { ShrinkableLmdb } = await import('../../../packages/replica/src/shell/store/lmdb/shrinkable-lmdb.ts')
   const { TABLES } = await import('../../../packages/replica/src/shell/store/lmdb/store-tables.ts')
+  await (await import('@coppice/runtime/server')).loadLmdb()
   const onFailure = vi.fn()
   const store = new ShrinkableLmdb(join(pretend('win32'), 'store.lmdb'), { tables: TABLES, onFailure })
   store.commit(

@@ -6,7 +6,15 @@ import { join } from 'node:path'
 import { acceptedSchema, ballotSchema, configStateSchema, readU32, writeU32 } from '@coppice/protocol'
 import type { Accepted, ConfigState, NodeId, StoreId } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
-import { hasStore, SpaceWait, STORE_NAMES, StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
+import {
+  hasStore,
+  loadLmdb,
+  SpaceWait,
+  STORE_NAMES,
+  StartupError,
+  lockDataDir,
+  openLmdb,
+} from '@coppice/runtime/server'
 import type { DataDirLock, Lmdb, LmdbTable } from '@coppice/runtime/server'
 import * as z from 'zod/mini'
 import { ZERO_BALLOT } from '../core/register/ballot.ts'
@@ -60,6 +68,7 @@ export interface RegisterStore {
  * storeId. Rejects with a StartupError that gives the reason.
  */
 export async function openRegisterStore(dir: string, id: NodeId): Promise<RegisterStore> {
+  await loadLmdb()
   const lock = await lockDataDir(dir, `config server ${id}`, (name) => join(dir, name) === registerDir(dir))
   try {
     const path = registerDir(dir)

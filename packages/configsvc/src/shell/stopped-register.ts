@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { lockForReading } from '@coppice/runtime/internal/files'
-import { openLmdb } from '@coppice/runtime/server'
+import { loadLmdb, openLmdb } from '@coppice/runtime/server'
 import type { RegisterWrite } from '../core/io.ts'
 import { foundingRegister, type Founding } from '../core/register/founding.ts'
 import { openRegisterStore, readAll, REMEDY, TABLE } from './register-store.ts'
@@ -22,6 +22,7 @@ export interface StoppedRegister {
 export async function readStoppedRegister(dir: string): Promise<StoppedRegister | undefined> {
   const path = registerDir(dir)
   if (!existsSync(path)) return undefined
+  await loadLmdb()
   const lock = await lockForReading(dir)
   try {
     const lmdb = openLmdb(path, { isReadOnly: true, remedy: REMEDY })

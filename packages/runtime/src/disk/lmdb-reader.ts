@@ -4,15 +4,11 @@
 // lmdb leaves the pages of the newest transaction alone while it writes the next one. A read is therefore consistent if it
 // does not yield to the event loop, from which transactions begin.
 import { closeSync, openSync } from 'node:fs'
-import * as lmdb from 'lmdb'
 import { lmdbPaths, newestTables } from './lmdb-file.ts'
+import { lmdbLibrary, type LmdbKey } from './lmdb-library.ts'
 import { entriesFrom, hasIntactHead, readValue, type LmdbNode, type LmdbPages } from './lmdb-tree.ts'
 
-/**
- * A key of a table. Arrays are ordered by their elements. This is not lmdb's own type, so that users of this package do
- * not need lmdb's types.
- */
-export type LmdbKey = string | number | LmdbKey[]
+export type { LmdbKey }
 
 /** The keys with start ≤ key < end. */
 export interface LmdbRange {
@@ -38,12 +34,6 @@ export interface LmdbTableReader {
   removableKeys(range: LmdbRange): Promise<LmdbKey[]>
 }
 
-/** lmdb exports its encoding of keys, but does not declare it. */
-const { keyValueToBuffer, bufferToKeyValue } = lmdb as unknown as {
-  keyValueToBuffer(this: void, key: LmdbKey): Buffer
-  bufferToKeyValue(this: void, bytes: Buffer): LmdbKey
-}
-
 /** The file at `path` must have been checked. */
 export class LmdbReader {
   readonly #fd: number
@@ -53,6 +43,7 @@ export class LmdbReader {
   }
 
   table(name: string): LmdbTableReader {
+    const { keyValueToBuffer } = lmdbLibrary()
     const get = (key: LmdbKey): Uint8Array | undefined => {
       const wanted = keyValueToBuffer(key)
       const { pages, root } = this.#treeOf(name)
@@ -97,4 +88,4 @@ export class LmdbReader {
   }
 }
 
-const keyOf = ({ key }: LmdbNode): LmdbKey => bufferToKeyValue(Buffer.from(key))
+const keyOf = ({ key }: LmdbNode): LmdbKey => lmdbLibrary().bufferToKeyValue(Buffer.from(key))

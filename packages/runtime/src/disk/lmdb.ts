@@ -11,11 +11,12 @@
 // success of a later transaction.
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { open, type Database, type RootDatabase } from 'lmdb'
+import type { Database, open as openEnvironment, RootDatabase } from 'lmdb'
 import { makeDirectory } from '../process/make-directory.ts'
 import { StartupError } from '../process/startup-error.ts'
 import type { OpenFile } from './directory-watch.ts'
 import { checkLmdbFile, lmdbPaths, prepareLmdbFile, WrittenMark } from './lmdb-file.ts'
+import { lmdbLibrary } from './lmdb-library.ts'
 import { LmdbLockFile } from './lmdb-lock-file.ts'
 import { LmdbReader, type LmdbKey, type LmdbTableReader } from './lmdb-reader.ts'
 import { repeatable } from './lmdb-refusals.ts'
@@ -96,7 +97,7 @@ interface Commit {
 export function openLmdb(path: string, options: ReadOnlyOptions): ReadableLmdb
 /**
  * Opens or creates the environment at `path`, for exclusive use by this process. Throws a StartupError (STORE_UNUSABLE,
- * DIRECTORY_IN_USE) with the reason if it cannot.
+ * DIRECTORY_IN_USE) with the reason if it cannot. `loadLmdb` must have resolved.
  */
 export function openLmdb(path: string, options: LmdbOptions): Lmdb
 export function openLmdb(path: string, options: LmdbOptions | ReadOnlyOptions): ReadableLmdb {
@@ -185,6 +186,7 @@ class LmdbEnvironment implements Lmdb {
     this.#retry = options.retry ?? ((transact) => transact())
     this.wasWritten = wasWritten
     this.#onClosed = onClosed
+    const open = lmdbLibrary().open as typeof openEnvironment
     this.#root = open<Uint8Array, LmdbKey>({
       path,
       encoding: 'binary',

@@ -2,6 +2,7 @@
 import type { ClusterId } from '@coppice/protocol'
 import { StartupError } from '../process/startup-error.ts'
 import { lockDataDir } from './data-dir-lock.ts'
+import { loadLmdb } from './lmdb-library.ts'
 import { openLmdb, type Lmdb, type LmdbOptions } from './lmdb.ts'
 
 /** The open store of a stopped server. The server cannot start until `close` has been called. */
@@ -28,6 +29,7 @@ export async function openStoredCluster(
   options: Omit<LmdbOptions, 'onFailure'>,
   mark: ClusterMark,
 ): Promise<StoredCluster> {
+  await loadLmdb()
   const lock = await lockDataDir(dir, 'coppice reset-cluster-id')
   let lmdb: Lmdb | undefined
   const close = async (): Promise<void> => {

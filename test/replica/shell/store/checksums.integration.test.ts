@@ -1,10 +1,11 @@
 // Stored checksums do not depend on which implementation computes them.
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { crc32, storeBytes } from '../../../../packages/replica/src/shell/store/checksums.ts'
+import { crc32, loadNativeCrc, storeBytes } from '../../../../packages/replica/src/shell/store/checksums.ts'
 import { seeded } from '../../../kit/random.mjs'
 
-test('short and long inputs have the checksums of zlib', () => {
+test('short and long inputs have the checksums of zlib', async () => {
+  await loadNativeCrc()
   const random = seeded(1)
   const bytes = Uint8Array.from({ length: 300_000 }, () => 256 * random())
   expect(crc32(Buffer.from('123456789'))).toBe(0xcbf4_3926)

@@ -12,10 +12,11 @@ import {
   type StoreId,
 } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
-import { STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
+import { loadLmdb, STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
 import { formatMeta } from '../../core/storage/meta.ts'
 import { recordsIn, SegmentFiles } from '../log/segment-files.ts'
 import { VALUES_DIR } from '../values/value-files.ts'
+import { loadNativeCrc } from './checksums.ts'
 import { DiskStore } from './disk-store.ts'
 import { JOURNAL_DIR } from './journal/journal-files.ts'
 import { FRESH_MANIFEST } from './lmdb/manifest.ts'
@@ -59,6 +60,8 @@ export interface StoreIdentity {
  * used.
  */
 export async function openReplicaStore(dataDir: string, identity: StoreIdentity): Promise<DiskStore> {
+  await loadLmdb()
+  await loadNativeCrc()
   const lock = await lockDataDir(dataDir, `replica ${identity.id}`, isStoreFile)
   lock.onLost = (reason) => store?.fail(reason)
   const path = join(dataDir, STORE_FILE)

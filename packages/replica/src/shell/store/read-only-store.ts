@@ -2,13 +2,14 @@
 // Data that a start would remove, such as an incomplete last write, is left out instead.
 import { join } from 'node:path'
 import { lockForReading } from '@coppice/runtime/internal/files'
-import { openLmdb } from '@coppice/runtime/server'
+import { loadLmdb, openLmdb } from '@coppice/runtime/server'
 import { withHistory } from '../backup/held-history.ts'
 import { withValues } from '../backup/held-values.ts'
 import { readSegments } from '../log/open-segments.ts'
 import { recordsIn, SegmentDirectory } from '../log/segment-files.ts'
 import { recordsOf, type ReadableLog } from '../log/segment-log.ts'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.ts'
+import { loadNativeCrc } from './checksums.ts'
 import { JOURNAL_DIR, JournalFiles } from './journal/journal-files.ts'
 import { asStartupError, LOG_DIR, refuseOtherFormats, STORE_FILE } from './open-store.ts'
 import { recoverStore } from './recovery.ts'
@@ -31,6 +32,8 @@ export interface ReadOnlyStore {
 export async function openReadOnlyStore(dir: string): Promise<ReadOnlyStore> {
   const path = join(dir, STORE_FILE)
   const logDir = join(dir, LOG_DIR)
+  await loadLmdb()
+  await loadNativeCrc()
   const lock = await lockForReading(dir)
   const closers: (() => void | Promise<void>)[] = [() => lock.release()]
   const close = async (): Promise<void> => {
