@@ -133,7 +133,7 @@ export interface TextPort {
 export interface CallEvent {
   /** The method, such as `put` or `lock`, or the name of a machine's command or query. */
   readonly operation: string
-  /** The stored key, the prefix, or the name of the lock. It is undefined if the call has none. */
+  /** The stored key, the prefix, or the name of the lock or the queue. It is undefined if the call has none. */
   readonly key: string | undefined
   /** The group, once the client has connected. */
   readonly group: string | undefined
@@ -144,6 +144,31 @@ export interface CallEvent {
   readonly server?: string
   /** Set if the call has failed. The error's message is left out, because it can quote a value. */
   error?: { readonly name: string; readonly code: string | undefined; readonly outcome: string | undefined }
+  /** @internal Whether the call does nothing but enqueue a job. The property is not enumerable. */
+  readonly isEnqueue?: boolean
+  /** @internal A tracer may add it when the call starts. It is stored with each job that the call enqueues. */
+  readonly traceContext?: Uint8Array | undefined
+}
+
+/** @internal An attempt at a job that is about to start, as subscribers of the channel `coppice:attempt` see it. */
+export interface AttemptEvent {
+  readonly queue: string
+  readonly id: string
+  readonly attempt: number
+  readonly group: string | undefined
+  readonly server?: string | undefined
+  /** That of the call that has enqueued the job, or empty. */
+  readonly traceContext: Uint8Array
+  /** A tracer sets it. */
+  span?: AttemptSpan
+}
+
+/** @internal */
+export interface AttemptSpan {
+  /** Calls the handler with this span as the active one. */
+  run<T>(handler: () => T): T
+  fail(error: unknown): void
+  end(): void
 }
 
 /** Reports a client's calls and warnings to its process. */
@@ -151,6 +176,8 @@ export interface Diagnostics {
   /** Whether anything subscribes to calls. */
   readonly isTracing: boolean
   trace<T>(event: CallEvent, run: () => Promise<T>): Promise<T>
+  /** @internal Returns the span that a tracer has started for the attempt, if any. */
+  traceAttempt?(event: AttemptEvent): AttemptSpan | undefined
   warn(message: string): void
   /** @internal Returns a function that calls `run` in the present async context, where the platform has one. */
   bind?<Args extends unknown[], Result>(run: (...args: Args) => Result): (...args: Args) => Result

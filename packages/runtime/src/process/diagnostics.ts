@@ -1,11 +1,12 @@
 // Publishes a client's calls on a tracing channel of node:diagnostics_channel, and its warnings as process warnings.
 import { AsyncResource } from 'node:async_hooks'
 import { channel } from 'node:diagnostics_channel'
-import type { CallEvent, Diagnostics } from '@coppice/protocol'
+import type { AttemptEvent, AttemptSpan, CallEvent, Diagnostics } from '@coppice/protocol'
 
 const named = (name: string): ReturnType<typeof channel> => channel(`tracing:coppice:call:${name}`)
 const [start, end, failed] = [named('start'), named('end'), named('error')]
 const [asyncStart, asyncEnd] = [named('asyncStart'), named('asyncEnd')]
+const attempts = channel('coppice:attempt')
 
 /** The diagnostics of this process. */
 export const diagnostics: Diagnostics = {
@@ -63,5 +64,11 @@ class ClientDiagnostics implements Diagnostics {
   trace<T>(event: CallEvent, run: () => Promise<T>): Promise<T> {
     // Subscribers that compare or serialize whole events see only the documented fields.
     return diagnostics.trace(Object.defineProperty(event, 'server', { value: this.#server }), run)
+  }
+
+  traceAttempt(attempt: AttemptEvent): AttemptSpan | undefined {
+    const event = { ...attempt, server: this.#server }
+    attempts.publish(event)
+    return event.span
   }
 }

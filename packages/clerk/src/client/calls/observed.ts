@@ -1,5 +1,5 @@
 // Traces a call, and names it in a timeout.
-import { CoppiceError, type ErrorCode } from '@coppice/protocol'
+import { CoppiceError, type CallEvent, type ErrorCode } from '@coppice/protocol'
 import type { ClerkLike, WatchHandler } from '../api.ts'
 import { SHED } from './failures.ts'
 
@@ -9,18 +9,20 @@ const MAX_KEY_CHARS = 64
 
 /**
  * Runs one call of the public API, which starts synchronously. `key` is evaluated only for a trace or a timeout, and
- * returns '' if the call has no key.
+ * returns '' if the call has no key. `run` gets the call's event if it is traced.
  */
 export function observed<T>(
   clerk: ClerkLike,
   operation: string,
   key: (() => string) | undefined,
-  run: () => Promise<T>,
+  run: (event?: CallEvent) => Promise<T>,
+  isEnqueue = false,
 ): Promise<T> {
   const { diagnostics } = clerk
   if (diagnostics?.isTracing !== true) return named(operation, key, run)
   const event = { operation, key: key?.() || undefined, group: clerk.configuration?.group }
-  return diagnostics.trace(event, () => named(operation, key, run))
+  if (isEnqueue) Object.defineProperty(event, 'isEnqueue', { value: true })
+  return diagnostics.trace(event, () => named(operation, key, () => run(event)))
 }
 
 /** Like `observed`, but without a trace. */

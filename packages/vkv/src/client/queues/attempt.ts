@@ -1,7 +1,7 @@
 // One attempt at a job in a worker: the handler's call, its signal and its timeout, and the outcome for the store
 // (PROTOCOL 9, rules Q4 and Q7).
 import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS } from '@coppice/protocol'
-import type { AbortSignalLike, Duration, Index, Millis } from '@coppice/protocol'
+import type { AbortSignalLike, AttemptSpan, Duration, Index, Millis } from '@coppice/protocol'
 import { STEP_COMPLETE } from '../../core/wire/operations/step-cursor.ts'
 import { jobName, MAX_JOB_ERROR_BYTES, shortened } from '../../core/wire/queues/job-names.ts'
 import {
@@ -76,6 +76,8 @@ export class Attempt implements JobCalls {
   #isReported = false
   #hasEnded = false
   #cancelTimer: (() => void) | undefined
+  /** Present while a traced attempt runs. */
+  #span: AttemptSpan | undefined
 
   constructor(owner: AttemptOwner, claim: Claim, token: Index) {
     this.#owner = owner
@@ -139,7 +141,11 @@ export class Attempt implements JobCalls {
   /** Calls the handler. `isLossKnown` says whether this worker has already told of the previous attempt's loss. */
   start(payload: Uint8Array, isLossKnown: boolean): void {
     if (this.#reason !== undefined || !this.#owner.session.valid) return this.release()
-    this.#rules.inContext(() => void this.#callHandler(payload, isLossKnown))
+    this.#rules.inContext(() => {
+      this.#span = this.#startSpan()
+      if (this.#span === undefined) void this.#callHandler(payload, isLossKnown)
+      else void this.#span.run(() => this.#callHandler(payload, isLossKnown))
+    })
   }
 
   /** Ends the attempt. Unless it has an outcome, its handler has not started, or its claim has ended. */
@@ -150,6 +156,7 @@ export class Attempt implements JobCalls {
 
   fail(error: unknown): void {
     if (this.#hasEnded) return
+    this.#span?.fail(error)
     const refusal = this.#completion?.refusal
     const isFinal = refusal?.isFinal === true
     if (this.isSettled) this.#tell(error, false, 'has a handler that failed after it had ended the attempt')
@@ -200,6 +207,14 @@ export class Attempt implements JobCalls {
     } catch (error) {
       this.fail(error)
     }
+  }
+
+  #startSpan(): AttemptSpan | undefined {
+    const { clerk, name } = this.#rules.part
+    if (clerk.diagnostics?.isTracing !== true) return undefined
+    const { attempt, extension } = this.claim
+    const job = { queue: this.#rules.ports.text.decode(name), id: this.#id, attempt, group: clerk.configuration?.group }
+    return clerk.diagnostics.traceAttempt?.({ ...job, traceContext: extension?.trace ?? EMPTY_BYTES })
   }
 
   get #id(): string {
@@ -281,6 +296,7 @@ export class Attempt implements JobCalls {
     if (this.#hasEnded) return
     this.#hasEnded = true
     this.#cancelTimer?.()
+    this.#span?.end()
     this.#owner.onEnd(this)
   }
 

@@ -1,9 +1,9 @@
 // Turns calls on a queue into steps of a transaction. Names and payloads are checked here, before anything is sent.
 import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS, plainDuration, type Duration, type Millis } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { STEP_ENQUEUE, type STEP_CANCEL, type STEP_RETRY } from '../../core/wire/operations/step-cursor.ts'
+import { STEP_CANCEL, STEP_COMPLETE, STEP_ENQUEUE, STEP_RETRY } from '../../core/wire/operations/step-cursor.ts'
 import type { Step } from '../../core/wire/operations/txn-operations.ts'
-import { generatedId, jobName, MAX_JOB_ID_BYTES } from '../../core/wire/queues/job-names.ts'
+import { generatedId, jobName, MAX_JOB_ID_BYTES, queueOf } from '../../core/wire/queues/job-names.ts'
 import { durationMs } from '../calls/duration.ts'
 import type { StepList } from '../kv/transactions/txn-steps.ts'
 import { invalid, kindOf, textBytes } from '../values/codecs.ts'
@@ -41,6 +41,8 @@ export interface QueuePart<T, W = never> {
   /** Never present. It carries the type of the payloads. */
   accepts?(data: T | W): void
 }
+
+const JOB_STEPS: ReadonlySet<number> = new Set([STEP_ENQUEUE, STEP_CANCEL, STEP_RETRY, STEP_COMPLETE])
 
 export const JOB_OPTIONS: ReadonlySet<string> = new Set(['id', 'delay', 'ifAbsent'])
 
@@ -83,6 +85,13 @@ export function addChange<T>(
 ): void {
   const step: Step = { kind, key: nameOfJob(part, id) }
   list.add(step, (existed): JobChange => ({ id, existed }))
+}
+
+export const isEnqueue = (step: Step): step is Step & { kind: typeof STEP_ENQUEUE } => step.kind === STEP_ENQUEUE
+
+/** The name by which traces and timeouts know a step: its key, or the queue of its job. */
+export function subjectOf(step: Step | undefined): Uint8Array | undefined {
+  return step !== undefined && JOB_STEPS.has(step.kind) ? queueOf(step.key) : step?.key
 }
 
 export function nameOfJob<T>({ name, view }: QueuePart<T>, id: string): Uint8Array {
