@@ -49,6 +49,12 @@ function well() {
     add('coppice_no_space', { server, group }, () => 0)
     add('coppice_queue_jobs', { server, group, queue: 'mail', state: 'ready' }, () => 7)
     add('coppice_queue_jobs', { server, group, queue: 'mail', state: 'dead' }, () => 0)
+    // A busy queue has a backlog, and loses its workers for three minutes of each hour. A paused one has none at all.
+    for (const queue of ['mail', 'paused']) {
+      add('coppice_queue_oldest_ready_seconds', { server, group, queue }, () => 900)
+      add('coppice_queue_workers', { server, group, queue }, (i) => (queue === 'paused' || isRestarted(i) ? 0 : 2))
+      add('coppice_queue_paused', { server, group, queue }, () => (queue === 'paused' ? 1 : 0))
+    }
     add('coppice_quota_used_ratio', { server, group, prefix: 'logs/' }, (i) => (i % HOUR === 5 ? 0.9 : 0.5))
     add('coppice_primary', { server, group }, () => (server === 'r1' ? 1 : 0))
     add('coppice_certificate_left_seconds', { server, group }, (i) => 12 * DAY_S - i * EVERY_S)
@@ -174,6 +180,11 @@ const FAULTS = [
     what: 'a queue has dead jobs',
     alerts: ['CoppiceDeadJobs'],
     change: ({ name }) => (name === 'coppice_queue_jobs' ? 2 : undefined),
+  },
+  {
+    what: 'the workers of a queue are gone',
+    alerts: ['CoppiceQueueUnattended'],
+    change: ({ name }) => (name === 'coppice_queue_workers' ? 0 : undefined),
   },
   {
     what: 'certificates are not renewed',

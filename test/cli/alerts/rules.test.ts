@@ -80,7 +80,22 @@ const REPLICA: ServerStats = {
     clerks: 0,
     holds: { keys: 1 },
     limits: [{ name: 'quota', prefix: 'logs/', used: 1, limit: 2 }],
-    queues: [{ name: 'mail', ready: 1, delayed: 0, running: 0, dead: 0, oldestReadyMs: 5 }],
+    queues: [
+      {
+        name: 'mail',
+        ready: 1,
+        delayed: 0,
+        running: 0,
+        dead: 0,
+        oldestReadyMs: 5,
+        workers: 1,
+        isPaused: false,
+        started: 0,
+        waitedMs: 0,
+        completed: 0,
+        failed: 0,
+      },
+    ],
   },
 }
 

@@ -229,6 +229,19 @@ test('a quota is reported from 80 % on', () => {
   ])
 })
 
+test('dead jobs and a backlog without a worker are advice, which names the largest queues', () => {
+  const troubledQueues = [1, 2, 3, 4, 5, 6].map((dead) => ({ name: `q${dead}`, dead, unattended: 0, oldestReadyMs: 0 }))
+  troubledQueues.push({ name: 'mail\n', dead: 0, unattended: 1, oldestReadyMs: 90_000 })
+  expect(findingsOf(cluster({ r1: replica({ troubledQueues }) }), 'server')).toMatchObject([
+    {
+      cause: 'no worker runs for 1 ready job in the queue "mail\\n" of group main',
+      effect: 'The oldest job has waited for 90 s',
+      isAdvice: true,
+    },
+    { cause: 'group main has 21 dead jobs in the queues "q6", "q5", "q4", "q3", "q2" and 1 more', isAdvice: true },
+  ])
+})
+
 test('a far member is only a hint, and only if distance makes it much slower than the other backup', () => {
   const found = (nearMs: number, farMs: number, diskMs = 2, state: Partial<ConfigState> = {}) => {
     const backupWaits = [

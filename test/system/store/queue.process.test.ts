@@ -41,6 +41,16 @@ test('an operator sees the dead jobs, retries, cancels and clears them, and limi
   const metrics = await (await fetch(`http://${(await cluster.primary()).address}/metrics`)).text()
   expect(metrics).toMatch(/^coppice_queue_jobs\{queue="mail",state="dead".*\} 3$/m)
   expect(metrics).toMatch(/^coppice_queue_oldest_ready_seconds\{queue="other".*\} [\d.]*[1-9]/m)
+  expect(metrics).toMatch(/^coppice_queue_attempts_total\{queue="mail",outcome="failed".*\} 3$/m)
+  expect(metrics).toMatch(/^coppice_queue_starts_total\{queue="mail".*\} 3$/m)
+  expect(metrics).toMatch(/^coppice_queue_workers\{queue="other".*\} 0$/m)
+  const doctor = await runCommand(['--config', cluster.addresses.join(','), 'doctor', '-o', 'json'])
+  expect(JSON.parse(doctor.out).findings).toEqual(
+    expect.arrayContaining([
+      expect.objectContaining({ name: 'queue-backlog', cause: expect.stringContaining('the queue "other"') }),
+      expect.objectContaining({ name: 'dead-jobs', cause: 'group main has 3 dead jobs in the queue "mail"' }),
+    ]),
+  )
 
   expect(await json('retry', 'mail', 'a')).toEqual({ queue: 'mail', id: 'a', retried: 1 })
   expect(await coppice('cancel', 'mail', 'b')).toMatchObject({ code: 0, out: 'cancelled job b\n' })

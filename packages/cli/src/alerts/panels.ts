@@ -79,7 +79,31 @@ export const ROWS: readonly { readonly title: string; readonly panels: readonly 
       ]),
     ],
   },
+  {
+    title: 'Queues',
+    panels: [
+      lines('Jobs', 'short', [[`max by (queue, state) (coppice_queue_jobs${OF})`, '{{queue}} {{state}}']]),
+      lines('Attempts', 'ops', [
+        [
+          `sum by (queue, outcome) (rate(coppice_queue_attempts_total${OF}[$__rate_interval]))`,
+          '{{queue}} {{outcome}}',
+        ],
+      ]),
+      lines('Wait for a worker', 's', [
+        [
+          `${rateByQueue('coppice_queue_wait_seconds_total')} / ${rateByQueue('coppice_queue_starts_total')}`,
+          '{{queue}} mean',
+        ],
+        [`max by (queue) (coppice_queue_oldest_ready_seconds${OF})`, '{{queue}} oldest'],
+      ]),
+      lines('Workers', 'short', [[`max by (queue) (coppice_queue_workers${OF})`, '{{queue}}']]),
+    ],
+  },
 ]
+
+function rateByQueue(counter: string): string {
+  return `sum by (queue) (rate(${counter}${OF}[$__rate_interval]))`
+}
 
 function now(title: string, unit: string, expr: string, legend: string): Panel {
   return { title, unit, now: true, queries: [{ expr, legend }] }

@@ -1,6 +1,7 @@
 // Hides the prefixes of quotas and the names of queues from a caller whose token covers only some keys, or another
 // group. The figures stay, so that a full quota or a dead job is still reported.
 import type { LimitUse, QueueStats } from '@coppice/protocol'
+import { unattendedJobs, type ReplicaVitals } from '@coppice/protocol/internal/helpers'
 import { isServer } from '@coppice/runtime/internal/helpers'
 import type { CallerCredentials, ObservedServer } from '@coppice/runtime/server'
 import { HIDDEN } from '../diagnosis/resources/limits.ts'
@@ -10,6 +11,7 @@ import type { ServerStats } from './stats.ts'
 interface Named {
   readonly limits?: readonly LimitUse[] | undefined
   readonly queues?: readonly QueueStats[] | undefined
+  readonly troubledQueues?: ReplicaVitals['troubledQueues']
 }
 
 /** The statistics or the vitals of a server. */
@@ -40,10 +42,15 @@ export async function shownAcrossGroups(
 export function withHiddenNames<T extends Report>(report: T): T {
   const { replica } = report
   if (replica === undefined) return report
-  const { limits, queues } = replica
+  const { limits, queues, troubledQueues } = replica
   return {
     ...report,
-    replica: { ...replica, ...(limits && { limits: hiddenQuotas(limits) }), ...(queues && { queues: asOne(queues) }) },
+    replica: {
+      ...replica,
+      ...(limits && { limits: hiddenQuotas(limits) }),
+      ...(queues && { queues: asOne(queues) }),
+      ...(troubledQueues && { troubledQueues: troubledQueues.map((queue) => ({ ...queue, name: HIDDEN })) }),
+    },
   }
 }
 
@@ -67,7 +74,8 @@ function asOne(queues: readonly QueueStats[]): QueueStats[] {
       running: sum('running'),
       dead: sum('dead'),
       oldestReadyMs,
-      workers: sum('workers'),
+      // The workers of other queues must not silence the alert for one that has none.
+      workers: queues.some((queue) => unattendedJobs(queue) > 0) ? 0 : sum('workers'),
       isPaused: queues.every(({ isPaused }) => isPaused),
       started: sum('started'),
       waitedMs: sum('waitedMs'),

@@ -38,6 +38,9 @@ const limitUse = object(() => ({
 /** How much a group has of something that has a limit. */
 export type LimitUse = Fitting<typeof limitUse>
 
+/** A queue that needs an operator. `unattended` counts the ready jobs that wait for lack of any worker. */
+const troubledQueue = object(() => ({ name: text, dead: figure, unattended: figure, oldestReadyMs: figure }))
+
 const replicaVitals = object(() => ({
   /** The latency of a small durable write in ms; absent until it has been measured. */
   diskMs: z.optional(figure),
@@ -48,6 +51,8 @@ const replicaVitals = object(() => ({
   /** The number of watches, and the largest number on a single connection. */
   watches: z.object({ count: figure, mostOfOne: figure }),
   limits: z.optional(z.array(limitUse)),
+  /** Only at the primary. */
+  troubledQueues: z.optional(z.array(troubledQueue)),
   holders: z.optional(z.object({ watches: z.optional(largestHolder), connections: z.optional(largestHolder) })),
   /** The last renewal of an etcd lease that was refused because its caller had no identity. */
   refusedRenewal: z.optional(z.object({ from: text, agoMs: figure })),

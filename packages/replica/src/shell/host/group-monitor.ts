@@ -1,6 +1,6 @@
 // A monitor's view of a replica: the figures for health checks and metrics, backups, and its state machine's routes.
 import { Durations, listedScopesOf } from '@coppice/protocol'
-import { clusterRoleOf, type OwnStats, type ReplicaVitals } from '@coppice/protocol/internal/helpers'
+import { clusterRoleOf, unattendedJobs, type OwnStats, type ReplicaVitals } from '@coppice/protocol/internal/helpers'
 import {
   wsTransport,
   routesOf,
@@ -117,7 +117,8 @@ function statsOf({ access, runner }: ObservedReplica): OwnStats {
   return {
     loopDelays,
     ...(clientCertificates.length > 0 && { clientCertificates }),
-    ...(own && { replica: { ...own, watchers: own.watchers + access.watchers } }),
+    // A copy of the stats would count the jobs of all queues, also for a health check.
+    ...(own && { replica: Object.assign(own, { watchers: own.watchers + access.watchers }) }),
   }
 }
 
@@ -126,6 +127,15 @@ function vitalsOf({ holdVersion }: HostReplicaOptions, { access, process, runner
   const counted = core?.counted ?? { watches: { count: 0, mostOfOne: 0 }, writes: [] }
   const { diskMs } = process().machine
   const formats = { format: core?.format, holdVersion }
-  const ofCallers = { limits: core?.stats.limits, refusedRenewal: access.refusedRenewal }
+  const { limits, queues } = core?.stats ?? {}
+  const troubledQueues = queues
+    ?.map((queue) => ({
+      name: queue.name,
+      dead: queue.dead,
+      unattended: unattendedJobs(queue),
+      oldestReadyMs: queue.oldestReadyMs,
+    }))
+    .filter(({ dead, unattended }) => dead + unattended > 0)
+  const ofCallers = { limits, troubledQueues, refusedRenewal: access.refusedRenewal }
   return { ...counted, ...ofCallers, ...formats, ...(diskMs === undefined ? {} : { diskMs }) }
 }
