@@ -19,3 +19,22 @@ test('requests with the same token share a client until its session ends', async
   await clients.closeAll()
   expect(log).toEqual(['open a', 'open b', 'close a', 'open a', 'close b', 'close a'])
 })
+
+test('a client is closed soon after its last request, and never during one', async () => {
+  const clients = new ViewerClients()
+  const closed: string[] = []
+  const request = (token: string, work: Promise<void>) =>
+    clients.use(
+      { peer: undefined, secure: false, group: 'main', token },
+      () => ({ close: async () => void closed.push(token) }),
+      () => work,
+    )
+  const slow = Promise.withResolvers<void>()
+  const pending = request('busy', slow.promise)
+  await request('busy', Promise.resolve())
+  await request('idle', Promise.resolve())
+  await expect.poll(() => closed).toEqual(['idle'])
+  slow.resolve()
+  await pending
+  await expect.poll(() => closed).toEqual(['idle', 'busy'])
+})

@@ -197,17 +197,28 @@ describe.skipIf(BROWSER === undefined)('the key browser with a token for one pre
     for (const data of ['a', 'b']) await waiting.enqueue(data, { delay: '1h' })
     await failing.enqueue('data', { id: 'welcome' })
     const worker = failing.work(() => Promise.reject(new Error('<b>no such mailbox</b>')))
-    const page = await visit('queues')
-    await expect.poll(() => page.innerText('#dead-jobs')).toMatch(/welcome\s+1\s.*<b>no such mailbox<\/b>/)
+    await failing.idle()
     await worker.close()
-    await shows(page, 'dead-jobs-title', 'Dead jobs of team/mail')
-    expect(await page.innerText('#queues tbody')).toMatch(
-      /^team\/later\s+1\s+\S+ m?s\s+2\s+0\s+0\s+team\/mail\s+0\s+0\s+0\s+1\s*$/,
-    )
-    await click(page, 'team/later')
-    await shows(page, 'dead-jobs', 'No job is dead')
-    expect((await page.request.get(`${origin}/page/queues/dead?queue=private`)).status()).toBe(403)
-    expect((await page.request.get(`${origin}/page/queues/dead`)).status()).toBe(400)
+    const page = await visit('queues')
+    await expect
+      .poll(() => page.innerText('#queues tbody'))
+      .toMatch(
+        /^team\/later\s+No worker\s+0\s+1\s+\S+ m?s\s+2\s+0\s+0\s+team\/mail\s+No worker\s+0\s+0\s+0\s+0\s+1\s*$/,
+      )
+    await click(page, 'team/mail')
+    await expect.poll(() => page.innerText('#jobs')).toMatch(/welcome\s+dead for .*<b>no such mailbox<\/b>/s)
+    for (const [path, id] of [
+      ['jobs/dead/private', 'queue-problem'],
+      ['job/private%00any', 'job-problem'],
+    ] as const) {
+      await page.goto(`${origin}/#/${path}`)
+      await shows(page, id, 'private')
+      expect(await page.innerText('#queues-view')).not.toMatch(/welcome|Pause|Cancel/)
+    }
+    const change = async (data: object) => (await page.request.post(`${origin}/page/queues/change`, { data })).status()
+    expect(await change({ queue: 'private', action: 'pause' })).toBe(403)
+    expect(await change({ queue: 'private', action: 'cancel', state: 'ready', olderThanMs: 0 })).toBe(403)
+    expect(await db.queue('private').counts()).toMatchObject({ ready: 1 })
   })
 
   test('says that a group may be unknown, because no member verifies the token for it', async () => {

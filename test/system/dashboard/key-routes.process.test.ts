@@ -1,11 +1,11 @@
-// The requests that the dashboard's key browser makes, without a browser.
+// The requests that the dashboard's key browser and its view of queues make, without a browser.
 import { connect } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { Host } from '../../kit/host.ts'
 
 const hex = (text: string): string => Buffer.from(text).toString('hex')
 
-test('the routes of the key browser list, read, edit, restore and delete a key', async () => {
+test('the routes of the key browser list, read, edit, restore and delete a key, and those of the queues show and change jobs', async () => {
   const dev = Host.dev()
   onTestFinished(() => dev.remove())
   await dev.start(['--config-servers', '1', '--replicas', '1', '--spares', '0'])
@@ -78,4 +78,32 @@ test('the routes of the key browser list, read, edit, restore and delete a key',
   expect(saved).toContain('Saved as version')
   await db.kv.delete('once')
   expect([await create(), await db.kv.has('once')]).toEqual([saved, false])
+
+  const queues = new URL('queues', keys).href
+  const read = async (path: string) => (await fetch(queues + path)).json()
+  const changeMail = async (action: object) => {
+    const answer = await fetch(`${queues}/change`, { ...init, body: JSON.stringify({ queue: 'mail', ...action }) })
+    return [answer.status, (await answer.text()).trim()]
+  }
+  for (const id of ['a', 'b', 'c']) await db.queue('mail').enqueue({ id }, { id, delay: '1h' })
+  expect(await changeMail({ action: 'pause' })).toEqual([200, expect.stringContaining('Paused')])
+  expect(await read('')).toMatchObject({ entries: [{ name: 'mail', delayed: 3, workers: 0, isPaused: true }] })
+  expect(await read('/jobs?queue=mail&state=delayed')).toMatchObject({ more: false, entries: { length: 3 } })
+  expect(await read('/jobs?queue=mail&id=a')).toMatchObject({ state: 'delayed', data: '{"id":"a"}', isWhole: true })
+  expect([await read('?queue=mai'), await read('/jobs?queue=mail&id=z')]).toEqual([null, null])
+  expect(await changeMail({ action: 'cancel', state: 'dead', id: 'a' })).toEqual([409, expect.any(String)])
+  expect(await changeMail({ action: 'cancel', state: 'delayed', id: 'a' })).toEqual([200, 'Cancelled.'])
+  const all = { action: 'cancel', state: 'delayed' }
+  expect(await changeMail({ ...all, olderThanMs: 600_000 })).toEqual([200, '{"changed":0,"more":false}'])
+  for (const bad of [{}, all, { ...all, id: 7 }, { ...all, id: '' }, { action: 'retry', state: 'delayed', id: 'b' }])
+    expect((await changeMail(bad))[0], JSON.stringify(bad)).toBe(400)
+  expect(await changeMail({ ...all, olderThanMs: 0 })).toEqual([200, '{"changed":2,"more":false}'])
+  for (const path of [
+    'queues?cursor=x',
+    'queues?queue=%00',
+    'queues/jobs?queue=mail',
+    'locks?cursor=-1',
+    'locks?list=waiters',
+  ])
+    expect((await fetch(new URL(path, keys))).status, path).toBe(400)
 })

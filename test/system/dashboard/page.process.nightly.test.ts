@@ -1,14 +1,12 @@
 // The page in a real browser: a newcomer kills the primary and sees who takes over. Skipped where no
 // Chromium is installed.
-import { createServer, request } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { connect } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../support/browser.ts'
-import { click } from './dashboard-kit.ts'
+import { click, startProxy } from './dashboard-kit.ts'
 
 const dev = Host.dev()
 let browser: BrowserContext | undefined
@@ -130,21 +128,11 @@ test.skipIf(BROWSER === undefined)(
   'behind a proxy path, the dashboard shows all groups and names the group of each event',
   async () => {
     expect((await dev.coppice(['group', 'create', 'orders'])).code).toBe(0)
-    const upstream = dev.clusterJson.configServers[0]!.address
-    const outside: string[] = []
-    const proxy = createServer(({ url = '', method }, response) => {
-      if (!url.startsWith('/ops/coppice/')) return void (outside.push(url), response.writeHead(404).end())
-      const forward = request(`http://${upstream}${url.slice('/ops/coppice'.length)}`, { method }, (answer) => {
-        answer.pipe(response.writeHead(answer.statusCode!, answer.headers))
-      })
-      response.once('close', () => forward.destroy())
-      forward.on('error', () => response.destroy()).end()
-    })
-    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
+    const proxy = await startProxy(dev.clusterJson.configServers[0]!.address)
     const direct = page
     page = await browser!.newPage()
     try {
-      await page.goto(`http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ops/coppice/`)
+      await page.goto(proxy.url)
       await shown(/main\s+r\d\s+3 of 3\s+r\d\s+healthy\s+orders\s+r\d\s+3 of 3\s+r\d\s+healthy/)
       await page.getByRole('link', { name: 'orders' }).click()
       await shown(/group orders of cluster/)
@@ -153,11 +141,11 @@ test.skipIf(BROWSER === undefined)(
       await shown(/c\d activated epoch .*\(group main\)/)
       await click(page, 'Locks and sessions')
       await shown(/No lock is held/)
-      expect(outside).toEqual([])
+      expect(proxy.outside).toEqual([])
     } finally {
       await page.close()
       page = direct
-      proxy.close().closeAllConnections()
+      proxy.close()
     }
   },
 )

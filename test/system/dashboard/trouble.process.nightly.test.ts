@@ -60,6 +60,22 @@ describe.skipIf(BROWSER === undefined)('the dashboard of a cluster in trouble', 
     expect(await page.innerText('#key-done')).toContain('Saved')
   })
 
+  test('a save ends, and keeps the edit, when the server of the page stands still', async () => {
+    await page.goto(`${origin}/#/cluster`)
+    const id = await primary()
+    const own = await browser!.newPage()
+    await own.goto(`http://${dev.clusterJson.replicas.find((each) => each.id === id)!.address}/#/key/key`)
+    await edits(own, 'mine')
+    await own.fill('#key-value', 'unsaved')
+    await dev.succeed('chaos', 'pause', id)
+    await click(own, 'Save')
+    await shows(own, 'key-done', 'The server did not respond, so the outcome is unknown.')
+    await edits(own, 'unsaved')
+    expect(await own.isEditable('#key-value')).toBe(true)
+    await own.close()
+    await dev.succeed('chaos', 'resume', id)
+  })
+
   test.each(['Kill', 'Pause'])('the advice after %s does not blame the network', async (action) => {
     await page.goto(`${origin}/#/cluster`)
     const id = await primary()

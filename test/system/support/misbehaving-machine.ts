@@ -25,6 +25,7 @@ export const app = defineMachine({
     exit: command(() => process.exit(1)),
     short: command((s) => { for (const end = cpuMs() + 5; cpuMs() < end; ); return ++s.count }),
     plan: command((_, __, context) => context.after(1, 'ring')),
+    planLater: command((_, __, context) => context.after(3_600_000, 'ring')),
     ring: command(() => { throw new Error('<b>no bell</b>') }),
   },
 })`

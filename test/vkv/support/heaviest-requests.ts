@@ -189,6 +189,7 @@ function* locksAndSessions(): Batches {
     times(1_000, (i) => wire.encodeAcquire(permitOf(i), owner, HOUR_MS, session, undefined, OP_ACQUIRE_PERMIT)),
   )
   yield queries('waiters', repeated(encodeWaiters(queueOf(permitOf(0))!), 16))
+  yield queries('a page of waiters', repeated(encodeWaiters(queueOf(permitOf(0))!, 0), 16))
   yield operations('release a permit for all waiters', [wire.encodeRelease(permitOf(0), owner, 0)])
   yield operations('open a sticky session', [
     wire.encodeOpenSession(HOUR_MS, bytes('session'), wire.OP_OPEN_STICKY_SESSION),

@@ -9,7 +9,7 @@ import { openKeyList } from './keys/key-list.ts'
 import { openKeyPanel } from './keys/key-panel.ts'
 import { addressOf, type Address } from './base/links.ts'
 import { openLocks } from './lists/locks.ts'
-import { openQueues } from './lists/queues.ts'
+import { openQueues } from './queues/queues.ts'
 import { poller } from './base/requests.ts'
 import { loadRights } from './base/rights.ts'
 import { showServers, showServersUnknown } from './cluster/servers.ts'
@@ -41,6 +41,17 @@ const TABS: Readonly<Record<string, Tab>> = {
   events: { open: openEvents },
 }
 
+/** The views that are not named like their tab. */
+const TAB_OF: Partial<Record<Address['view'], string>> = {
+  key: 'keys',
+  'new-key': 'keys',
+  lock: 'locks',
+  semaphore: 'locks',
+  queue: 'queues',
+  jobs: 'queues',
+  job: 'queues',
+}
+
 const source = byId('source')
 /** Undefined until a member of the group has answered. The cluster and its events are shown even if none does. */
 let hosted: Hosted | undefined
@@ -49,7 +60,7 @@ let healthMark = ''
 
 function navigate(): void {
   const address = addressOf(location.hash)
-  const shown = address.view === 'key' || address.view === 'new-key' ? 'keys' : address.view
+  const shown = TAB_OF[address.view] ?? address.view
   const { needs = hosted, open } = TABS[shown]!
   if (hosted !== undefined && needs !== hosted) return location.replace('#/cluster')
   for (const [name, tab] of Object.entries(TABS)) {
@@ -68,7 +79,11 @@ function showTitle(): void {
 }
 
 keepFocus()
-addEventListener('hashchange', navigate)
+addEventListener('hashchange', ({ oldURL }) => {
+  navigate()
+  // The link may have been far down a list, and the next view begins at the top.
+  if (addressOf(new URL(oldURL).hash).view !== addressOf(location.hash).view) scrollTo(0, 0)
+})
 navigate()
 poller(byId('group-problem'), 1_000, async () => {
   hosted = await loadRights()

@@ -33,7 +33,7 @@ export function keyChangeRoute(server: ObservedServer, views: Views): Forwarder 
   )
 }
 
-/** Changes pending work. Such a request must not be repeated, so it goes to the first member that responds. */
+/** Changes a queue or pending work. Such a request must not be repeated, so it goes to the first member that responds. */
 export function workChangeRoute(server: ObservedServer, views: Views, path: RoutePath): Forwarder {
   return changeRoute(async (call, question) => {
     const members = await membersFor(call, server, views, path, question)

@@ -5,28 +5,42 @@ import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
 import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
 import { isServer } from '@coppice/runtime/internal/helpers'
 
-/** A client is closed when its last request began this long ago. Every request times out much sooner. */
-const IDLE_MS = 5 * 60_000
+/**
+ * A client is closed this long after its last request has ended. A burst of changes shares it, but it must not linger:
+ * without a token, it would keep an operator from running `secure --enforce`.
+ */
+const IDLE_MS = 500
 const MAX_CLIENTS = 256
+
+interface Shared<Client> {
+  readonly client: Client
+  /** The number of requests that are using the client. */
+  users: number
+  /** Closes the client. It runs only while there are no users. */
+  timer?: Timer
+}
 
 /** One client for each token that is in use. */
 export class ViewerClients<Client extends { close(): Promise<void> }> {
-  readonly #open = new Map<string, { readonly client: Client; readonly timer: Timer }>()
+  readonly #open = new Map<string, Shared<Client>>()
 
   /** Runs `work` with the caller's client, which `open` creates if there is none. */
   async use<T>(who: CallerCredentials, open: () => Client, work: (client: Client) => Promise<T>): Promise<T> {
     const key = `${isServer(who)} ${who.token}`
-    const known = this.#open.get(key)
-    if (known === undefined && this.#open.size >= MAX_CLIENTS)
+    if (!this.#open.has(key) && this.#open.size >= MAX_CLIENTS)
       throw new HttpError(429, `${MAX_CLIENTS} other tokens are making changes on the dashboard; try again later`)
-    const client = known?.client ?? open()
-    clearTimeout(known?.timer)
-    this.#open.set(key, { client, timer: setTimeout(() => void this.#close(key), IDLE_MS).unref() })
+    const shared = this.#open.get(key) ?? { client: open(), users: 0 }
+    this.#open.set(key, shared)
+    clearTimeout(shared.timer)
+    shared.users++
     try {
-      return await work(client)
+      return await work(shared.client)
     } catch (error) {
-      if (needsNewConnection(error) && this.#open.get(key)?.client === client) await this.#close(key)
+      if (needsNewConnection(error) && this.#open.get(key) === shared) await this.#close(key)
       throw error
+    } finally {
+      if (--shared.users === 0 && this.#open.get(key) === shared)
+        shared.timer = setTimeout(() => void this.#close(key), IDLE_MS).unref()
     }
   }
 

@@ -29,6 +29,7 @@ export const AUDIT_ACTIONS = {
   'group.drop': 'a replica deletes the data of a removed group',
   'backup.download': "a replica's data is downloaded",
   'key.change': 'a key is changed, or a lock is revoked, on the dashboard',
+  'queue.change': 'a queue is paused or resumed, or jobs are retried or cancelled, on the dashboard',
   'work.cancel': "a machine's pending work is cancelled on the dashboard",
   'work.retry': "a machine's pending work is retried on the dashboard",
   'dashboard.action': 'the dashboard is asked to kill, pause or resume a server, or to move the primary',

@@ -1,14 +1,12 @@
 // The HTTP routes of a replica that hosts a user-defined machine, through which the dashboard lists, cancels and retries
 // pending work. A caller can do here what its token lets it do with the library.
 import type { Clerk } from '@coppice/clerk'
-import { ViewerClients } from '@coppice/monitoring'
+import { numbersInCursor, PAGE_ENTRIES, pageOf, ViewerClients } from '@coppice/monitoring'
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
 import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import { sendText, routesOf, type Handler } from '@coppice/runtime/server'
 
-/** The maximum number of entries in a response, which is meant for people to read. */
-const MAX_ENTRIES = 100
 const CHANGE_TIMEOUT_MS = 30_000
 
 export const workRoutes: MakeRoutes = (read, access) => {
@@ -22,16 +20,22 @@ export const workRoutes: MakeRoutes = (read, access) => {
 }
 
 function listRoute(read: ReadAs): Handler<'/work'> {
-  return async ({ response, who }) => {
+  return async ({ response, url, who }) => {
     const { decodePendingWork, encodePendingWork } = await import('@coppice/machine')
+    // The cursor has the numbers of dead and of waiting entries on the earlier pages.
+    const offsets = numbersInCursor(url, 2)
     const entries = []
     // Dead work comes first, because it waits for an operator.
-    for (const state of ['dead', 'waiting'] as const) {
-      const answer = await read(who, encodePendingWork({ state, limit: MAX_ENTRIES + 1, inputs: false }))
+    for (const [i, state] of (['dead', 'waiting'] as const).entries()) {
+      const room: number = PAGE_ENTRIES - entries.length
+      const answer = await read(who, encodePendingWork({ state, offset: offsets[i], limit: room + 1, inputs: false }))
       if ('status' in answer) return sendText(response, answer.words, answer.status)
-      entries.push(...decodePendingWork(answer))
+      const found = decodePendingWork(answer)
+      entries.push(...found.slice(0, room))
+      offsets[i]! += Math.min(found.length, room)
+      if (found.length > room) return pageOf(entries, offsets.join('-'))
     }
-    return { more: entries.length > MAX_ENTRIES, entries: entries.slice(0, MAX_ENTRIES) }
+    return pageOf(entries, undefined)
   }
 }
 

@@ -1,5 +1,5 @@
 // Validates, authorizes and answers the queries of both APIs (PROTOCOL 9).
-import { copyOfRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
+import { copyOfRange, readU53, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { Allowed, LogPosition, NotAllowed, QueryCaller, Job } from '@coppice/replica'
 import { etcdDenial } from './access/etcd-denial.ts'
 import { queryDenial } from './access/query-denial.ts'
@@ -32,7 +32,13 @@ import {
   TABLE_KEYS,
   TABLE_LOCKS,
 } from './wire/queries/queries.ts'
-import { MAX_NAMED_WAITERS, QUERY_WAITERS, writeWaiter } from './wire/queries/waiters.ts'
+import {
+  MAX_NAMED_WAITERS,
+  QUERY_WAITERS,
+  WAITERS_PER_PAGE,
+  waitersNameEnd,
+  writeWaiter,
+} from './wire/queries/waiters.ts'
 import { isQueueQuery, queueQueryProblem } from './wire/queues/queue-queries.ts'
 import { QUERY_QUOTAS } from './wire/quotas.ts'
 
@@ -106,11 +112,7 @@ export function answerQuery(
       // A count may depend on any insertion or deletion, up to the last applied entry.
       return lastIndex
     case QUERY_WAITERS:
-      for (const session of store.locks.sessionsWaitingFor(buffer.subarray(start + 3, end), MAX_NAMED_WAITERS)) {
-        // The waiters of a session that has ended stay in the queue until they are swept.
-        const name = store.sessions.nameOf(session)
-        if (name !== undefined) writeWaiter(out, name)
-      }
+      readWaiters(store, buffer, start, end, out)
       return lastIndex
     case QUERY_QUOTAS:
       listQuotas(store.quotas, caller?.allowed, end > start + 1, out)
@@ -138,4 +140,17 @@ function ttlMsAt(store: KeyStore, position: LogPosition | undefined): TtlMsOf {
 function tableOf(store: KeyStore, table: number): Table {
   const { keys, locks, sessions } = store
   return table === TABLE_KEYS ? keys : table === TABLE_LOCKS ? locks.table : sessions.table
+}
+
+function readWaiters(store: KeyStore, b: Uint8Array, start: number, end: number, out: Writer): void {
+  const nameEnd = waitersNameEnd(b, start)
+  const isPage = nameEnd < end
+  const [from, limit] = isPage ? [readU53(b, nameEnd), WAITERS_PER_PAGE] : [0, MAX_NAMED_WAITERS]
+  const waiters = store.locks.waitersFor(b.subarray(start + 3, nameEnd), from, limit + 1)
+  if (isPage) out.u53(waiters[limit]?.place ?? 0)
+  for (const { session } of waiters.slice(0, limit)) {
+    // The waiters of a session that has ended stay in the queue until they are swept.
+    const name = store.sessions.nameOf(session)
+    if (name !== undefined) writeWaiter(out, name)
+  }
 }

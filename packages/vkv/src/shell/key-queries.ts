@@ -25,7 +25,7 @@ import { leaseText } from '../core/etcd/lease-text.ts'
 const PAGE_ENTRIES = 50
 const MAX_SHOWN_BYTES = 256 * 1024
 const PREVIEW_BYTES = 120
-/** The page goes back this far in the history of a key. `coppice kv history` has no limit. */
+/** The maximum number of versions in one answer. */
 const MAX_VERSIONS = 640
 const SLASH = Uint8Array.of(0x2f)
 
@@ -96,10 +96,15 @@ async function quotasOver(read: Read, prefix: Uint8Array): Promise<KeyAnswers['l
   return quotas.length === 0 ? undefined : quotas
 }
 
-export async function history(read: Read, key: Uint8Array, limit: number): Promise<KeyAnswers['history']> {
+export async function history(
+  read: Read,
+  key: Uint8Array,
+  limit: number,
+  before: number,
+): Promise<KeyAnswers['history']> {
   const versions = []
-  for await (const { version, agoMs, value } of versionsOf(read, key)) {
-    if (versions.length === Math.min(limit, MAX_VERSIONS)) return { versions, more: limit < MAX_VERSIONS }
+  for await (const { version, agoMs, value } of versionsOf(read, key, before)) {
+    if (versions.length === Math.min(limit, MAX_VERSIONS)) return { versions, more: true }
     versions.push({ version, agoMs, value: value && hexOf(previewOf(value)) })
   }
   return { versions, more: false }
@@ -126,8 +131,8 @@ export async function earlier(
 }
 
 /** Newest first. The replica searches its history in bounded steps, so a query is repeated until it has a result. */
-async function* versionsOf(read: Read, key: Uint8Array): AsyncGenerator<KeyVersion<Uint8Array>> {
-  for (let before = 0; ;) {
+async function* versionsOf(read: Read, key: Uint8Array, before = 0): AsyncGenerator<KeyVersion<Uint8Array>> {
+  for (;;) {
     const status = decodePastStatus(await read(encodePastOfKey(QUERY_VERSIONS, key, before)))
     if (status.kind === 'looking') {
       await sleep(status.pauseMs ?? 0)

@@ -1,22 +1,19 @@
 // The HTTP routes of the dashboard's key browser. Every query and change runs with the caller's token, so a caller can do
 // here exactly what it can do with the library.
-import { readPageRequest, ViewerClients, type KeyAction, type KeyAnswers } from '@coppice/monitoring'
-import { CoppiceError, MAX_KEY_BYTES, type ErrorCode } from '@coppice/protocol'
+import { readPageRequest, type KeyAction, type KeyAnswers } from '@coppice/monitoring'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { HttpError, sendText, routesOf, type Call, type Route } from '@coppice/runtime/server'
-import { isServer, showsServerCertificate } from '@coppice/runtime/internal/helpers'
+import { isServer } from '@coppice/runtime/internal/helpers'
 import type { Db } from '../client/db.ts'
 import { earlier, head, history, list, readerOf, valueOf, type Read } from './key-queries.ts'
+import { bytesIn, numberIn } from './parameters.ts'
+import type { WithDb } from './viewer-db.ts'
 
-const TIMEOUT_MS = 30_000
 /** A member that was paused may execute its copy of a change much later. */
 const REQUEST_TTL = '1h' as const
 const CHANGED = 'has been changed meanwhile'
-const STATUS: Partial<Record<ErrorCode, number>> = { UNAUTHORIZED: 403, INVALID_ARGUMENT: 400, CONFLICT: 409 }
 
-export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<string, Route> {
-  const clients = new ViewerClients<Db>()
-  access.atEnd(() => clients.closeAll())
+export function keyRoutes(readAs: ReadAs, access: GroupAccess, withDb: WithDb): ReadonlyMap<string, Route> {
   const readerFor = ({ who, response }: Call): Read => {
     let hasLeft = false
     response.once('close', () => (hasLeft = true))
@@ -40,7 +37,7 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
       case 'value':
         return valueOf(read, nonEmpty(key), 'version' in given ? numberIn(given, 'version') : undefined)
       case 'history':
-        return history(read, nonEmpty(key), numberIn(given, 'limit'))
+        return history(read, nonEmpty(key), numberIn(given, 'limit'), 'before' in given ? numberIn(given, 'before') : 0)
       default:
         throw new HttpError(400, 'query must be rights, list, head, value or history')
     }
@@ -52,7 +49,7 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
       what: String(given['action']).slice(0, 16),
       ifVersion: numberIn(given, 'ifVersion'),
     })
-    sendText(call.response, await withDb(clients, access, call, (db) => change(db, readerFor(call), key, given)))
+    sendText(call.response, await withDb(call.who, (db) => change(db, readerFor(call), key, given)))
   }
   return routesOf({ '/keys': query, '/keys/change': answerChange })
 }
@@ -98,40 +95,8 @@ async function change(db: Db, read: Read, key: Uint8Array, given: Record<string,
 
 const conflict = (what: string): HttpError => new HttpError(409, `Nothing was changed, because the key ${what}.`)
 
-async function withDb<T>(
-  clients: ViewerClients<Db>,
-  access: GroupAccess,
-  { who }: Call,
-  work: (db: Db) => Promise<T>,
-): Promise<T> {
-  const { open } = await import('../index.ts')
-  try {
-    const options = { group: access.group, token: who.token, timeout: TIMEOUT_MS }
-    const connect = (): Db =>
-      open(access.configServers(), options, showsServerCertificate(who) ? access.dialAsServer : access.dial)
-    return await clients.use(who, connect, work)
-  } catch (error) {
-    if (!(error instanceof CoppiceError)) throw error
-    const doubt = error.outcome === 'unknown' ? ' (it may or may not have taken effect)' : ''
-    throw new HttpError(STATUS[error.code] ?? 502, error.message + doubt)
-  }
-}
-
-function bytesIn(given: Record<string, unknown>, name: string, maxBytes = MAX_KEY_BYTES): Buffer {
-  const hex = given[name]
-  if (typeof hex !== 'string' || hex.length % 2 !== 0 || /[^\da-f]/.test(hex))
-    throw new HttpError(400, `${name} must be bytes in hexadecimal`)
-  if (hex.length / 2 > maxBytes) throw new HttpError(400, `${name} is longer than ${maxBytes} bytes`)
-  return Buffer.from(hex, 'hex')
-}
-
 /** A prefix may be empty, but a key may not. */
 function nonEmpty(key: Uint8Array): Uint8Array {
   if (key.length === 0) throw new HttpError(400, 'key is empty')
   return key
-}
-
-function numberIn(given: Record<string, unknown>, name: string): number {
-  if (/^\d{1,16}$/.test(String(given[name]))) return Number(given[name])
-  throw new HttpError(400, `${name} must be an integer of at least 0`)
 }

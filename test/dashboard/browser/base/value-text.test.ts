@@ -4,8 +4,10 @@ import {
   bestFormat,
   hexOf,
   indented,
+  labelOfText,
   parse,
   problemOf,
+  proseOf,
   render,
   textOf,
 } from '../../../../packages/dashboard/src/browser/base/value-text.ts'
@@ -54,4 +56,14 @@ test('JSON and bytes are checked, and text is not', () => {
 
 test('indenting changes only the white space inside the JSON', () => {
   expect(indented('\ufeff{"b":1.0,"1":"$& ,"}\n')).toBe('\ufeff{\n  "b": 1.0,\n  "1": "$& ,"\n}\n')
+})
+
+test('a name keeps a joined emoji, and shows any other invisible character', () => {
+  expect(labelOfText('👨‍👩‍👧 a\u200db\n')).toBe('👨‍👩‍👧 a\\u{200d}b\\n')
+})
+
+test('an error keeps its lines and joined letters, and loses its colors', () => {
+  expect(proseOf('\u001b[1;31mno\u001b[0m\r\n\tat می\u200cشود\n[0m\u202e\u001b')).toBe(
+    'no\n\tat می\u200cشود\n[0m\\u{202e}\\u{1b}',
+  )
 })

@@ -314,6 +314,7 @@ const QUERIES: readonly Case[] = [
   { of: 'entry', needs: ['read'], make: (n) => encodeEntry(n('a')) },
   { of: 'entries', needs: ['read'], make: (n) => encodeEntries([n('a'), n('b')]) },
   { of: 'waiters', needs: ['read'], or: 'lock', make: (n) => encodeWaiters(n('a')) },
+  { of: 'a page of waiters', needs: ['read'], or: 'lock', make: (n) => encodeWaiters(n('a'), 7) },
   { of: 'payload', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_PAYLOAD, jobName(n('q'), value)) },
   { of: 'job', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_JOB, jobName(n('q'), value)) },
   { of: 'queues', needs: ['read'], make: (n) => encodeQueueQuery(QUERY_QUEUES, n('q'), false, bytes('')) },

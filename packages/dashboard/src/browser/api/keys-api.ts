@@ -26,7 +26,7 @@ export interface KeyAnswers {
   head: { version: number; ttlMs: number | undefined; session: KeySession | null }
   /** `value` is cut short if `size` is large. */
   value: { version: number; value: string; size: number }
-  /** Newest first, each with the start of its value. A version without a value is a deletion. */
+  /** Newest first, from before the version `before`, each with the start of its value. A deletion has no value. */
   history: { more: boolean; versions: { version: number; agoMs: number | undefined; value: string | undefined }[] }
 }
 

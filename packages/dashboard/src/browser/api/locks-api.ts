@@ -1,9 +1,10 @@
 // The lists of locks, semaphores and sessions that a replica sends to the page.
 
-/** The start of a list. */
+/** One page of a list. */
 export interface Listing<Entry> {
   readonly entries: readonly Entry[]
-  readonly more: boolean
+  /** The parameter `cursor` for the next page. Absent on the last one. */
+  readonly next?: string | undefined
 }
 
 /** A lock, a semaphore, or one of its permits. */
@@ -37,7 +38,15 @@ export interface SessionEntry {
   readonly id: number
   readonly name: string
   /** The ID as etcdctl prints it, if the session is an etcd lease. */
-  readonly lease?: string
+  readonly lease?: string | undefined
   readonly ttlMs: number
   readonly keys: number
+}
+
+/** A call that waits for a lock or a permit. */
+export interface WaiterEntry {
+  /** Its position in the queue, which begins at 1. */
+  readonly position: number
+  /** The name of its process. */
+  readonly name: string
 }

@@ -1,4 +1,4 @@
-// The buttons that inject faults into a development cluster or move its primary, and those that change pending work.
+// The buttons that act on a server, on pending work, or on a queue and its jobs.
 import { button, enable } from './dom.ts'
 
 const LABELS = {
@@ -8,27 +8,34 @@ const LABELS = {
   handover: 'Make primary',
   cancel: 'Cancel',
   retry: 'Retry',
+  cancelAll: 'Cancel all',
+  retryAll: 'Retry all',
 }
 export type Action = keyof typeof LABELS
 
-/** Fills `cell` with a button for each action on the server or the work `id`. */
-export function offer(
+/** The newest `perform` of each cell. The buttons outlast an update, and must not act on what was shown before it. */
+const performers = new WeakMap<HTMLElement, (what: never) => Promise<unknown>>()
+
+/** Fills `cell` with a button for each action on `subject`. */
+export function offer<Offered extends Action>(
   cell: HTMLElement,
-  offered: readonly Action[],
-  id: string,
-  perform: (what: Action) => Promise<unknown>,
+  offered: readonly Offered[],
+  subject: string,
+  perform: (what: Offered) => Promise<unknown>,
 ): void {
-  const key = `${id} ${offered}`
+  performers.set(cell, perform)
+  const key = `${subject} ${offered}`
   if (cell.dataset['offered'] === key) return
   cell.dataset['offered'] = key
+  cell.classList.add('actions')
   const hadFocus = cell.contains(document.activeElement)
   const buttons = offered.map((what) => {
     const click = async (): Promise<void> => {
       enable(made, false)
-      await perform(what)
+      await performers.get(cell)!(what as never)
       enable(made, true)
     }
-    const made = button(LABELS[what], click, `${LABELS[what]} ${id}`)
+    const made = button(LABELS[what], click, `${LABELS[what]} ${subject}`)
     return made
   })
   cell.replaceChildren(...buttons)

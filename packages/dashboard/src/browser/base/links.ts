@@ -2,7 +2,21 @@
 // browser's history needs no help.
 import { hexOf } from './value-text.ts'
 
-const VIEWS = ['cluster', 'keys', 'key', 'new-key', 'locks', 'queues', 'work', 'events'] as const
+const VIEWS = [
+  'cluster',
+  'keys',
+  'key',
+  'new-key',
+  'locks',
+  'lock',
+  'semaphore',
+  'queues',
+  'queue',
+  'jobs',
+  'job',
+  'work',
+  'events',
+] as const
 
 export interface Address {
   readonly view: (typeof VIEWS)[number]

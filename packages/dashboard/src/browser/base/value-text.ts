@@ -19,9 +19,23 @@ export function labelOf(hex: string): string {
   const text = textOf(hex)
   if (hexOf(text) !== hex)
     return hex.replace(/../g, (pair) => (pair >= '20' && pair < '7f' ? textOf(pair) : `\\x${pair}`))
-  return text.replace(/[\p{Cc}\p{Cf}]/gu, (char) =>
-    char === '\n' ? '\\n' : `\\u{${char.codePointAt(0)!.toString(16)}}`,
-  )
+  return text.replace(/\p{RGI_Emoji}|([\p{Cc}\p{Cf}])/gv, escapeControl)
+}
+
+export const labelOfText = (text: string): string => labelOf(hexOf(text))
+
+/** An error's text, with its lines and joined letters, and without a terminal's colors. */
+export function proseOf(text: string): string {
+  return text
+    .replace(/\p{Cc}\[[\d;]*m/gu, (code) => (code.startsWith('\u001b') ? '' : code))
+    .replace(/\r\n?/g, '\n')
+    .replace(/\p{RGI_Emoji}|([[\p{Cc}\p{Cf}]--[\n\t\p{Join_Control}]])/gv, escapeControl)
+}
+
+/** A match without `control` is an emoji, whose invisible parts only join the others. */
+function escapeControl(match: string, control: string | undefined): string {
+  if (control === undefined) return match
+  return control === '\n' ? '\\n' : `\\u{${control.codePointAt(0)!.toString(16)}}`
 }
 
 /**

@@ -10,12 +10,14 @@ addEventListener('click', ({ target }) => (groupSwitch.open &&= groupSwitch.cont
 groupSwitch.addEventListener('keydown', ({ key }) => (groupSwitch.open &&= key !== 'Escape'))
 
 export function showGroups({ group: shown, groups }: ClusterLook): void {
-  const link = ({ group }: { group: string }): HTMLElement =>
-    make(
-      'a',
-      { href: `?${new URLSearchParams({ group })}`, 'aria-current': group === shown ? 'page' : undefined },
-      group,
-    )
+  const link = ({ group }: { group: string }): HTMLElement => {
+    const made = make('a', { 'aria-current': group === shown ? 'page' : undefined }, group)
+    // The other group opens in the view that is shown at the time of the choice.
+    const aim = (): void => void (made.href = `?${new URLSearchParams({ group })}${location.hash}`)
+    for (const event of ['pointerdown', 'click']) made.addEventListener(event, aim)
+    aim()
+    return made
+  }
   groupSwitch.hidden = false
   say(groupSwitch.querySelector('summary')!, `Group ${shown}`)
   // The switch keeps its entries while no config leader lists the groups.

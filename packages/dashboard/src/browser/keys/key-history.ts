@@ -9,8 +9,9 @@ import type { OpenKey } from './open-key.ts'
 type Actions = Readonly<Record<'view' | 'restore', (version: number) => void>>
 
 export function showHistory({ key, history }: OpenKey, actions: Actions): void {
-  const { versions = [], more = false, of = 0, readAt = 0 } = history ?? {}
-  byId('key-past').hidden = versions.length === 0
+  const { versions = [], more = false, of = 0, readAt = 0, before } = history ?? {}
+  byId('key-past').hidden = versions.length === 0 && before === undefined
+  byId('key-newest').hidden = before === undefined
   byId('key-older').hidden = !more
   list(
     byId('key-history'),

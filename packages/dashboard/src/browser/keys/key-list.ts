@@ -1,7 +1,8 @@
 // The keys and folders under a prefix, one page at a time.
-import { byId, enable, list, make, onClick, say } from '../base/dom.ts'
+import { byId, list, make, say } from '../base/dom.ts'
 import type { KeyAnswers } from '../api/keys-api.ts'
 import { foldersOf, linkTo, type Address } from '../base/links.ts'
+import { Pager } from '../base/pager.ts'
 import { ask, poller } from '../base/requests.ts'
 import { coveredWithin, may, whyUnreadable } from '../base/rights.ts'
 import { bytes } from '../base/text.ts'
@@ -14,13 +15,13 @@ const input = byId<HTMLInputElement>('key-prefix')
 const create = byId<HTMLAnchorElement>('key-create')
 const openTyped = byId<HTMLAnchorElement>('key-open')
 const rows = byId('key-list')
-const previous = onClick('key-previous', () => turnTo(starts.slice(0, -1)))
-const next = onClick('key-next', () => turnTo([...starts, nextStart!]))
+const pager = new Pager(() => {
+  rows.scrollTop = 0
+  refresh()
+})
+openTyped.before(pager.element)
 let prefix = ''
 let selected: string | undefined
-/** The start of each page after the first, up to the one that is shown. */
-let starts: string[] = []
-let nextStart: string | undefined
 
 const folderOf = (hex: string): string => foldersOf(hex).at(-1) ?? ''
 
@@ -29,13 +30,10 @@ const refresh = poller(byId('key-list-problem'), 1_000, async (current) => {
   // Above its prefixes, a token sees those as folders.
   const page: KeyAnswers['list'] =
     refusal === undefined
-      ? await current(ask('list', { key: prefix, start: starts.at(-1) ?? '' }))
+      ? await current(ask('list', { key: prefix, start: pager.cursor }))
       : { entries: may('read') || may('view') ? coveredWithin(prefix).map((key) => ({ key, isFolder: true })) : [] }
   const folder = folderOf(prefix)
-  nextStart = page.next
-  enable(next, nextStart !== undefined)
-  byId('key-pages').hidden = starts.length === 0 && nextStart === undefined
-  say(byId('key-page'), `Page ${starts.length + 1}`)
+  pager.show(page.next)
   say(byId('key-list-note'), refusal ?? (page.entries.length === 0 ? 'No keys here.' : ''))
   const { quotas = [] } = page
   const full = quotas.filter(isFull)
@@ -81,7 +79,10 @@ input.addEventListener('input', () => {
 export function openKeyList({ view, subject }: Address): void {
   selected = view === 'key' ? subject : undefined
   const wanted = selected === undefined ? subject : prefixFor(selected)
-  const pages = wanted === prefix ? starts : []
+  if (wanted !== prefix) {
+    pager.reset()
+    rows.scrollTop = 0
+  }
   prefix = wanted
   if (nameIn(input.value, prefix) !== prefix) input.value = labelOf(prefix)
   create.hidden = view === 'new-key' || !may('write') || !may('read')
@@ -97,7 +98,7 @@ export function openKeyList({ view, subject }: Address): void {
       return make('a', { href: linkTo('keys', folder) }, folder === '' ? 'All keys' : name)
     },
   )
-  turnTo(pages)
+  refresh()
 }
 
 /** The list stays as it is if it contains the key, and otherwise shows the key's folder. */
@@ -105,12 +106,4 @@ function prefixFor(key: string): string {
   const folder = folderOf(key)
   const around = key.startsWith(prefix) && prefix.startsWith(folder) ? prefix : folder
   return coveredWithin(around).find((each) => key.startsWith(each)) ?? ''
-}
-
-function turnTo(pages: string[]): void {
-  if (pages !== starts) rows.scrollTop = 0
-  starts = pages
-  enable(previous, starts.length > 0)
-  enable(next, false)
-  refresh()
 }

@@ -12,6 +12,8 @@ import { draftOf, ValueEditor } from './value-editor.ts'
 import { bestFormat, labelOf, nameIn, render } from '../base/value-text.ts'
 
 const HISTORY_PAGE = 10
+/** The history grows to this many versions, and then moves on by as many. */
+const MAX_HISTORY = 640
 /** A purge or a compaction removes versions without changing the key, so the history is read again after this many ms. */
 const HISTORY_MS = 3_000
 /** For this many ms after a change, a member may answer without it, such as a primary that has just been replaced. */
@@ -39,7 +41,12 @@ const remove = onClick('key-delete', () => {
 const compare = onClick('key-compare', compareWithTaken)
 onClick('key-yield', () => load(undefined))
 onClick('key-older', () => {
-  open.versions *= 4
+  if (open.versions < MAX_HISTORY) open.versions *= 4
+  else open.before = open.history!.versions.at(-1)!.version
+  refresh()
+})
+onClick('key-newest', () => {
+  open.before = undefined
   refresh()
 })
 newName.addEventListener('input', () => {
@@ -55,7 +62,7 @@ addEventListener('beforeunload', (event) => {
 })
 
 const refresh = poller(byId('key-problem'), 1_000, async (current) => {
-  const { key, earlier, versions } = open
+  const { key, earlier, versions, before } = open
   if (open.newName !== undefined || open.isChanging === true || whyUnreadable(key) !== undefined) return
   const head = await current(ask('head', { key }))
   if (predatesChange(key, head.version)) return
@@ -74,11 +81,17 @@ const refresh = poller(byId('key-problem'), 1_000, async (current) => {
   else if (open.theirs?.version !== head.version) open.theirs = await current(ask('value', { key }))
   showState()
   const { history } = open
-  const isOutdated = history?.of !== head.version || Date.now() - history.readAt > HISTORY_MS
+  const isOutdated =
+    history?.of !== head.version || history.before !== before || Date.now() - history.readAt > HISTORY_MS
   if (isOutdated || (history.more && history.versions.length < versions)) {
-    const read = await current(ask('history', { key, limit: String(versions) }))
-    open.history = { ...read, of: head.version, readAt: Date.now() }
-    if (earlier !== undefined && !read.more && read.versions.every(({ version }) => version !== earlier))
+    const read = await current(ask('history', { key, limit: String(versions), before: String(before ?? 0) }))
+    open.history = { ...read, of: head.version, before, readAt: Date.now() }
+    if (
+      earlier !== undefined &&
+      earlier < (before ?? Infinity) &&
+      !read.more &&
+      read.versions.every(({ version }) => version !== earlier)
+    )
       load(undefined)
   }
   showHistory(open, { view, restore })

@@ -2,7 +2,7 @@
 import type { KeyAnswers } from '../api/keys-api.ts'
 import { may } from '../base/rights.ts'
 import { bytes, duration } from '../base/text.ts'
-import { hexOf, labelOf } from '../base/value-text.ts'
+import { labelOfText } from '../base/value-text.ts'
 import type { Draft } from './value-editor.ts'
 
 export interface OpenKey {
@@ -21,8 +21,14 @@ export interface OpenKey {
   /** The earlier version that the viewer has chosen to look at. */
   earlier?: number | undefined
   /** The history that is shown: the key's version then, and the time at which it was read. */
-  history?: KeyAnswers['history'] & { readonly of: number; readonly readAt: number }
+  history?: KeyAnswers['history'] & {
+    readonly of: number
+    readonly readAt: number
+    readonly before: number | undefined
+  }
   versions: number
+  /** The history shows only versions before this one. Undefined while it begins with the newest. */
+  before?: number | undefined
   /** True while a change awaits its answer. */
   isChanging?: boolean
 }
@@ -54,7 +60,7 @@ export function factsOf({ head, shown: edited, theirs, earlier }: OpenKey): [str
   if (session) ends.push(`with its ${session.lease === undefined ? 'session' : 'lease'}`)
   facts.push(['Expires', ends.join(', or ') || 'never'])
   if (!session) return facts
-  const name = session.name ? ` (${labelOf(hexOf(session.name))})` : ''
+  const name = session.name ? ` (${labelOfText(session.name)})` : ''
   const ttl = `, TTL ${duration(session.ttlMs)}`
   return [
     ...facts,

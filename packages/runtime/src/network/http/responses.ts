@@ -2,7 +2,7 @@
 import type { ServerResponse } from '../../process/node-types.ts'
 
 /** Sends a JSON response. */
-export function sendJson(response: ServerResponse, value: object, status = 200): void {
+export function sendJson(response: ServerResponse, value: object | null, status = 200): void {
   response
     .writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' })
     .end(`${JSON.stringify(value)}\n`)

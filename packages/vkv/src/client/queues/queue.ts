@@ -219,19 +219,24 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
    * that is enqueued, replaced or retried after the first batch survives.
    */
   async clear(options: ClearOptions): Promise<number> {
+    let total = 0
+    for await (const deleted of this.clearInBatches(options)) total += deleted
+    return total
+  }
+
+  /** @internal Like `clear`, but yields the number of each batch. */
+  async *clearInBatches(options: ClearOptions): AsyncGenerator<number, void, undefined> {
     checkOptions(options, CLEAR_OPTIONS, 'clear')
     const state = checkedState('clear', options?.state, ['ready', 'delayed', 'dead'])
     const olderThanMs = 'olderThan' in options ? durationMs(options.olderThan!, 'olderThan') : 0
     const minAgeMs = Math.min(Math.ceil(olderThanMs), Number.MAX_SAFE_INTEGER)
-    let total = 0
     let cursor: Uint8Array = EMPTY_BYTES
     do {
       const operation = encodeClear({ queue: this.part.name, state, minAgeMs, cursor })
       const batch = decodeClearReply(await this.#write('clear', operation, options))
-      total += batch.deleted
+      yield batch.deleted
       cursor = batch.cursor
     } while (cursor.length > 0)
-    return total
   }
 
   /**

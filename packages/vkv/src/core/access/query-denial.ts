@@ -28,7 +28,7 @@ import {
   TABLE_KEYS,
   TABLE_SESSIONS,
 } from '../wire/queries/queries.ts'
-import { QUERY_WAITERS } from '../wire/queries/waiters.ts'
+import { QUERY_WAITERS, waitersNameEnd } from '../wire/queries/waiters.ts'
 import { QUERY_DEAD_JOBS, QUERY_JOB, QUERY_JOBS, QUERY_PAYLOAD } from '../wire/queues/queue-queries.ts'
 import { QUERY_QUEUES, QUERY_SUMMARIES } from '../wire/queues/queue-queries.ts'
 import { QUERY_QUOTAS } from '../wire/quotas.ts'
@@ -63,7 +63,8 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
       return scopeDenial(allowed, 'reading the history', 'read')
     case QUERY_WAITERS:
       return (
-        scopeDenial(allowed, 'the list of waiters', 'read', 'lock') ?? nameDenial(allowed, 'lock', b, start + 3, end)
+        scopeDenial(allowed, 'the list of waiters', 'read', 'lock') ??
+        nameDenial(allowed, 'lock', b, start + 3, waitersNameEnd(b, start))
       )
     case QUERY_PAYLOAD:
     case QUERY_JOB:

@@ -108,14 +108,14 @@ export class LockTable {
     return this.#owners.useOf(this.#queue.counts, this.#maxWaiters)
   }
 
-  /** The sessions of the first `limit` waiters for a lock, in order. */
-  sessionsWaitingFor(name: Uint8Array, limit: number): Index[] {
-    const sessions = []
-    for (let waiter = this.#queue.first(name); waiter !== undefined && sessions.length < limit;) {
-      sessions.push(waiter.session)
+  /** The first `limit` waiters for a lock from the place `from` on, in order. */
+  waitersFor(name: Uint8Array, from: Index, limit: number): Waiter[] {
+    const waiters = []
+    for (let waiter = this.#queue.first(name, from); waiter !== undefined && waiters.length < limit;) {
+      waiters.push(waiter)
       waiter = this.#queue.first(name, waiter.place + 1)
     }
-    return sessions
+    return waiters
   }
 
   /** The table of waiters, which snapshots capture together with the locks. */

@@ -231,7 +231,8 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
     }
     case QUERY_WAITERS: {
       const at = keyEnd(b, start + 1, end, 'waiters: lock name')
-      return typeof at === 'string' ? at : trailing('waiters', at, end)
+      if (typeof at === 'string') return at
+      return trailing('waiters', wholeNumber(b, at, end) < 0 ? at : at + 8, end)
     }
     case QUERY_MERGEABLE_SINCE: {
       if (start + SINCE_HEAD_BYTES > end || b[start + 1]! > 3 || wholeNumber(b, start + 2, end) < 0)
