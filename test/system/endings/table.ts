@@ -149,7 +149,7 @@ export const PARTS: Record<string, string> = {
 export const IMMEDIATE: Record<string, string> = {
   db: 'onState semaphore cached machine bank queue toJSON',
   kv: 'json with prefix typed guarded txn',
-  txn: 'in dynamic check if unchanged put putEntry delete increment enqueue cancel changeJob completing get else',
+  txn: 'in dynamic check if unchanged unchangedSpan checkSizeWith put putEntry delete increment enqueue cancel changeJob completing get else',
   mirror: 'get has keys values entries forEach onChange onConnection close',
   lock: 'onState handOut occupy keep checkNotLost interrupt interruptOnDrain',
   lead: 'onState',
