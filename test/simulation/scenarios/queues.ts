@@ -19,9 +19,14 @@ const scenario = (name: string, valueFiles: boolean): Scenario =>
         member.start()
         check(await s.until(() => s.members.length === 3, 4_000), 'I10', () => 'a member does not come back')
       }
+      // Each pause suspends the workers' sessions in the middle of their jobs, and the store then keeps those sessions.
+      for (let i = 0; i < 8; i++) {
+        await untilCompletions()
+        for (const member of s.members) member.pause(1_200)
+      }
       await untilCompletions()
     },
-    { queues: true, clients: 1, valueFiles, snapshotEveryBytes: 10_000, minLogBytesKept: 0, healMs: 70_000 },
+    { queues: true, clients: 1, valueFiles, snapshotEveryBytes: 10_000, minLogBytesKept: 0, healMs: 45_000 },
   )
 
 export const QUEUE_SCENARIOS: readonly Scenario[] = [

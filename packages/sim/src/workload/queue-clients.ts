@@ -144,7 +144,7 @@ export class QueueClients {
     const { host, db } = this.#connect('worker')
     const { random } = host
     this.#tasks.run(host, async () => {
-      const options = { concurrency: random.pick([1, 4]), ttl: TTL_MS, timeout: 600 }
+      const options = { concurrency: random.pick([1, 4, 16, 16]), ttl: TTL_MS, timeout: 600 }
       const worker = db
         .queue<Data>(name, OPTIONS)
         .work((job) => this.#watched(this.#handle(host, db, name, job)), options)
@@ -175,10 +175,11 @@ export class QueueClients {
     const name = `${queue} ${job.id}`
     const start = (this.#starts.get(name) ?? 0) + 1
     this.#starts.set(name, start)
+    const signal = host.random.chance(0.7) ? job.signal : undefined
     await host.sleep(host.random.pick([0, 0, 20, 200, 200, 900]))
     const isAlone = this.#starts.get(name) === start
     check(isAlone || job.signal.aborted, 'queue', () => `job ${job.id} runs twice, and no signal is aborted`)
-    if (host.random.chance(0.5) && job.signal.aborted) {
+    if (signal?.aborted === true) {
       this.lost++
       // An attempt that has lost its job may well return early.
       if (host.random.chance(0.5)) return
