@@ -90,6 +90,24 @@ describe('data of 0.2.0', () => {
 })
 
 describe('data of 0.11.0', () => {
+  test('keyv, whose namespaces shared keys', async () => {
+    const on = (Version, options = {}) => new Version({ store: new KeyvCoppice(db, { prefix: 'shared/' }), ...options })
+    const sessions = on(Keyv6, { namespace: 'sessions' })
+    const cache = on(Keyv6)
+    const nested = on(Keyv, { namespace: 'shop:carts' })
+    const bare = on(Keyv, { namespace: 'shop:pages', useKeyPrefix: false })
+    expect(await cache.getMany(['page', 'user:7', 'sessions:ada'])).toEqual(['home', 'Ada', undefined])
+    expect([await nested.get('7'), await bare.get('help')]).toEqual(['a cart', 'a page'])
+    // Keyv 5 itself cuts the namespace off at its first colon.
+    expect(await Array.fromAsync(nested.iterator())).toEqual([['carts:7', 'a cart']])
+    await cache.clear()
+    await nested.clear()
+    expect([await cache.get('page'), await cache.get('user:7'), await nested.get('7')]).toEqual(
+      Array(3).fill(undefined),
+    )
+    expect([await sessions.get('ada'), await bare.get('help')]).toEqual(['a session', 'a page'])
+  })
+
   test("langgraph, whose next run takes over the thread's writer key", async () => {
     const stored = await db.kv.get('langgraph/order-8/writer')
     expect(stored).toBeDefined()

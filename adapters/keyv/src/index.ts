@@ -4,6 +4,7 @@ import { CoppiceError, openOrUse, type Db, type DbOptions, type DbSource } from 
 import { AdapterStore, requireLibrary } from '@coppice/vkv/adapter'
 import Keyv from 'keyv'
 import { keyv5Layout, keyv6Layout } from './layout.ts'
+import { Namespace } from './namespace.ts'
 
 /** The options of the adapter, in addition to those of `connect`. */
 export interface KeyvCoppiceOptions extends DbOptions {
@@ -45,7 +46,8 @@ export class KeyvCoppice extends EventEmitter {
   readonly #close: () => Promise<void>
   #isKeyv6 = false
   #namespace: string | undefined
-  #layout = keyv5Layout(undefined)
+  /** A call may take several requests, so each is passed to `waitUntil`, which makes a drain wait for all of them. */
+  #entries: Namespace
   /**
    * The number of `error` listeners once the first Keyv has the adapter. Each Keyv adds one before it sets its namespace.
    * That tells a second Keyv from a first one that changes its namespace, as Cacheable makes it do.
@@ -62,6 +64,7 @@ export class KeyvCoppice extends EventEmitter {
     this.db = db
     this.#close = close
     this.#store = new AdapterStore(db.kv, prefix)
+    this.#entries = new Namespace(this.#store, keyv5Layout(undefined))
     this.opts = { dialect: 'etcd', prefix }
   }
 
@@ -79,7 +82,7 @@ export class KeyvCoppice extends EventEmitter {
       this.#isShared = true
     }
     this.#namespace = namespace
-    this.#layout = (this.#isKeyv6 ? keyv6Layout : keyv5Layout)(namespace)
+    this.#entries = new Namespace(this.#store, (this.#isKeyv6 ? keyv6Layout : keyv5Layout)(namespace))
   }
 
   /**
@@ -88,22 +91,19 @@ export class KeyvCoppice extends EventEmitter {
    * got may bring their own copy.
    */
   get capabilities(): ByVersion<unknown, Keyv['store'] extends { capabilities?: infer Declared } ? Declared : never> {
+    if (!this.#isKeyv6) this.#entries = new Namespace(this.#store, keyv6Layout(this.#namespace))
     this.#isKeyv6 = true
     // Keyv 6 adds its listener next, and may never set a namespace.
     this.#listenersWithFirstKeyv ??= this.listenerCount('error') + 1
-    this.#layout = keyv6Layout(this.#namespace)
     return { compatible: true, store: 'keyvStorage', expires: true }
   }
 
-  async get<Value>(key: string): Promise<Value | undefined> {
-    const layout = this.#layout
-    if (layout.former(key) !== undefined) return (await this.getMany<Value>([key]))[0]
-    return (await this.#store.getText(layout.stored(key))) as Value | undefined
+  get<Value>(key: string): Promise<Value | undefined> {
+    return this.db.waitUntil(this.#entries.get(key)) as Promise<Value | undefined>
   }
 
-  async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    const found = await this.#eachKey(keys, (stored) => this.#store.getMany(stored))
-    return found.map((value) => value && (textOf(value) as Value))
+  getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
+    return this.db.waitUntil(this.#entries.getMany(keys)) as Promise<(Value | undefined)[]>
   }
 
   /** `expiry` is the `ttl` of Keyv 5 or the `expires` of Keyv 6. */
@@ -113,27 +113,22 @@ export class KeyvCoppice extends EventEmitter {
   }
 
   async setMany(entries: readonly KeyvCoppiceEntry[]): Promise<ByVersion<void, boolean[]>> {
-    const layout = this.#layout
-    const writes = entries.flatMap(({ key, value, ttl, expires }) => {
-      const ttlMs = typeof expires === 'number' ? expires - Date.now() : ttl || undefined
-      const write = { key: layout.stored(key), value: value as string, ttlMs }
-      const former = layout.former(key)
-      // Delete the entry under the former key. Otherwise its value would reappear when the new entry expires.
-      return former === undefined ? [write] : [write, { key: former, value: '', ttlMs: 0 }]
-    })
-    const [only] = writes
-    if (only !== undefined && writes.length === 1) await this.#store.set(only.key, only.value, only.ttlMs)
-    else await this.#store.setMany(writes)
+    const writes = entries.map(({ key, value, ttl, expires }) => ({
+      key,
+      value: value as string,
+      ttlMs: typeof expires === 'number' ? expires - Date.now() : ttl || undefined,
+    }))
+    await this.db.waitUntil(this.#entries.setMany(writes))
     return entries.map(() => true) as unknown as ByVersion<void, boolean[]>
   }
 
   async delete(key: string): Promise<boolean> {
-    return (await this.#deleteEach([key])).includes(true)
+    return (await this.db.waitUntil(this.#entries.deleteMany([key]))).includes(true)
   }
 
   /** Keyv 5 gets whether any key existed, and Keyv 6 whether each one did. */
   async deleteMany(keys: string[]): Promise<ByVersion<boolean, boolean[]>> {
-    const existed = await this.#deleteEach(keys)
+    const existed = await this.db.waitUntil(this.#entries.deleteMany(keys))
     return (this.#isKeyv6 ? existed : existed.includes(true)) as ByVersion<boolean, boolean[]>
   }
 
@@ -142,21 +137,18 @@ export class KeyvCoppice extends EventEmitter {
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return this.#eachKey(keys, (stored) => this.#store.hasMany(stored))
+    return this.db.waitUntil(this.#entries.hasMany(keys))
   }
 
-  /**
-   * Deletes the keys of the namespace. Without a namespace it deletes all keys with the adapter's prefix. Fails with
-   * INVALID_ARGUMENT if Keyvs with different namespaces share the adapter.
-   */
+  /** Deletes the keys of the namespace. Fails with INVALID_ARGUMENT if Keyvs with different namespaces share the adapter. */
   async clear(): Promise<void> {
     if (this.#isShared) throw sharedError('clear cannot tell which namespace to delete')
-    await this.#store.clear(this.#layout.prefix)
+    await this.db.waitUntil(this.#entries.clear())
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
-    const layout = this.#isKeyv6 ? this.#layout : keyv5Layout(namespace)
-    for await (const { key, value } of this.#store.entries(layout.prefix)) yield [layout.listed(key), textOf(value)]
+    const isOwn = this.#isKeyv6 || namespace === this.#namespace
+    yield* (isOwn ? this.#entries : new Namespace(this.#store, keyv5Layout(namespace))).entries()
   }
 
   /** Closes the connection if the adapter opened it. */
@@ -166,28 +158,6 @@ export class KeyvCoppice extends EventEmitter {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.disconnect()
-  }
-
-  #deleteEach(keys: readonly string[]): Promise<boolean[]> {
-    return this.#eachKey(keys, (stored) => this.#store.deleteMany(stored))
-  }
-
-  /**
-   * Runs a batch on both the present and the former stored keys. If the result for a present key is empty, the result
-   * for its former key is used.
-   */
-  async #eachKey<T>(keys: readonly string[], batch: (stored: string[]) => Promise<T[]>): Promise<T[]> {
-    const layout = this.#layout
-    const former = keys.map((key) => layout.former(key))
-    const results = await batch([
-      ...keys.map((key) => layout.stored(key)),
-      ...former.filter((key) => key !== undefined),
-    ])
-    let next = keys.length
-    return former.map((key, i) => {
-      const fallback = key === undefined ? results[i] : results[next++]
-      return (results[i] || fallback) as T
-    })
   }
 }
 
@@ -201,8 +171,4 @@ export function createKeyv(source?: DbSource, options: KeyvCoppiceOptions & Crea
 function sharedError(problem: string): CoppiceError {
   const message = `${problem}, because several Keyvs use this adapter. Create one KeyvCoppice for each Keyv`
   return new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-}
-
-function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
 }

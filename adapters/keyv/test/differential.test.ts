@@ -93,14 +93,13 @@ describe.each([5, 6] as const)('differential', (major) => {
       await keyv.set('ada', 1)
       expect(await db.kv.has(`${prefix}users:ada`)).toBe(true)
       await keyv.clear()
-      expect(await db.kv.count({ prefix })).toBe(0)
+      expect(await Array.fromAsync(db.kv.prefix(prefix).keys())).toEqual(['%=new/users:'])
     }
   })
 
   function subjects(reference: () => unknown, options = {}) {
     const prefix = fresh()
-    // Keyv 5 itself joins the namespace and the key with a colon, so only Keyv 6 can tell these two apart.
-    const namespaces = [prefix, major === 6 ? `${prefix}:user` : `${prefix}2`]
+    const namespaces = [prefix, `${prefix}:user`]
     const ours = keyvsOn(() => new KeyvCoppice(db, { prefix }), namespaces, options)
     return { ours, reference: keyvsOn(reference, namespaces, options) }
   }

@@ -35,7 +35,7 @@ describe('@coppice/keyv', () => {
     expect(a?.version).toBe(b?.version)
     expect(await keyv.hasMany(['a', 'b', 'c'])).toEqual([true, true, false])
     expect(await keyv.deleteMany(['a', 'b'])).toBe(true)
-    expect(await db.kv.count({ prefix: 'many/' })).toBe(0)
+    expect(await Array.fromAsync(db.kv.keys({ prefix: 'many/' }))).toEqual(['many/%=new/keyv:'])
   })
 
   test('disconnect closes only what the adapter has opened', async () => {

@@ -1,0 +1,118 @@
+// The entries of one namespace. An entry is read from its former key until a write moves it.
+import type { AdapterEntry, AdapterStore } from '@coppice/vkv/adapter'
+import { FormerEntries } from './former-entries.ts'
+import { NO_NAMESPACE, prefixOf, type Layout } from './layout.ts'
+
+const DELETES_PER_BATCH = 1_000
+
+export class Namespace {
+  readonly #store: AdapterStore
+  readonly #layout: Layout
+  readonly #former: FormerEntries
+  #markers: Promise<AdapterEntry[]> | undefined
+  #hasStoredMarkers = false
+
+  constructor(store: AdapterStore, layout: Layout) {
+    this.#store = store
+    this.#layout = layout
+    this.#former = new FormerEntries(store, layout)
+  }
+
+  async get(key: string): Promise<string | undefined> {
+    const text = await this.#store.getText(this.#layout.stored(key))
+    if (text !== undefined || this.#former.isSettled(key)) return text
+    const former = await this.#former.keysOf([key])
+    // Read the present key again, because the entry may have moved meanwhile.
+    return former[0]!.length > 0 ? (await this.#getMany([key], former))[0] : undefined
+  }
+
+  async getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
+    return this.#getMany(keys, await this.#former.keysOf(keys))
+  }
+
+  async hasMany(keys: readonly string[]): Promise<boolean[]> {
+    return this.#eachKey(keys, await this.#former.keysOf(keys), (stored) => this.#store.hasMany(stored))
+  }
+
+  async setMany(entries: readonly (AdapterEntry & { readonly key: string })[]): Promise<void> {
+    const [first] = entries
+    if (first === undefined) return
+    if (entries.length === 1 && this.#hasStoredMarkers && this.#former.isSettled(first.key))
+      return this.#store.set(this.#layout.stored(first.key), first.value, first.ttlMs)
+    const former = await this.#former.keysOf(entries.map(({ key }) => key))
+    const writes: AdapterEntry[] = entries.flatMap((entry, i) => [
+      { ...entry, key: this.#layout.stored(entry.key) },
+      // Delete the former entry. Otherwise its value would reappear when the new one expires.
+      ...former[i]!.map((key) => ({ key, value: '', ttlMs: 0 })),
+    ])
+    if (!this.#hasStoredMarkers) writes.unshift(...(await this.#markersOnce()))
+    await this.#store.setMany(writes)
+    this.#hasStoredMarkers = true
+  }
+
+  /** Returns for each key whether it existed. */
+  async deleteMany(keys: readonly string[]): Promise<boolean[]> {
+    // Without a wait, a later set cannot overtake the deletion.
+    const isSettled = keys.every((key) => this.#former.isSettled(key))
+    const former = isSettled ? keys.map(() => []) : await this.#former.keysOf(keys)
+    return this.#eachKey(keys, former, (stored) => this.#store.deleteMany(stored))
+  }
+
+  async clear(): Promise<void> {
+    const { prefix } = this.#layout
+    await this.#store.clear(prefix)
+    if (prefix === NO_NAMESPACE) await this.#deleteKeysWithoutColon()
+    await this.#former.clear()
+  }
+
+  async *entries(): AsyncGenerator<[key: string, value: string], void> {
+    const { prefix, formerPrefix, listed } = this.#layout
+    if (formerPrefix !== undefined && (await this.#former.isOwn(formerPrefix)))
+      for await (const { key, value } of this.#store.entries(formerPrefix)) yield [listed(key), textOf(value)]
+    for await (const { key, value } of this.#store.entries(prefix === NO_NAMESPACE ? '' : prefix))
+      if (prefixOf(key) === prefix) yield [listed(key), textOf(value)]
+  }
+
+  /** The first writes share one search, and so keep their order. */
+  #markersOnce(): Promise<AdapterEntry[]> {
+    return (this.#markers ??= this.#former.markers().catch((error: unknown) => {
+      this.#markers = undefined
+      throw error
+    }))
+  }
+
+  async #deleteKeysWithoutColon(): Promise<void> {
+    const batch: string[] = []
+    for await (const key of this.#store.keys()) {
+      if (!key.includes(':')) batch.push(key)
+      if (batch.length === DELETES_PER_BATCH) await this.#store.deleteMany(batch.splice(0))
+    }
+    await this.#store.deleteMany(batch)
+  }
+
+  async #getMany(keys: readonly string[], former: FormerKeys): Promise<(string | undefined)[]> {
+    const found = await this.#eachKey(keys, former, (stored) => this.#store.getMany(stored))
+    return found.map((value) => value && textOf(value))
+  }
+
+  /** Runs a batch on the present and the former stored keys, and returns for each key the first result that is not empty. */
+  async #eachKey<T>(
+    keys: readonly string[],
+    former: FormerKeys,
+    batch: (stored: string[]) => Promise<T[]>,
+  ): Promise<T[]> {
+    const stored = keys.map((key, i) => [this.#layout.stored(key), ...former[i]!])
+    const results = await batch(stored.flat())
+    let end = 0
+    return stored.map(({ length }) => {
+      end += length
+      return results.slice(end - length, end).find(Boolean) ?? results[end - 1]!
+    })
+  }
+}
+
+type FormerKeys = readonly (readonly string[])[]
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
+}
