@@ -1,7 +1,7 @@
 // Tokens, the audit log and CA rotation, on a secured cluster of one host with two groups.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createConnection, createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
@@ -82,12 +82,13 @@ test('the token from init backs up every group, and no lesser backup replaces th
   await operator(...encrypted, '--identity', key)
 })
 
-test("only an admin of main reads another group's backup, and only the backup", async () => {
-  const reader = await operator('token', 'create', 'reader-of-main', '--scope', 'read,write,lock')
-  for (const path of ['/backup', '/backup/code', '/backup/source', '/tokens'])
-    expect([path, (await httpsGet(replica, `${path}?group=orders`, ca, reader)).status]).toEqual([path, 401])
-  expect((await httpsGet(replica, '/keys?group=orders', ca, printed.token)).status).toBe(401)
-  await operator('token', 'revoke', 'reader-of-main')
+test('another admin of main backs up no other group, unless it is an admin there too', async () => {
+  const file = join(host.dataDir, 'team.backup')
+  const team = await operator('token', 'create', 'team', '--scope', 'admin')
+  expect(await withToken(team, 'backup', file)).toMatchObject({ code: 7, err: expect.stringContaining('group orders') })
+  expect(existsSync(file)).toBe(false)
+  const everywhere = await operator('token', 'create', 'backups', '--scope', 'admin', '--all-groups')
+  expect(await withToken(everywhere, 'backup', file)).toMatchObject({ code: 0 })
 })
 
 test('a revocation fails if the token stays valid in another group', async () => {

@@ -1,130 +1,94 @@
-// The callers that may use each administrative route of a secured host. The list below is written by hand, so that a change to the
-// table of routes cannot widen access unnoticed.
-import { join } from 'node:path'
+// Each kind of caller asks each HTTP route of a secured host, in each group. The answers must agree with the table of access.
+import { once } from 'node:events'
+import { Agent, request, type IncomingMessage } from 'node:http'
+import { buffer } from 'node:stream/consumers'
 import { misfitOf, ROUTES, type RouteRule } from '@coppice/protocol/internal/routes'
-import { Credentials, openHttp, secureConnect, textOf, type Trust } from '@coppice/runtime'
+import { secureConnect } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Host } from '../../kit/host.ts'
-import { freeAddress } from '../../kit/index.mjs'
+import { startSite, wrongFacts, type Site } from './access-site.ts'
+import { CALLERS, GROUPS, isAllowed, mayKnow, ROUTE_ROWS, type CallerName, type Group } from './access-table.ts'
 
-/** From the weakest to the strongest. Each may do what those before it may. */
-const CALLERS = ['stranger', 'reader', 'admin', 'replica', 'config'] as const
-type Caller = (typeof CALLERS)[number]
-
-/** The routes by the weakest caller that may use them. */
-const WEAKEST: Record<Caller, readonly string[]> = {
-  stranger: [
-    ...['/livez', '/livez/serializable_read', '/readyz', '/readyz/data_corruption', '/readyz/serializable_read'],
-    ...['/readyz/linearizable_read', '/readyz/non_learner', '/readyz/current_copy'],
-    ...['/door', '/client-ca', '/succession', '/request', '/certificate', '/dial-back', '/join', '/renew'],
-  ],
-  reader: [
-    ...['/status', '/stats', '/summary', '/metrics', '/events', '/history', '/process'],
-    ...['/formats', '/liveness', '/clients', '/backup/source', '/groups'],
-    ...[
-      '/keys',
-      '/keys/change',
-      '/locks',
-      '/sessions',
-      '/queues',
-      '/queues/jobs',
-      '/queues/change',
-      '/work',
-      '/work/cancel',
-      '/work/retry',
-    ],
-    ...['/', '/page/*', '/page/look', '/page/past', '/page/keys', '/page/keys/change', '/page/locks', '/page/sessions'],
-    ...[
-      '/page/queues',
-      '/page/queues/jobs',
-      '/page/queues/change',
-      '/page/work',
-      '/page/work/cancel',
-      '/page/work/retry',
-      '/page/do',
-    ],
-  ],
-  admin: ['/tokens', '/backup', '/backup/code', '/groups/host', '/groups/upload', '/groups/restore', '/groups/drop'],
-  replica: ['/audit', '/close', '/certificate-names', '/client-trust', '/reissue', '/client-certificate'],
-  config: ['/renew-now', '/authority'],
-}
-/** Only a user-defined state machine has the first three, and only a development cluster allows the last. */
-const NOT_ON_THIS_HOST = ['/work', '/work/cancel', '/work/retry', '/page/do']
 const NO_SUCH_PATH = 426
-
 const RULES: Readonly<Record<string, RouteRule>> = ROUTES
-const host = new Host()
-let addresses: { readonly config: string; readonly replica: string }
-let shown: Record<Caller, { readonly trust: Trust; readonly token?: string }>
+const NAMES = Object.keys(CALLERS) as CallerName[]
+const cleanups = new AsyncDisposableStack()
+let site: Site
 
-beforeAll(async () => {
-  const config = await freeAddress()
-  addresses = { config, replica: config.replace(/\d+$/, (port) => String(Number(port) + 10)) }
-  const { token } = JSON.parse(await host.start(['init', '--listen', config, '-o', 'json']))
-  const reader = await host.coppice(['token', 'create', 'viewer', '--scope', 'read', '--timeout', '60s'])
-  expect(await host.coppice(['group', 'create', 'orders', '--timeout', '60s'])).toMatchObject({ code: 0 })
-  const serverIn = (id: string) => ({ trust: { credentials: Credentials.open(join(host.dataDir, id))! } })
-  const trust = { ca: serverIn('c1').trust.credentials.roots }
-  shown = {
-    stranger: { trust },
-    reader: { trust, token: reader.out.trim() },
-    admin: { trust, token },
-    replica: serverIn('r1'),
-    config: serverIn('c1'),
+beforeAll(async () => void (site = await startSite(cleanups)), 180_000)
+afterAll(() => cleanups.disposeAsync())
+
+/** Each caller keeps its connections, because handshakes would take most of the test's time. */
+const agents = new Map<CallerName, Agent>()
+function agentOf(name: CallerName): Agent {
+  const agent = cleanups.adopt(new Agent({ keepAlive: true }), (each) => each.destroy())
+  agent.createConnection = ({ port }, done) => {
+    secureConnect(`127.0.0.1:${port}`, site.trustOf(name)).then(
+      (socket) => done!(null, socket),
+      (error: Error) => done!(error, undefined as never),
+    )
+    return undefined
   }
-}, 180_000)
-afterAll(() => host.remove())
-
-/** A POST has an invalid body, so that it changes nothing even if it is admitted. */
-async function ask(caller: Caller, address: string, path: string, group?: string) {
-  const { trust, token } = shown[caller]
-  const { method, isStream } = RULES[path]!
-  const response = await openHttp(address, path, (at) => secureConnect(at, trust), AbortSignal.timeout(60_000), {
-    group,
-    question: method === 'POST' ? { unexpected: true } : undefined,
-    headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-  })
-  const body = isStream === true ? '' : await textOf(response)
-  response.destroy()
-  const status = response.statusCode!
-  return { status, body, isAdmitted: ![401, 403, NO_SUCH_PATH].includes(status) }
+  return agent
 }
 
-test('the list has every route once, and only routes for strangers need no credentials', () => {
-  expect(Object.values(WEAKEST).flat().sort()).toEqual(Object.keys(ROUTES).sort())
-  expect(
-    Object.keys(ROUTES)
-      .filter((path) => RULES[path]!.for === 'anybody')
-      .sort(),
-  ).toEqual(WEAKEST.stranger.toSorted())
+async function ask(name: CallerName, address: string, path: string, group: Group) {
+  const token = site.tokens[name]
+  const key = Buffer.from(`${group}-key`).toString('hex')
+  const query = ROUTE_ROWS[path]!.query?.replaceAll('GROUP', group).replace('KEY', key) ?? ''
+  const { method = 'GET' } = RULES[path]!
+  // Without a group, /metrics covers all.
+  const asked = request(`http://${address}${path}?${group === 'main' ? '' : `group=${group}&`}${query}`, {
+    agent: agents.getOrInsertComputed(name, agentOf),
+    method,
+    headers: { 'content-type': 'application/json', ...(token !== undefined && { authorization: `Bearer ${token}` }) },
+  }).end(method === 'POST' ? '{"unexpected":true}' : undefined)
+  const [response] = (await once(asked, 'response')) as [IncomingMessage]
+  const status = response.statusCode!
+  let body = ''
+  if (response.headers['content-type'] !== 'text/event-stream') body = (await buffer(response)).toString()
+  else for await (const part of response) if (/data: .*\n\n/.test((body += part))) break
+  return { status, body, facts: site.factsIn(body, query) }
+}
+
+test.each(NAMES)('each route admits and tells %j what the table says', async (name) => {
+  const wrong: string[] = []
+  for (const group of GROUPS)
+    for (const [path, row] of Object.entries(ROUTE_ROWS)) {
+      const { reply, for: access } = RULES[path]!
+      // A config server has nothing that only admins may read.
+      const servers = /admins/i.test(access) ? [site.addresses.replica] : Object.values(site.addresses)
+      const answers = await Promise.all(servers.map((address) => ask(name, address, path, group)))
+      const served = answers.filter(({ status }) => status !== NO_SUCH_PATH)
+      const isAdmitted = served.some(({ status }) => status !== 401 && status !== 403)
+      const expected = isAllowed(CALLERS[name], group, row) ?? isAdmitted
+      // Only the first group of a process has the routes about the whole process.
+      const mayBeAbsent = row.absent !== undefined || (group !== 'main' && served.length === 0)
+      const problems = [
+        ...(isAdmitted === expected || (expected && mayBeAbsent)
+          ? []
+          : [`answers ${answers.map(({ status }) => status)}`]),
+        ...wrongFacts(
+          name,
+          group,
+          row,
+          answers.flatMap(({ facts }) => facts),
+        ),
+        ...answers.flatMap(({ status, body }) => (status === 200 && reply && misfitOf(reply, JSON.parse(body))) || []),
+      ]
+      wrong.push(...problems.map((problem) => `${path} in ${group} ${problem}`))
+    }
+  expect(wrong).toEqual([])
 })
 
-test.each(CALLERS)('the %s may use its own routes and those of weaker callers, and each reply fits', async (caller) => {
-  const admitted: string[] = []
-  for (const [path, { reply, for: access }] of Object.entries(RULES)) {
-    // A config server has nothing that only admins may read.
-    const servers = access === 'admins' || access === 'clusterAdmins' ? [addresses.replica] : Object.values(addresses)
-    const answers = await Promise.all(servers.map((address) => ask(caller, address, path)))
-    if (answers.some(({ isAdmitted }) => isAdmitted)) admitted.push(path)
-    for (const { status, body } of answers)
-      if (status === 200 && reply !== undefined)
-        expect([path, misfitOf(reply, JSON.parse(body))]).toEqual([path, undefined])
-  }
-  const expected = CALLERS.slice(0, CALLERS.indexOf(caller) + 1).flatMap((each) => WEAKEST[each])
-  const isMissing = (path: string): boolean => NOT_ON_THIS_HOST.includes(path) || path.startsWith('/page/work/')
-  expect(admitted.sort()).toEqual(expected.filter((path) => !isMissing(path)).sort())
-})
+test.each(NAMES.filter((name) => isAllowed(CALLERS[name], 'main', ROUTE_ROWS['/metrics']!)))(
+  'the metrics name the queues and quotas of every group that %j may know',
+  async (name) => {
+    const { facts } = await ask(name, site.addresses.replica, '/metrics', 'main')
+    expect(facts.map(({ group }) => group)).toEqual(GROUPS.filter((group) => mayKnow(CALLERS[name], group, 'names')))
+  },
+)
 
 test('a config server has no data for admins', async () => {
-  for (const path of ['/backup', '/tokens']) expect((await ask('admin', addresses.config, path)).status).toBe(404)
-})
-
-test.each([
-  ['reader', []],
-  ['admin', ['/backup', '/backup/code', '/backup/source', '/tokens']],
-] as const)('in another group, the token of the %s opens only %j', async (caller, expected) => {
-  const admitted: string[] = []
-  for (const path of Object.keys(ROUTES).filter((each) => !WEAKEST.stranger.includes(each)))
-    if ((await ask(caller, addresses.replica, path, 'orders')).isAdmitted) admitted.push(path)
-  expect(admitted.sort()).toEqual(expected)
+  for (const path of ['/backup', '/tokens'])
+    expect((await ask('operator', site.addresses.config, path, 'main')).status).toBe(404)
 })

@@ -1,5 +1,5 @@
-// Hides the prefixes of quotas and the names of queues from a caller whose token covers only some keys, or another
-// group. The figures stay, so that a full quota or a dead job is still reported.
+// Hides the prefixes of quotas and the names of queues, tokens and users from a caller whose token covers only some keys,
+// or another group. The figures stay, so that a full quota or a dead job is still reported.
 import type { LimitUse, QueueStats } from '@coppice/protocol'
 import { unattendedJobs, type ReplicaVitals } from '@coppice/protocol/internal/helpers'
 import { isServer } from '@coppice/runtime/internal/helpers'
@@ -47,7 +47,8 @@ export function withHiddenNames<T extends Report>(report: T): T {
     ...report,
     replica: {
       ...replica,
-      ...(limits && { limits: hiddenQuotas(limits) }),
+      holders: undefined,
+      ...(limits && { limits: hiddenLimits(limits) }),
       ...(queues && { queues: asOne(queues) }),
       ...(troubledQueues && { troubledQueues: troubledQueues.map((queue) => ({ ...queue, name: HIDDEN })) }),
     },
@@ -55,10 +56,11 @@ export function withHiddenNames<T extends Report>(report: T): T {
 }
 
 /** Keeps the fullest quota of a prefix. The quota of the whole group has no name. */
-function hiddenQuotas(limits: readonly LimitUse[]): LimitUse[] {
+function hiddenLimits(limits: readonly LimitUse[]): LimitUse[] {
   const isNamed = ({ prefix = '' }: LimitUse): boolean => prefix !== ''
   const [fullest] = limits.filter(isNamed).sort((a, b) => b.used / b.limit - a.used / a.limit)
-  return [...limits.filter((use) => !isNamed(use)), ...(fullest === undefined ? [] : [{ ...fullest, prefix: HIDDEN }])]
+  const others = limits.filter((use) => !isNamed(use)).map((use) => ({ ...use, holder: undefined }))
+  return [...others, ...(fullest === undefined ? [] : [{ ...fullest, prefix: HIDDEN }])]
 }
 
 function asOne(queues: readonly QueueStats[]): QueueStats[] {
