@@ -52,6 +52,24 @@ describe('a prefix', () => {
     expect(() => parsed(`${line} a/ --prefix b/${needed(line)}`)).toThrow('either as an argument or with --prefix')
   })
 
+  test('is doubted wherever it has a *', () => {
+    const isPrefix = ({ description }: { description: string }, name: string): boolean =>
+      name.endsWith('prefix') || /^(only .* )?(with )?th(e|is) prefix|begin with this/.test(description)
+    const lines = commands.flatMap((command) => [
+      ...command.registeredArguments.flatMap((each, i) =>
+        isPrefix(each, each.name()) ? `${lineOf(command)} ${'x '.repeat(i)}a/*` : [],
+      ),
+      ...command.options.flatMap((each) =>
+        each.required && isPrefix(each, each.name()) ? `${lineOf(command)} ${each.long} a/*` : [],
+      ),
+    ])
+    expect(lines).toContain('quota rm a/*')
+    for (const line of lines) {
+      expect(check(line), line).toThrow('not a pattern')
+      expect(check(`${line} --literal`), line).not.toThrow('not a pattern')
+    }
+  })
+
   test.each(['kv get', 'kv del', 'kv undo'])('is given to %s as to etcdctl', (line) => {
     for (const form of forms) {
       const { args, flags } = parsed(`${line} ${form}${needed(line)}`)
@@ -152,6 +170,7 @@ test.each([
   ['kv del --prefix users/*', 'not a pattern'],
   ['token create --prefix users/*', 'not a pattern'],
   ['locks jobs/*', 'not a pattern'],
+  ['quota set logs/* 1GiB', 'not a pattern; write logs/ for'],
   ['kv del users/*', 'not a pattern'],
   ['kv get users/*', 'not a pattern'],
 ])('%s is refused, because it may do something else than was meant', (line, advice) => {
@@ -172,6 +191,7 @@ test.each([
   'backup create a.db',
   'kv del --prefix dns/* --literal',
   'kv get a* --literal',
+  'quota set dns/* 1MiB --literal',
   'kv get dns/*.example.com',
 ])('%s is clear, and is accepted', (line) => expect(check(line)).not.toThrow())
 

@@ -3,6 +3,14 @@ import { startEmbedded } from '@coppice/embedded'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 
+test('a prefix with a * is refused, unless it is meant literally', async () => {
+  await using cluster = await startEmbedded({ replicas: 1 })
+  const { quotas } = await cluster.connect()
+  await expect(quotas.set('logs/*', '1MiB')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+  await quotas.set('dns/*.', '1MiB', { literal: true })
+  expect(await quotas.list()).toMatchObject([{ prefix: 'dns/*.' }])
+})
+
 test('a condPut whose value the client has compared is still recognized at a full quota', async () => {
   await using cluster = await startEmbedded({ replicas: 1 })
   const db = await cluster.connect()

@@ -2,7 +2,7 @@
 // meanings.
 import { existsSync } from 'node:fs'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { Option, type Command } from 'commander'
+import { Option, type Argument, type Command } from 'commander'
 import { shellWord } from '../base/command-line.ts'
 import { onOneLine } from '../base/output.ts'
 import { pathOf, type Line } from './line.ts'
@@ -13,10 +13,14 @@ const VERBS = new Set(
    rm run save schedule show snapshot start status stop take verify watch`.split(/\s+/),
 )
 
-/** Gives a command that selects keys by a prefix the switch that allows a `*` in it. */
+/** Gives a command that takes a prefix the switch that allows a `*` in it. */
 export function addLiteralOption(command: Command): void {
-  if (command.options.some(({ long }) => long === '--prefix'))
+  if (command.options.some(({ long }) => long === '--prefix') || command.registeredArguments.some(isPrefixOperand))
     command.addOption(new Option('--literal', 'a * in the key or prefix is meant as that character'))
+}
+
+function isPrefixOperand(argument: Argument | undefined): boolean {
+  return argument?.name().endsWith('prefix') === true
 }
 
 /** `line` is the reading of `args`. Throws a usage error. */
@@ -56,14 +60,16 @@ function repetitionIn({ command, options }: Line): string | undefined {
 function patternIn({ command, operands, options }: Line): string | undefined {
   const isGiven = options.some(({ option }) => option.long === '--literal')
   if (isGiven || !command.options.some(({ long }) => long === '--literal')) return undefined
-  const word = operands[0]?.text ?? ''
-  const argument = command.registeredArguments[0]?.name()
   const prefixes = options.filter(({ option }) => option.long === '--prefix').map(({ value = '' }) => value)
-  if (argument === 'prefix' || (argument === 'key' && word.endsWith('*'))) prefixes.push(word)
+  for (const [i, { text }] of operands.entries()) {
+    const argument = command.registeredArguments[i]
+    if (isPrefixOperand(argument) || (argument?.name() === 'key' && text.endsWith('*'))) prefixes.push(text)
+  }
   const pattern = prefixes.find((each) => each.includes('*'))
   if (pattern === undefined) return undefined
   const prefix = shellWord(pattern.slice(0, pattern.indexOf('*')))
-  return `"${onOneLine(pattern)}" is not a pattern; write --prefix ${prefix} for all that begin with the text before the *, or add --literal if the * is part of the name`
+  const flag = command.options.some(({ long }) => long === '--prefix') ? '--prefix ' : ''
+  return `"${onOneLine(pattern)}" is not a pattern; write ${flag}${prefix} for all that begin with the text before the *, or add --literal if the * is part of the name`
 }
 
 /** The operand of consul's `kv export` is a prefix. */

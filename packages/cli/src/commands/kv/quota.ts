@@ -25,10 +25,10 @@ and jobs under the prefix are refused with NO_SPACE.
 Example:
   coppice quota set logs/ 1GiB`,
     )
-    .action(async (prefix: string, limit: number, _flags, command: Command) => {
+    .action(async (prefix: string, limit: number, { literal }: { literal?: true }, command: Command) => {
       const settings = settingsFor(command)
       const quotas = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        await db.quotas.set(prefix, limit)
+        await db.quotas.set(prefix, limit, { literal })
         return db.quotas.list()
       })
       const used = quotas.find((each) => each.prefix === prefix)?.used ?? 0
