@@ -1,5 +1,5 @@
 // A flag in a message belongs to a command that the message names, to the command that is running, or to every
-// command that runs servers.
+// command that runs servers. A command for a cluster is built by the one function that names that cluster.
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -27,6 +27,10 @@ const REACHED_BY: Record<string, string[]> = {
   'server/src/security/server-security.ts': ['server'],
   'server/src/start/replica.ts': ['server'],
 }
+
+/** The functions that build a printed command, each with the position of the command's own arguments. */
+const ARGS_AT: Record<string, number> = { printedCommand: 0, serverCommandOf: 0, commandOf: 1 }
+const BUILT = '⟨'
 
 const program = buildProgram()
 const sources = new Map(
@@ -82,6 +86,8 @@ function textOf(node: Node): string {
     return node.quasis.map(({ value, tail }, i) => value.raw + (tail ? '' : textOf(node.expressions[i]!))).join('')
   if (node.type === 'BinaryExpression') return textOf(node.left) + textOf(node.right)
   if (node.type === 'ConditionalExpression') return `${textOf(node.consequent)} ${textOf(node.alternate)}`
+  if (node.type === 'CallExpression' && node.callee.type === 'Identifier' && node.callee.name in ARGS_AT)
+    return `${BUILT}coppice ${textOf(node.arguments[ARGS_AT[node.callee.name]!]!)}`
   return '…'
 }
 
@@ -118,6 +124,25 @@ test('no message advises a flag that the command lacks', () => {
   const withFlags = [...sources].filter(([, source]) => source.match(FLAG) !== null)
   expect(withFlags.length).toBeGreaterThan(100)
   expect(withFlags.flatMap(([file, source]) => wrongAdviceIn(file, source))).toEqual([])
+})
+
+/**
+ * The command lines that a message offers for pasting, and that name no cluster. A single word only names a command, and
+ * a line with a placeholder for the directory cannot run as it is.
+ */
+function handwrittenIn(source: string): string[] {
+  const offered = /(?:^|: |\b[Rr]un ")coppice (?!init|join|dev|server|sim|completion|bench|ids)[a-z-]+ [^"\n]+/g
+  return messagesIn(source)
+    .flatMap((message) => message.match(offered) ?? [])
+    .filter((command) => !/(\b|_)DIR\b/.test(command))
+}
+
+test('no message offers a command line that was not built for its cluster', () => {
+  // The alert rules serve many clusters, and the other two files have such lines in their help.
+  const isExempt = /\/(alerts\/rules|members\/replica|kv\/import)\.ts$/
+  const own = [...sources].filter(([file]) => /^(cli|configsvc|monitoring|server)\//.test(file) && !isExempt.test(file))
+  expect(own.flatMap(([file, source]) => handwrittenIn(source).map((text) => `${file}: ${text}`))).toEqual([])
+  expect(handwrittenIn('`undo: coppice reconfigure --to ${ids}`')).toHaveLength(1)
 })
 
 test.each([

@@ -1,5 +1,5 @@
 // Runs the coppice command and turns a failure into a message and an exit code.
-import { EXIT, exitCodeOf, failureJson, messageOf, sendResult } from '@coppice/server/internal/base'
+import { setCommandTarget, EXIT, exitCodeOf, failureJson, messageOf, sendResult } from '@coppice/server/internal/base'
 import { CommanderError, type Command } from 'commander'
 import { checkArguments, withArgumentsOnOneLine } from './base/arguments.ts'
 import { isJsonWanted, note, paint } from './base/output.ts'
@@ -46,6 +46,8 @@ export async function run(argv: readonly string[]): Promise<number> {
     note(isJsonWanted(flags) ? failureJson(error, warnings) : `${paint('red', 'error:', process.stderr)} ${message}`)
     sendResult({ failure: messageOf(error) })
     return exitCodeOf(error)
+  } finally {
+    setCommandTarget()
   }
 }
 

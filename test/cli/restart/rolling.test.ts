@@ -147,7 +147,7 @@ describe('a restart of a cluster with several groups', () => {
   }
   it('waits for a group that lacks a member or a primary', async () => {
     expect(await problemsWith({ serving: 2 })).toEqual([
-      'only 2 of 3 members of group orders answer; see: coppice --group orders status',
+      'only 2 of 3 members of group orders answer; see: coppice status --group orders',
     ])
     expect(await problemsWith({ hasPrimary: 0 })).toEqual(['group orders has no primary now'])
   })

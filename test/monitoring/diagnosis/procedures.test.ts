@@ -139,9 +139,9 @@ test.each<[string, Partial<TrustSource>, string[]]>([
 test('the first size names the placed groups that it will move', () => {
   const main = hostsIn('aaaaa', 3, { size: undefined, followsSize: undefined }).state
   const groups = [main, ...['orders', 'unasked'].map((group) => ({ ...main, ...ELSEWHERE, group }))]
-  expect(moveNotices({ main, groups }, ['orders', 'main'], 3, true, '--data d')).toEqual([
+  expect(moveNotices({ main, groups }, ['orders', 'main'], 3, true)).toEqual([
     expect.stringMatching(
-      /^group orders .* moves from r1, r2, r4 .*: coppice reconfigure --group orders --to r1,r2,r4 --data d$/,
+      /^group orders .* moves from r1, r2, r4 .*: coppice reconfigure --to r1,r2,r4 --group orders$/,
     ),
   ])
 })

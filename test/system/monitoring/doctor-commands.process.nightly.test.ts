@@ -60,7 +60,7 @@ const untilComplete = () =>
 
 test('the printed command adds members to a group with a single copy', async () => {
   const { undo } = JSON.parse(await coppice('reconfigure --to r1 --group orders -o json'))
-  expect(undo).toMatch(/ --group orders$/)
+  expect(undo).toMatch(/ --group orders --config /)
   expect(await followAdvice('redundancy', /r1 holds the only copy/)).toEqual([
     expect.stringMatching(/^coppice replica add r\d r\d --group orders --config /),
   ])

@@ -54,7 +54,7 @@ const plainUrl = (): string => `coppice://${dev.clusterJson.configServers.map(({
 test('enforcing authentication is refused before the servers have certificates', async () => {
   expect(await dev.coppice(['secure', '--enforce'])).toMatchObject({
     code: 4,
-    err: expect.stringContaining('run "coppice secure" without --enforce first'),
+    err: expect.stringMatching(/run "coppice secure .*--data .*" without --enforce first/),
   })
 })
 

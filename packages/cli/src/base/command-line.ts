@@ -1,30 +1,26 @@
-// Builds the commands that this program prints, so that they work as printed for the same cluster and group.
-import { DEFAULT_GROUP } from '@coppice/protocol'
-import { shellOption, shellWord } from '@coppice/server/internal/base'
-import type { Command } from 'commander'
+// Derives the options with which a printed command selects the same cluster as the command that prints it.
+import { resolve } from 'node:path'
+import { printedCommand, shellOption, shellWord } from '@coppice/server/internal/base'
+import type { Actor } from './cluster-choice.ts'
 
-export { shellOption, shellWord }
+export { printedCommand, shellOption, shellWord }
+
+type Flags = { readonly [Name in 'config' | 'data' | 'tokenFile']?: string | undefined }
 
 /**
- * Returns the command-line options with which `command` selected its cluster, for use in a suggested command. Settings
- * from the environment or coppice.json are omitted, because they still apply. `--token` is omitted because it is a
- * secret.
+ * The options repeat the flags, or else the environment, which may have been set for one command only. coppice.json and
+ * the default directory still apply without an option. `--token` is omitted because it is a secret.
  */
-export function clusterOptionsOf(command: Command): string {
-  const { config, data, tokenFile } = command.optsWithGlobals<{ config?: string; data?: string; tokenFile?: string }>()
-  const given = { '--config': config, '--data': data, '--token-file': tokenFile === '-' ? undefined : tokenFile }
+export function clusterOptionsOf(flags: Flags, env: NodeJS.ProcessEnv, actor: Actor): string {
+  const ofEnv = {
+    // A command of a host ignores the addresses in the environment.
+    config: actor === 'host' ? undefined : env['COPPICE_CONFIG']?.trim() || env['COPPICE_URL']?.trim(),
+    data: env['COPPICE_DATA'],
+  }
+  const { config, data } = (flags.config ?? flags.data) === undefined ? ofEnv : flags
+  const tokenFile = flags.tokenFile === '-' ? undefined : flags.tokenFile
+  const given = { '--config': config, '--data': data && resolve(data), '--token-file': tokenFile && resolve(tokenFile) }
   return Object.entries(given)
-    .flatMap(([flag, value]) => (value === undefined ? [] : [shellOption(flag, value)]))
+    .flatMap(([flag, value]) => (value ? [shellOption(flag, value)] : []))
     .join(' ')
-}
-
-/** A complete `coppice` command for the cluster of `command`. `args` must already be quoted. */
-export function commandLike(command: Command, args: string, group = DEFAULT_GROUP): string {
-  const parts = [
-    'coppice',
-    args,
-    group === DEFAULT_GROUP ? '' : shellOption('--group', group),
-    clusterOptionsOf(command),
-  ]
-  return parts.filter((part) => part !== '').join(' ')
 }

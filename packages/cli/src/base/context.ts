@@ -3,22 +3,24 @@
 import type { AdminClient, ConnectOptions } from '@coppice/clerk'
 import { DEFAULT_GROUP, whenAborted } from '@coppice/protocol'
 import type { Dial } from '@coppice/runtime'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { setCommandTarget, ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, readClusterFile, type ClusterFile } from '@coppice/server/internal/host'
 import { ownCredentials } from '@coppice/server/internal/security'
 import type { Db } from '@coppice/vkv'
 import type { Command } from 'commander'
 import type { Actor } from './cluster-choice.ts'
+import { clusterOptionsOf } from './command-line.ts'
 import { settingsOf } from './settings.ts'
 import type { Settings } from './settings.ts'
 
-/** Returns the settings for a command, including the global options. */
-export function settingsFor(command: Command, actor: Actor = 'client'): Settings {
-  const options = command.optsWithGlobals()
+/** Returns the settings for a command, including the global options, and directs printed commands to their cluster. */
+export function settingsFor(command: Command, actor: Actor = 'client', options = command.optsWithGlobals()): Settings {
   const settings = {
     ...settingsOf(options, process.env, process.cwd(), actor),
     ...(options['stale'] === true && { isStale: true }),
   }
+  const { group, groupGiven: namesGroup } = settings
+  setCommandTarget({ options: clusterOptionsOf(options, process.env, actor), group, namesGroup })
   return settings.group === DEFAULT_GROUP ? settings : { ...settings, namedGroup: settings.group }
 }
 

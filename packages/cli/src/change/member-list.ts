@@ -1,7 +1,7 @@
 // Computes the members after an operator's change, primary first, or the reason why the change is impossible.
 import { minReplicasOf } from '@coppice/monitoring/diagnostics'
-import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { ConfigState, NodeId } from '@coppice/protocol'
+import { printedCommand, ExitError, EXIT } from '@coppice/server/internal/base'
 
 export type Change =
   | { readonly kind: 'to'; readonly ids: readonly NodeId[]; readonly standbys?: readonly NodeId[] }
@@ -89,6 +89,6 @@ function refuseTooFew(state: Known, left: readonly NodeId[]): void {
   throw new ExitError(
     EXIT.conditionNotMet,
     `${left.length} ${left.length === 1 ? 'member' : 'members'} would be left, but minReplicas is ${minReplicas}. ` +
-      `To make the change anyway: coppice reconfigure --to ${left.join(',')}${groupOptionOf(state.group)}`,
+      `To make the change anyway: ${printedCommand(`reconfigure --to ${left.join(',')}`, state.group)}`,
   )
 }

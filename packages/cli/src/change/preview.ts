@@ -2,8 +2,8 @@
 // the number of failures that the group then survives.
 import type { AdminClient } from '@coppice/clerk'
 import { minReplicasOf } from '@coppice/monitoring/diagnostics'
-import { groupOptionOf, type ConfigState, type NodeId, type ProcessStatus } from '@coppice/protocol'
-import { askNamedServer, type Answer } from '@coppice/server/internal/base'
+import type { ConfigState, NodeId, ProcessStatus } from '@coppice/protocol'
+import { printedCommand, askNamedServer, type Answer } from '@coppice/server/internal/base'
 import { bytesText } from '../base/output.ts'
 import { layoutOptionsOf, toleratedFailures } from './member-list.ts'
 
@@ -84,7 +84,7 @@ export function previewOf(
 }
 
 function undoOf({ members, standbys = [], group }: ConfigState): string {
-  return `coppice reconfigure ${layoutOptionsOf(members, standbys)}${groupOptionOf(group)}`
+  return printedCommand(`reconfigure ${layoutOptionsOf(members, standbys)}`, group)
 }
 
 export function previewText(p: Preview): string {

@@ -1,7 +1,9 @@
 // Advice for a change whose outcome is unknown.
 import { CoppiceError } from '@coppice/protocol'
+import { printedCommand } from '@coppice/server/internal/base'
 
-export const SEE_EPOCHS = 'The change may still be in progress: check with "coppice status" or "coppice epochs"'
+export const seeEpochs = (): string =>
+  `The change may still be in progress: check with "${printedCommand('status')}" or "${printedCommand('epochs')}"`
 
 /** Returns an error handler that appends the advice to errors with an unknown outcome. */
 export function advising(advice: string): (error: unknown) => never {

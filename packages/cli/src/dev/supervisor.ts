@@ -4,6 +4,7 @@ import { COMMAND_FILE } from '../base/command-file.ts'
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeClusterFile, type ClusterFile, type ClusterProcess } from '@coppice/server/internal/host'
+import { printedCommand } from '@coppice/server/internal/base'
 import { note, paint } from '../base/output.ts'
 import { argumentsOf, type SettingFlags } from '../settings/flags.ts'
 import { carryOut, HELD_DIR } from './breaking.ts'
@@ -109,7 +110,7 @@ export class Supervisor {
         this.#save()
         if (what === 'died') note(paint('red', `${id} died (${detail})`, process.stderr))
         if (what === 'ended') note(`${id} exited normally and is started again`)
-        if (what === 'held') note(`${id} stays down until "coppice chaos resume ${id}"`)
+        if (what === 'held') note(`${id} stays down until "${printedCommand(`chaos resume ${id}`)}"`)
         if (what === 'ready' && this.#running) note(`${id} runs again`)
       },
     })

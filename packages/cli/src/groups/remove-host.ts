@@ -4,6 +4,7 @@ import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_GROUP, historyHolders, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
 import { registeredReplicas, sharesHost } from '@coppice/protocol/internal/helpers'
 import {
+  printedCommand,
   askNamedServer,
   ExitError,
   EXIT,
@@ -152,7 +153,7 @@ async function livenessOf(settings: Settings, { configServers }: ConfigState): P
   if (liveness !== undefined) return liveness
   throw new ExitError(
     EXIT.noQuorum,
-    'the config service has no quorum, so no host can be removed; "coppice doctor" says how to recover',
+    `the config service has no quorum, so no host can be removed; "${printedCommand('doctor')}" says how to recover`,
   )
 }
 

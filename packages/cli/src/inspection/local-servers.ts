@@ -9,6 +9,7 @@ import { readMachine, serverDirs, type ClusterFile } from '@coppice/server/inter
 import { isRunning, startTimeOf } from '@coppice/server/internal/process'
 import { usesDataDir } from '@coppice/server/internal/security'
 import * as z from 'zod'
+import { commandOf } from '@coppice/protocol/internal/helpers'
 import { shellWord } from '../base/command-line.ts'
 import { devCluster } from '../base/context.ts'
 import type { Settings } from '../base/settings.ts'
@@ -62,9 +63,7 @@ function ofDev(data: string, dev: ClusterFile): Promise<ServerHere>[] {
       id,
       pid: isRunning(server) ? server.pid : undefined,
       isKept: runs && !isHeld,
-      startWith: runs
-        ? `coppice chaos resume ${id} --data ${shellWord(data)}`
-        : `coppice dev --data ${shellWord(data)}`,
+      startWith: runs ? commandIn(data, `chaos resume ${id}`) : commandIn(data, 'dev'),
     })
   })
 }
@@ -72,9 +71,7 @@ function ofDev(data: string, dev: ClusterFile): Promise<ServerHere>[] {
 function ofMachine(data: string): Promise<ServerHere>[] {
   const machine = readMachine(data)
   const isKept = machine !== undefined && ownerOf(data)?.pid !== undefined
-  const start = UNIT_FILES.some((file) => existsSync(file))
-    ? 'sudo systemctl start coppice'
-    : `coppice run --data ${shellWord(data)}`
+  const start = UNIT_FILES.some((file) => existsSync(file)) ? 'sudo systemctl start coppice' : commandIn(data, 'run')
   const dirs = machine === undefined ? [data] : serverDirs(data, machine)
   return dirs.flatMap((dir) => {
     const owner = ownerOf(dir)
@@ -122,4 +119,8 @@ function isOlderThan(pid: number, writtenMs: number): boolean {
   if (began === undefined) return false
   const beganMs = /^\d+$/.test(began) ? Date.now() - uptime() * 1_000 + Number(began) * MS_PER_TICK : Date.parse(began)
   return !(beganMs > writtenMs + GRAIN_MS)
+}
+
+function commandIn(data: string, args: string): string {
+  return commandOf({ options: `--data ${shellWord(data)}` }, args)
 }

@@ -1,7 +1,7 @@
 // A point in the store's history, as given on the command line: the index of a log entry, a duration before now, or a
 // timestamp.
 import { positiveDuration, type Index, type Millis } from '@coppice/protocol'
-import { EXIT, ExitError } from '@coppice/server/internal/base'
+import { printedCommand, EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { InvalidArgumentError } from 'commander'
 import { table } from '../base/output.ts'
@@ -66,8 +66,7 @@ export async function indexOf(db: Db, moment: Moment, prefix: string): Promise<I
   const { earliest, latest } = bounds
   if (earliest === latest) return earliest
   const doubt = `that time lies between versions ${earliest} and ${latest}, because the cluster answers slowly, or does not know the length of a restore or an outage since then`
-  const advice =
-    'Give a version instead, which selects the state right after that write; "coppice kv history KEY" shows the values.'
+  const advice = `Give a version instead, which selects the state right after that write; "${printedCommand('kv history KEY')}" shows the values.`
   throw new ExitError(EXIT.conditionNotMet, `${doubt}. ${advice}\n${await versionsWithin(db, bounds, prefix)}`)
 }
 

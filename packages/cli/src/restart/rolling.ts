@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
-import { ExitError, EXIT, messageOf, deadlineIn, poll } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT, messageOf, deadlineIn, poll } from '@coppice/server/internal/base'
 import { kindOf, successorOf, targetsOf } from './order.ts'
 import type { Part, Target } from './order.ts'
 import type { Health } from './readiness.ts'
@@ -54,7 +54,7 @@ export async function requireHealthy(asked: Asked): Promise<Health> {
   if (health.problems.length === 0) return health
   throw new ExitError(
     EXIT.conditionNotMet,
-    `nothing was restarted, because the cluster is not healthy: ${describe(health.problems)}. See "coppice status"`,
+    `nothing was restarted, because the cluster is not healthy: ${describe(health.problems)}. See "${printedCommand('status')}"`,
   )
 }
 
@@ -116,7 +116,7 @@ async function restartOne(target: Target, options: RollingOptions): Promise<Heal
   const health = await untilHealthy(options, since + withinMs - performance.now(), ({ servers, state }) => {
     const { status, askedAt = 0 } =
       servers.find(({ kind, id }) => id === target.id && kindOf(kind) === target.kind) ?? {}
-    if (status === undefined) return `${target.id} is not up: "coppice doctor" says why`
+    if (status === undefined) return `${target.id} is not up: "${printedCommand('doctor')}" says why`
     // An uptime longer than the time since the restart request means that the old process is still running.
     if (status.uptimeMs >= askedAt - since) return `${target.id} has not exited`
     // The next step could otherwise make the standby that has stepped in the primary.
@@ -194,6 +194,6 @@ function stopped(error: unknown, ids: readonly NodeId[], remaining: ReadonlySet<
   const message = done.length === 0 ? 'no server was restarted' : `already restarted: ${done.join(', ')}`
   return new ExitError(
     exitCode,
-    `the restart stopped: ${messageOf(error)} (${message}). Check the server's log and "coppice status"; once the cluster is healthy, continue with: coppice restart ${[...remaining].join(' ')}`,
+    `the restart stopped: ${messageOf(error)} (${message}). Check the server's log and "${printedCommand('status')}"; once the cluster is healthy, continue with: ${printedCommand(`restart ${[...remaining].join(' ')}`)}`,
   )
 }

@@ -1,19 +1,16 @@
 // Builds the advice that accompanies findings. A command is suggested only if it can succeed in the cluster's current
 // state. Each command includes the options that select the inspected cluster and group.
-import { DEFAULT_GROUP, isName, type GroupName, type NodeId, type StartedBy } from '@coppice/protocol'
+import { DEFAULT_GROUP, isName, type NodeId, type StartedBy } from '@coppice/protocol'
+import { commandOf, type CommandTarget } from '@coppice/protocol/internal/helpers'
 import type { Finding } from './finding.ts'
+import type { InspectedCluster } from './view/inspection.ts'
 import type { ServerSummary } from './view/server-summary.ts'
 
+export { commandOf }
+
 /** The context that every finding needs to build its advice. */
-export interface Context {
+export interface Context extends CommandTarget {
   readonly by: StartedBy
-  /** The command-line options that select this cluster, already quoted for a shell; '' when none are needed. */
-  readonly options: string
-  /**
-   * The group that the user selected for the inspection. The user's environment may select this group for a suggested
-   * command too, so commands must then state their group explicitly.
-   */
-  readonly selected: GroupName
   /** False when the config service cannot change any membership. */
   readonly hasQuorum: boolean
   /** The size of the cluster, if it has one and that is known. */
@@ -23,15 +20,9 @@ export interface Context {
 /** The advice of a finding. */
 export type Remedy = Required<Pick<Finding, 'next' | 'commands'>>
 
-/** A complete `coppice` command line. */
-export function commandOf({ options, selected }: Context, args: string, group: GroupName = DEFAULT_GROUP): string {
-  const parts = [
-    'coppice',
-    args,
-    group === DEFAULT_GROUP && selected === DEFAULT_GROUP ? '' : `--group ${group}`,
-    options,
-  ]
-  return parts.filter((part) => part !== '').join(' ')
+/** The target of the commands in the findings about a cluster. A user who has selected another group may do so again. */
+export function targetOf({ options = '', state }: Pick<InspectedCluster, 'options' | 'state'>): CommandTarget {
+  return { options, namesGroup: state !== undefined && state.group !== DEFAULT_GROUP }
 }
 
 /** Advice that ends with commands to run, in this order. */

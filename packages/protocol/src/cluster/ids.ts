@@ -61,11 +61,3 @@ export function isName(name: string): boolean {
 
 /** Passed to `Dialer.dial` instead of a server's id, to accept any server of the dialer's role. */
 export const ANY_SERVER = '*'
-
-/**
- * Returns the `--group` option, with a leading space, for a command that is shown to the user. Returns '' for the
- * default group.
- */
-export function groupOptionOf(group: GroupName = DEFAULT_GROUP): string {
-  return group === DEFAULT_GROUP ? '' : ` --group ${group}`
-}

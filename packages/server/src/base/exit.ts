@@ -1,5 +1,7 @@
 // Exit codes, and the one place where a failure becomes one.
 import { CoppiceError, withoutSecrets } from '@coppice/protocol'
+import { forReader } from '@coppice/protocol/internal/helpers'
+import { commandTarget } from './printed-command.ts'
 import { jsonText } from './terminal.ts'
 
 /** Exit codes of the command. */
@@ -71,7 +73,7 @@ function isAbort(error: unknown): boolean {
  * the wrong place are removed.
  */
 export function messageOf(error: unknown): string {
-  return withoutSecrets(describeError(error))
+  return forReader(commandTarget(), withoutSecrets(describeError(error)))
 }
 
 function describeError(error: unknown): string {

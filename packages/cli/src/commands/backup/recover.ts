@@ -1,6 +1,6 @@
 // coppice recover: rebuilds a cluster that has lost its quorum, in place, on one surviving host.
 import { resolve } from 'node:path'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, runHost, withDirectory, type Machine } from '@coppice/server/internal/host'
 import type { Survivor, Recovery, RecoveryFlags } from '@coppice/server/internal/backup/operations'
 import { credentialsIn, newJoinLine, urlOf } from '@coppice/server/internal/security'
@@ -121,7 +121,9 @@ async function ofHost(
     const url = urlOf([before.configServer.address], credentialsIn(dataDir)!)
     if (!flags.start) {
       if (settings.output === 'json') return printJson({ ...result, url })
-      return print('Start this host with "coppice run". Then "coppice invite" prints the line for new hosts.')
+      return print(
+        `Start this host with "${printedCommand('run')}". Then "${printedCommand('invite')}" prints the line for new hosts.`,
+      )
     }
     await runHost(dataDir, host, {
       ...runOptions,

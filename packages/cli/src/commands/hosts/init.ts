@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import type { ClusterSize } from '@coppice/protocol'
 import { DEFAULT_CLUSTER_SIZE } from '@coppice/protocol/internal/helpers'
 import type { AdminClient } from '@coppice/clerk'
-import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
 import { beginHostRestore, discardUnfinishedRestore, endHostRestore } from '@coppice/server/internal/host'
 import { FIRST_SERVERS, hasUnfinishedRestore } from '@coppice/server/internal/host'
@@ -146,8 +146,7 @@ async function linesFor(
     const token = await firstToken(admin)
     return { join, url, ...(token === undefined ? {} : { token, appToken: await applicationToken(admin) }) }
   } catch (error) {
-    const next =
-      'start it with "coppice run", set its size with "coppice size", then get a join line with "coppice invite" and tokens with "coppice token create"'
+    const next = `start it with "${printedCommand('run')}", set its size with "coppice size", then get a join line with "${printedCommand('invite')}" and tokens with "coppice token create"`
     throw new ExitError(EXIT.error, `${messageOf(error)}. The host was set up despite this error: ${next}`)
   }
 }

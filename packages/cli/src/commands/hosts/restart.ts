@@ -1,7 +1,6 @@
 // coppice restart: restarts the servers of a cluster one at a time, while the cluster keeps serving.
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { printedCommand, commandTarget, ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { clusterOptionsOf } from '../../base/command-line.ts'
 import { settingsFor, withAdmin, withDb } from '../../base/context.ts'
 import { durationOption } from '../../base/options.ts'
 import { note, print, printJson, table } from '../../base/output.ts'
@@ -65,7 +64,7 @@ Examples:
       const restart: Restart | undefined =
         exec !== undefined ? restartByCommand(exec) : dryRun === true ? undefined : restartByDev(settings)
       await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
-        const asked = { admin, checkHealth: () => checkHealth(settings, admin, clusterOptionsOf(command)) }
+        const asked = { admin, checkHealth: () => checkHealth(settings, admin, commandTarget().options) }
         const health = await requireHealthy(asked)
         const chosen = chosenOf(health, ids)
         for (const line of remarks(health, chosen)) note(line)
@@ -89,7 +88,7 @@ Examples:
         if (problems.length > 0)
           throw new ExitError(
             EXIT.error,
-            `the servers were restarted, but in ${problems.join('; ')}. See "coppice doctor"`,
+            `the servers were restarted, but in ${problems.join('; ')}. See "${printedCommand('doctor')}"`,
           )
       })
     })

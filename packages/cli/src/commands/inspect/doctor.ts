@@ -2,9 +2,8 @@
 import { resolve } from 'node:path'
 import { findingsOf, type Finding } from '@coppice/monitoring/diagnostics'
 import { toleranceOf } from '@coppice/monitoring/internal/helpers'
-import { EXIT } from '@coppice/server/internal/base'
+import { commandTarget, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { clusterOptionsOf } from '../../base/command-line.ts'
 import { settingsFor } from '../../base/context.ts'
 import { onOneLine, paint, print, printJson } from '../../base/output.ts'
 import { printTolerance } from '../../inspection/print-tolerance.ts'
@@ -39,7 +38,7 @@ Examples:
       const fences = await fenceFindings(here, resolve(settings.data))
       const seen =
         fences.length > 0 ? { state: undefined, servers: [], skippedGroups: [], here } : await inspectFully(settings)
-      const view = { ...seen, options: clusterOptionsOf(command) }
+      const view = { ...seen, options: commandTarget().options }
       const findings = fences.length > 0 ? fences : findingsOf(view, startedBy(settings))
       if (settings.output === 'json') printJson(asJson(view, findings))
       else show(view, findings)

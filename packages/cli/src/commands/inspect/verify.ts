@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { configurationOf, type ConfigState, type ScrubReport, type Deadline } from '@coppice/protocol'
-import { ExitError, EXIT, deadlineIn, poll } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT, deadlineIn, poll } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.ts'
 import { note, print, printJson, table } from '../../base/output.ts'
@@ -52,7 +52,9 @@ export function addVerify(program: Command): void {
       })
       const isSame = areEqual(members)
       if (standbys.length > 0)
-        note(`standbys are not compared or checked: ${standbys.join(', ')}. "coppice status" shows their lag`)
+        note(
+          `standbys are not compared or checked: ${standbys.join(', ')}. "${printedCommand('status')}" shows their lag`,
+        )
       if (settings.output === 'json')
         printJson({ equal: isSame, members, stores, ...(standbys.length > 0 && { uncheckedStandbys: standbys }) })
       else
@@ -67,7 +69,8 @@ export function addVerify(program: Command): void {
         if (damaged + repairs > 0)
           note(`${id} had damaged data (findings: ${damaged}, repairs: ${repairs}); check its disk`)
       const problems = stores.flatMap((store) => store.problems)
-      if (problems.length > 0) throw new ExitError(EXIT.conditionNotMet, `${problems.join('; ')}; see "coppice doctor"`)
+      if (problems.length > 0)
+        throw new ExitError(EXIT.conditionNotMet, `${problems.join('; ')}; see "${printedCommand('doctor')}"`)
       if (settings.output !== 'json') print(verdictOf(stores))
     })
 }
@@ -141,7 +144,7 @@ export async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): 
   if (members !== undefined) return members
   throw new ExitError(
     EXIT.error,
-    `could not compare the members at the same index in ${tries} attempts, because they are changing or restarting; see "coppice status"`,
+    `could not compare the members at the same index in ${tries} attempts, because they are changing or restarting; see "${printedCommand('status')}"`,
   )
 }
 

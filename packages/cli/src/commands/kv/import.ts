@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs'
 import type { EtcdImport, EtcdSource } from '@coppice/etcd-api'
 import { CoppiceError, parseHostPort } from '@coppice/protocol'
-import { ExitError, EXIT, shellWord, askServers } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT, shellWord, askServers } from '@coppice/server/internal/base'
 import { fetchClientTrust } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin, withDb } from '../../base/context.ts'
@@ -84,7 +84,7 @@ async function requireSecured(settings: Settings): Promise<void> {
   const { answers } = await askServers(servers, '/door', await httpWayTo(settings))
   if (answers.length > 0 && answers.every(({ value }) => value.door === 'closed')) return
   throw new CoppiceError(
-    'nothing was copied, because etcd protects its keys, and this cluster would show them to everybody. Run "coppice secure" first, or add --allow-open',
+    `nothing was copied, because etcd protects its keys, and this cluster would show them to everybody. Run "${printedCommand('secure')}" first, or add --allow-open`,
     { code: 'CONFLICT', outcome: 'not-applied' },
   )
 }
@@ -135,7 +135,7 @@ async function noteCertificates(settings: Settings): Promise<void> {
   )
   if (trust?.requiresCertificate === true && trust.cas !== '') return
   warn('etcd requires a client certificate, and this cluster does not. To require one, secure the cluster and run:')
-  note("  coppice certs client-ca --add FILE --require    with the file of etcd's --trusted-ca-file")
+  note(`  ${printedCommand('certs client-ca --add FILE --require')}    with the file of etcd's --trusted-ca-file`)
 }
 
 /** etcd's files have a private format, so only etcd can read them. */
@@ -150,7 +150,7 @@ function refuseFiles(path: string): void {
     `  etcd --data-dir etcd-copy --listen-client-urls ${url} --advertise-client-urls ${url} --listen-peer-urls http://127.0.0.1:23800 &`,
   )
   note(`  etcdctl --endpoints ${url} --dial-timeout 5m --command-timeout 5m endpoint health`)
-  note('  coppice import --from etcd://127.0.0.1:23790')
+  note(`  ${printedCommand('import --from etcd://127.0.0.1:23790')}`)
   throw new ExitError(
     EXIT.usage,
     '--from must be a running etcd, not a snapshot file or a data directory. The commands above start a temporary etcd and import from it. ' +

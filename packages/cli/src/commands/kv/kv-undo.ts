@@ -1,5 +1,5 @@
 // coppice kv undo: reverts keys to their state at a past point, after showing the plan.
-import { ExitError, EXIT, confirm } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT, confirm } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.ts'
 import { note, print, printJson } from '../../base/output.ts'
@@ -55,7 +55,7 @@ Examples:
         if (index === 0 && counts.delete > 0)
           throw new ExitError(
             EXIT.usage,
-            '--to is before the first write to this group, so the undo would delete every key that it covers; give a later point, or run "coppice kv del --prefix"',
+            `--to is before the first write to this group, so the undo would delete every key that it covers; give a later point, or run "${printedCommand('kv del --prefix PREFIX')}"`,
           )
         if (!json) showPlan(prefix, index, steps, left)
         if (dryRun || steps.length === 0) {

@@ -2,7 +2,7 @@
 import { definedOptions } from '@coppice/protocol'
 import { ExitError, EXIT, exitCodeOf, confirm } from '@coppice/server/internal/base'
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { commandLike, shellOption } from '../../base/command-line.ts'
+import { printedCommand, shellOption } from '../../base/command-line.ts'
 import { settingsFor, withDb } from '../../base/context.ts'
 import { countOption, durationOption } from '../../base/options.ts'
 import { note, print, printJson } from '../../base/output.ts'
@@ -168,7 +168,7 @@ Examples:
       if (key === undefined) {
         if (yes !== true && process.stdin.isTTY === true && process.stdout.isTTY === true)
           await confirmDeletion(settings, prefix!)
-        return deletePrefix(settings, prefix!, command)
+        return deletePrefix(settings, prefix!)
       }
       const { existed, version } = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.delete(key))
       if (settings.output === 'json') printJson({ key, existed, version })
@@ -189,14 +189,14 @@ async function confirmDeletion(settings: Settings, prefix: string): Promise<void
     throw new ExitError(EXIT.conditionNotMet, 'nothing was deleted')
 }
 
-async function deletePrefix(settings: Settings, prefix: string, command: Command): Promise<void> {
+async function deletePrefix(settings: Settings, prefix: string): Promise<void> {
   const { deleted, first, version } = await withDb(settings, TRANSFER_TIMEOUT_MS, (db) => db.kv.deleteRange({ prefix }))
   if (settings.output === 'json') printJson({ prefix, deleted, first, version })
   if (deleted === 0) throw new ExitError(EXIT.notFound, `no key begins with ${JSON.stringify(prefix)}`)
   if (settings.output === 'json') return
   print(`deleted ${deleted} ${deleted === 1 ? 'key' : 'keys'}, version ${version}`)
   const undo = `kv undo ${shellOption('--prefix', prefix)} --to ${first - 1}${prefix.includes('*') ? ' --literal' : ''}`
-  note(`to restore them: ${commandLike(command, undo, settings.group)}`)
+  note(`to restore them: ${printedCommand(undo)}`)
 }
 
 function ttlOption(): Option {

@@ -3,9 +3,8 @@ import { definedOptions } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, LockInfo } from '@coppice/vkv'
 import type { Command } from 'commander'
-import { commandLike, shellWord } from '../../base/command-line.ts'
+import { printedCommand, shellWord } from '../../base/command-line.ts'
 import { settingsFor, withDb } from '../../base/context.ts'
-import { settingsOf } from '../../base/settings.ts'
 import { endWithReader, onOneLine, print, printJson } from '../../base/output.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
@@ -90,7 +89,7 @@ Example:
       if (isFencingToken && !/^[1-9]\d{0,15}$/.test(flags.token!))
         throw new ExitError(EXIT.usage, '--token: must be the number that "coppice locks" shows, or an access token')
       const token = isFencingToken ? Number(flags.token) : undefined
-      const settings = settingsOf(isFencingToken ? { ...flags, token: undefined } : flags)
+      const settings = settingsFor(command, 'client', isFencingToken ? { ...flags, token: undefined } : flags)
       const released = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
         if (await db.releaseLock(name, definedOptions({ token }))) return true
         const permits = (await permitsOf(db, name)).filter((permit) => token === undefined || permit.token === token)
@@ -98,10 +97,10 @@ Example:
           if (settings.output === 'json') printJson({ name, released: false })
           const lines = permits
             .slice(0, NAMED_HOLDERS)
-            .map((permit) => commandLike(command, `unlock ${shellWord(name)} --token ${permit.token}`, settings.group))
+            .map((permit) => printedCommand(`unlock ${shellWord(name)} --token ${permit.token}`))
           throw new ExitError(
             EXIT.conditionNotMet,
-            `the semaphore ${name} has ${permits.length} holders, which "coppice locks" lists; release one of them:\n  ${lines.join('\n  ')}`,
+            `the semaphore ${name} has ${permits.length} holders, which "${printedCommand('locks')}" lists; release one of them:\n  ${lines.join('\n  ')}`,
           )
         }
         return permits[0] !== undefined && db.releaseLock(permits[0].name, { token: permits[0].token })

@@ -1,7 +1,7 @@
 // coppice affinity: sets whether the primary follows the zone that most writes come from.
 import { randomBytes } from 'node:crypto'
 import { DEFAULT_AFFINITY } from '@coppice/protocol'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT } from '@coppice/server/internal/base'
 import { Argument } from 'commander'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.ts'
@@ -34,7 +34,7 @@ Example:
       await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
         const result = await admin
           .setAffinity(mode, randomBytes(16).toString('hex'))
-          .catch(advising('run the command again, or check "coppice status"'))
+          .catch(advising(`run the command again, or check "${printedCommand('status')}"`))
         if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
         if (settings.output === 'json') printJson({ affinity: mode, epoch: result.epoch, message: result.message })
         else print(result.message)

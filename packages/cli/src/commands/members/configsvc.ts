@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigServerChange, ConfigState } from '@coppice/protocol'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.ts'
 import { idOption, namedAddress } from '../../base/options.ts'
@@ -11,8 +11,8 @@ import { print, printJson, table } from '../../base/output.ts'
 import { advising } from '../../change/unknown-outcome.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
-const ADVICE =
-  'The change may still be in progress: "coppice status" shows the config servers, and running the same command again continues it'
+const advice = (): string =>
+  `The change may still be in progress: "${printedCommand('status')}" shows the config servers, and running the same command again continues it`
 
 export function addConfigsvc(program: Command): void {
   const configsvc = program
@@ -69,7 +69,7 @@ async function change(command: Command, asked: ConfigServerChange): Promise<void
       const present = before.configServers.map(({ id }) => id).join(', ')
       throw new ExitError(EXIT.notFound, `there is no config server ${asked.remove}; the config servers are ${present}`)
     }
-    const result = await admin.changeConfigServers(asked, randomBytes(16).toString('hex')).catch(advising(ADVICE))
+    const result = await admin.changeConfigServers(asked, randomBytes(16).toString('hex')).catch(advising(advice()))
     if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
     const { configServers } = (await admin.getGroup()).state
     const servers = configServers.map(({ id, address }) => ({ id, address }))

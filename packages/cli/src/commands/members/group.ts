@@ -1,5 +1,5 @@
 // coppice group: manages the groups of a cluster, which are independent replicated state machines on the same servers.
-import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import type { ConfigState } from '@coppice/protocol'
 import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.ts'
@@ -126,7 +126,7 @@ Example:
       if (command.opts<{ yes?: boolean }>().yes !== true)
         throw new ExitError(
           EXIT.usage,
-          `this removes group ${name} permanently, for all clients; to confirm, run: coppice group rm ${shellWord(name)} --yes`,
+          `this removes group ${name} permanently, for all clients; to confirm, run: ${printedCommand(`group rm ${shellWord(name)} --yes`)}`,
         )
       const data = await removeGroup(settings, name)
       if (settings.output === 'json') return printJson({ group: name, data })

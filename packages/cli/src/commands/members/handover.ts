@@ -4,7 +4,7 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.ts'
 import { print, printJson } from '../../base/output.ts'
-import { advising, SEE_EPOCHS } from '../../change/unknown-outcome.ts'
+import { advising, seeEpochs } from '../../change/unknown-outcome.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 
@@ -32,7 +32,7 @@ Example:
             EXIT.notFound,
             `no replica named ${server} has registered; known: ${known.sort().join(', ')}`,
           )
-        const result = await admin.handover(server, randomBytes(16).toString('hex')).catch(advising(SEE_EPOCHS))
+        const result = await admin.handover(server, randomBytes(16).toString('hex')).catch(advising(seeEpochs()))
         if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
         if (settings.output === 'json') printJson({ epoch: result.epoch, primary: server, message: result.message })
         else print(`epoch ${result.epoch}: ${server} is primary`)

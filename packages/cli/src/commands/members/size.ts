@@ -1,7 +1,6 @@
 // coppice size: shows or sets the number of hosts that vote and hold the data (PROTOCOL P9).
 import type { ClusterSize } from '@coppice/protocol'
 import type { Command } from 'commander'
-import { clusterOptionsOf } from '../../base/command-line.ts'
 import { settingsFor } from '../../base/context.ts'
 import { sizeOption } from '../../base/options.ts'
 import { note, print, printJson, table } from '../../base/output.ts'
@@ -30,8 +29,7 @@ Examples:
     .action(async (asked: ClusterSize | undefined, _flags, command: Command) => {
       const { readSize, resize } = await import('../../change/resize.ts')
       const settings = settingsFor(command)
-      const { main, groups } =
-        asked === undefined ? await readSize(settings) : await resize(settings, asked, clusterOptionsOf(command), note)
+      const { main, groups } = asked === undefined ? await readSize(settings) : await resize(settings, asked, note)
       const voters = main.configServers.map(({ id }) => id)
       const rows = groups.map(({ group, members, followsSize = false }) => ({ group, members, followsSize }))
       if (settings.output === 'json') return printJson({ size: main.size ?? null, voters, groups: rows })

@@ -1,5 +1,5 @@
 // coppice skip: lets a group continue past a log entry whose command never finishes.
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.ts'
 import { print, printJson } from '../../base/output.ts'
@@ -18,13 +18,13 @@ export function addSkip(program: Command): void {
     )
     .argument('<index>', 'the index of the entry')
     .action(async (given: string, _flags, command: Command) => {
+      const settings = settingsFor(command)
       const index = Number(given)
       if (!/^\d+$/.test(given) || !Number.isSafeInteger(index))
         throw new ExitError(
           EXIT.usage,
-          `${JSON.stringify(given)} is not a log index: run "coppice doctor" to find the index of the entry`,
+          `${JSON.stringify(given)} is not a log index: run "${printedCommand('doctor')}" to find the index of the entry`,
         )
-      const settings = settingsFor(command)
       const { skipEntry } = await import('@coppice/machine')
       const skipped = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => skipEntry(db.clerk, index))
       if (settings.output === 'json') printJson({ index, command: skipped })

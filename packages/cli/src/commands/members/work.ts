@@ -1,7 +1,7 @@
 // coppice work: lists, cancels and retries the timers, calls and effects of a user-defined state machine.
 import { inspect } from 'node:util'
 import type { PendingWork, WorkFilter } from '@coppice/machine'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT } from '@coppice/server/internal/base'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.ts'
 import { note, onOneLine, print, printJson, table } from '../../base/output.ts'
@@ -75,6 +75,9 @@ export function addWork(program: Command): void {
         if (settings.output === 'json') printJson({ [done]: changed })
         else print(`${done} ${changed} of ${ids.length}`)
         if (changed < ids.length)
-          throw new ExitError(EXIT.conditionNotMet, `not every id names ${eligible} work: see "coppice work list"`)
+          throw new ExitError(
+            EXIT.conditionNotMet,
+            `not every id names ${eligible} work: see "${printedCommand('work list')}"`,
+          )
       })
 }

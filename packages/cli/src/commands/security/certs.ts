@@ -1,5 +1,5 @@
 // coppice certs: shows the certificates of a cluster's servers, and rotates their CA.
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { printedCommand, ExitError, EXIT } from '@coppice/server/internal/base'
 import {
   oldCaTable,
   changeCertificateNames,
@@ -128,7 +128,9 @@ async function rotate(settings: Settings, flags: RotateFlags): Promise<void> {
       `the CA rotation is incomplete: ${missing.join('; ')}. Run the command again when these servers are up`,
     )
   if (cas.length > 1)
-    note('All servers have the new CA. When all clients use this URL, run: coppice certs rotate-ca --drop-old')
+    note(
+      `All servers have the new CA. When all clients use this URL, run: ${printedCommand('certs rotate-ca --drop-old')}`,
+    )
   else note('The old CA is dropped.')
 }
 

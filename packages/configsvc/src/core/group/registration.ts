@@ -2,6 +2,7 @@
 // reports a known id with a different store counts as a different server. That replica cannot take over the id while
 // the original server is still a member.
 import type { ConfigState, Epoch, GroupName, NodeId, Report, ServerEntry } from '@coppice/protocol'
+import { serverCommandOf } from '@coppice/protocol/internal/helpers'
 import { MAX_SERVERS } from '../tuning.ts'
 import type { Outbox } from '../outbox.ts'
 import { hasEnded } from './ended.ts'
@@ -75,7 +76,7 @@ function isRegistered(s: ConfigState, { server: { id, storeId, address, zone }, 
  */
 function endedMessage(group: GroupName, epoch: Epoch): string {
   return epoch > 0
-    ? `group ${group} was removed; remove it here too: coppice group rm ${group} --yes`
+    ? `group ${group} was removed; remove it here too: ${serverCommandOf(`group rm ${group} --yes`)}`
     : `the name ${group} belonged to a group that was removed, and cannot be reused; choose another name`
 }
 

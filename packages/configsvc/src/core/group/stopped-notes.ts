@@ -1,5 +1,6 @@
 // Notices for the operator of a group that cannot continue automatically. Each gives the reason and a remedy.
-import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
+import type { ConfigState, NodeId } from '@coppice/protocol'
+import { serverCommandOf } from '@coppice/protocol/internal/helpers'
 import type { AttemptPlan } from '../attempt/attempt.ts'
 import { machineMismatch, type Detector } from '../liveness/detector.ts'
 import type { Planned } from './plan.ts'
@@ -41,7 +42,7 @@ export function tooFewNote(
   const have =
     able.length === 0 ? 'no member is healthy' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} healthy`
   const reason = `${have}, but ${least} of its members are needed (${reasons})`
-  const remedy = `Start ${gone.join(', ')} again, or continue with the remaining members: coppice reconfigure --to ${able.join(',') || 'ID,…'}${groupOptionOf(chosen.group)}`
+  const remedy = `Start ${gone.join(', ')} again, or continue with the remaining members: ${serverCommandOf(`reconfigure --to ${able.join(',') || 'ID,…'}`, chosen.group)}`
   return { note: `group ${chosen.group} is stopped: ${reason}. ${remedy}`, shortage: { reason, remedy } }
 }
 

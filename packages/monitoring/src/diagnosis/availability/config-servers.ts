@@ -111,7 +111,7 @@ function recovery(assessment: Assessment): Remedy | undefined {
   const host = survivors.length === 0 ? 'one surviving host' : `the host of ${survivors[0]}`
   const command =
     by === 'run'
-      ? `coppice recover ${options.startsWith('--data ') ? options : '--data DIR'}`
+      ? commandOf({ options: options.startsWith('--data ') ? options : '--data DIR' }, 'recover')
       : 'coppice recover CONFIG_DIR REPLICA_DIR'
   return manually(
     `If they are lost for good, and have not moved to other addresses, stop the servers on ${host} and rebuild the cluster there: ${command}. ` +
@@ -125,7 +125,7 @@ export function configRedundancyFindings({ ids, up }: Count, replicasUp: number,
   const remedy =
     context.by !== 'run'
       ? manually(
-          'Start another config server with "coppice server configsvc --join", and add it: coppice configsvc add ID=HOST:PORT',
+          `Start another config server with "coppice server configsvc --join", and add it: ${commandOf(context, 'configsvc add ID=HOST:PORT')}`,
         )
       : replicasUp >= 3
         ? manually('Wait: the hosts that have joined add their config servers automatically')

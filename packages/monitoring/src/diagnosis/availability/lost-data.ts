@@ -14,7 +14,7 @@ export function emptyConfigServerFindings(ids: readonly NodeId[], context: Conte
   const replace = (id: NodeId): string =>
     context.by === 'run'
       ? `Otherwise remove it, and a spare host or the next one that joins gets its vote: ${commandOf(context, `configsvc remove ${id}`)}`
-      : `Otherwise replace it: coppice configsvc replace ${id} --with NEW=HOST:PORT`
+      : `Otherwise replace it: ${commandOf(context, `configsvc replace ${id} --with NEW=HOST:PORT`)}`
   return ids.map((id) => ({
     name: NAME,
     cause: `${id} is a config server, but its data directory was lost, deleted or not mounted`,

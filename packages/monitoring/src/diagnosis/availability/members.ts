@@ -1,4 +1,5 @@
 // Finds failed members and spares of a group, and reports whether the group keeps serving without them.
+import { forReader } from '@coppice/protocol/internal/helpers'
 import { listOf, type Finding } from '../finding.ts'
 import type { GroupHealth } from '../view/group-health.ts'
 import {
@@ -33,7 +34,9 @@ function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
         name: NAME,
         cause: `group ${group} is stopped, although ${describeCount(members, 'member')}`,
         effect: `It accepts no writes${leaderSays(waiting)}`,
-        ...manually(waiting.remedy ?? 'If this lasts, follow that report, and start any replica that is down'),
+        ...manually(
+          forReader(context, waiting.remedy ?? 'If this lasts, follow that report, and start any replica that is down'),
+        ),
       },
     ]
   const failed = (ids: readonly string[], name: string, effect: string): Finding[] =>

@@ -136,7 +136,7 @@ function tooFewVoters(
   // Another finding reports a cluster with one or two config servers.
   if (voters >= needed || voters < 3 || !context.hasQuorum || context.by === 'dev') return undefined
   const individually = manually(
-    `If the servers were started with "coppice server", start ${needed - voters} more with "coppice server configsvc --join", and add each: coppice configsvc add ID=HOST:PORT`,
+    `If the servers were started with "coppice server", start ${needed - voters} more with "coppice server configsvc --join", and add each: ${commandOf(context, 'configsvc add ID=HOST:PORT')}`,
   )
   const ofHosts =
     hosts < needed

@@ -17,7 +17,7 @@ export function spreadOverZones(group: GroupName, assessment: Assessment, isOfHo
   if (voter !== undefined && isOfHosts) return moveVote(voter, assessment, liveness)
   if (voter !== undefined)
     return manually(
-      `Start a config server with "coppice server configsvc --join" in the zone with the fewest, and then run: coppice configsvc replace ${voter} --with ID=HOST:PORT`,
+      `Start a config server with "coppice server configsvc --join" in the zone with the fewest, and then run: ${commandOf(context, `configsvc replace ${voter} --with ID=HOST:PORT`)}`,
     )
   if (followsSize === true && namedStandbys.length === 0 && isOfHosts && context.size !== undefined)
     return run('Move the members to the hosts that vote', commandOf(context, `size ${context.size}`))

@@ -9,12 +9,12 @@ const SHORT =
   'A server that is low on space cannot become the primary or a member. When too few members have space, the group accepts only reads and deletes'
 const AS_NOW = 'This estimate assumes the growth rate of the last hours'
 
-export function freeSpaceFindings(seen: readonly ServerSummary[]): Finding[] {
+export function freeSpaceFindings(seen: readonly ServerSummary[], command: (args: string) => string): Finding[] {
   return seen.flatMap(({ id, freeDiskBytes, memory, fullIn, conditions }) => [
     ...waitingEntry(id, conditions),
     ...lostValues(conditions),
     ...damagedStore(conditions),
-    ...damagedHistory(conditions),
+    ...damagedHistory(conditions, command),
     ...(refusingDisk(conditions) ??
       freeSpaceIn('disk', id, shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity }), fullIn?.diskMs)),
     ...freeSpaceIn(
@@ -55,11 +55,11 @@ function damagedStore(conditions: ServerSummary['conditions']): Finding[] {
   return damage === undefined ? [] : [{ name: 'disk', cause: damage.message, effect, next }]
 }
 
-function damagedHistory(conditions: ServerSummary['conditions']): Finding[] {
+function damagedHistory(conditions: ServerSummary['conditions'], command: (args: string) => string): Finding[] {
   const damage = findCondition({ conditions }, 'history-damaged')
   if (damage === undefined) return []
   const effect = 'Current values are not affected. A read or a watch that needs that part ends the history there'
-  const next = `Check the disk, start any server that may have a copy, and run "coppice verify". Otherwise give that history up with "coppice kv purge-history --before ${damage.index}"`
+  const next = `Check the disk, start any server that may have a copy, and run "${command('verify')}". Otherwise give that history up with "${command(`kv purge-history --before ${damage.index}`)}"`
   return [{ name: 'disk', cause: damage.message, effect, next }]
 }
 

@@ -1,7 +1,9 @@
 // Finds groups and replicas that approach one of their limits, before calls are refused.
 import type { LargestHolder, LimitUse } from '@coppice/protocol'
+import { type CommandTarget } from '@coppice/protocol/internal/helpers'
 import type { Finding } from '../finding.ts'
 import type { InspectedCluster, InspectedServer } from '../view/inspection.ts'
+import { commandOf, targetOf } from '../remedies.ts'
 
 /** Stands for the name of a quota or a queue that the caller may not see. */
 export const HIDDEN = '…'
@@ -9,9 +11,9 @@ const MiB = 1024 * 1024
 const NEARLY = 0.8
 const SHORTER_TTL = 'Keep idempotency keys for a shorter time, with the option idempotencyTtl'
 
-/** For each limit: what it counts, and the remedy. */
-const LIMITS: Record<Exclude<LimitUse['name'], 'quota'>, readonly [what: string, next: string]> = {
-  sessions: ['sessions', 'Close the sessions that are no longer needed. To list them: coppice session ls'],
+/** For each limit: what it counts, the remedy, and the command that lists what it counts. */
+const LIMITS: Record<Exclude<LimitUse['name'], 'quota'>, readonly [what: string, next: string, list?: string]> = {
+  sessions: ['sessions', 'Close the sessions that are no longer needed', 'session ls'],
   sessionsAndLeases: [
     'sessions and etcd leases',
     'Revoke unused leases, or upgrade all replicas and stop holding their version, which ends the limit for leases',
@@ -19,27 +21,32 @@ const LIMITS: Record<Exclude<LimitUse['name'], 'quota'>, readonly [what: string,
   lockWaiters: ['calls that wait for locks', 'Give those calls a timeout, or let fewer of them wait at once'],
   idempotencyKeys: ['idempotency keys', SHORTER_TTL],
   idempotencyBytes: ['bytes of idempotency keys and their replies', SHORTER_TTL],
-  tokens: ['access tokens', 'Revoke the tokens that are no longer needed. To list them: coppice token ls'],
+  tokens: ['access tokens', 'Revoke the tokens that are no longer needed', 'token ls'],
   users: ['characters of users and roles', 'Delete unused users and roles, or grant prefixes instead of single keys'],
 }
 
 export function limitFindings(cluster: InspectedCluster): Finding[] {
-  return [...cluster.servers.flatMap(watchMemory), ...[cluster, ...(cluster.otherGroups ?? [])].flatMap(groupLimits)]
+  const groups = [cluster, ...(cluster.otherGroups ?? [])]
+  return [...cluster.servers.flatMap(watchMemory), ...groups.flatMap((each) => groupLimits(each, targetOf(cluster)))]
 }
 
 export function isNearLimit({ used, limit }: LimitUse): boolean {
   return used >= limit * NEARLY
 }
 
-function groupLimits({ state, servers }: Pick<InspectedCluster, 'state' | 'servers'>): Finding[] {
+function groupLimits(
+  { state, servers }: Pick<InspectedCluster, 'state' | 'servers'>,
+  target: CommandTarget,
+): Finding[] {
   const primary = servers.find(({ id }) => id === state?.members[0])
   return (primary?.vitals?.replica?.limits ?? []).flatMap((use): Finding | [] => {
     const { name, used, limit, holder } = use
     if (!isNearLimit(use)) return []
-    if (name === 'quota') return quotaFinding(state!.group, use)
+    if (name === 'quota') return quotaFinding(state!.group, use, target)
     // A later release may report further limits.
     if (!Object.hasOwn(LIMITS, name)) return []
-    const [what, next] = LIMITS[name]
+    const [what, remedy, list] = LIMITS[name]
+    const next = list === undefined ? remedy : `${remedy}. To list them: ${commandOf(target, list, state!.group)}`
     const cause =
       holder?.name !== undefined && holder.used === used
         ? `${holder.name} has ${used} ${what} in group ${state!.group}, and its limit is ${limit}`
@@ -53,14 +60,14 @@ export function largestHolder(holder: LargestHolder | undefined): string {
   return holder?.name === undefined ? '' : `; ${holder.name} has the most, ${holder.used}`
 }
 
-function quotaFinding(group: string, { prefix = '', used, limit }: LimitUse): Finding {
+function quotaFinding(group: string, { prefix = '', used, limit }: LimitUse, target: CommandTarget): Finding {
   const named = prefix === HIDDEN ? 'a prefix' : `the prefix ${JSON.stringify(prefix)}`
   const what = prefix === '' ? `group ${group}` : `${named} in group ${group}`
   return {
     name: 'quota',
     cause: `${what} uses ${Math.floor((100 * used) / limit)} % of its quota: ${used} of ${limit} bytes`,
     effect: used < limit ? 'New keys fail with NO_SPACE at the quota' : 'New keys fail with NO_SPACE',
-    next: 'Delete some of its keys, or raise the quota with coppice quota set. To find the largest folders: coppice kv du',
+    next: `Delete some of its keys, or raise the quota with "coppice quota set". To find the largest folders: ${commandOf(target, 'kv du', group)}`,
   }
 }
 

@@ -5,7 +5,10 @@ import type { Finding } from '../finding.ts'
 /** A warning is due when less than this time is left, and also less than this part of the certificate's lifetime. */
 export const CLIENT_CERTIFICATE_WARNING = { seconds: 30 * 86_400, part: 1 / 4 }
 
-export function clientCertificateFindings(servers: readonly ReplyOf<'/stats'>[]): Finding[] {
+export function clientCertificateFindings(
+  servers: readonly ReplyOf<'/stats'>[],
+  command: (args: string) => string,
+): Finding[] {
   const { seconds, part } = CLIENT_CERTIFICATE_WARNING
   const ends = new Map<string, number>()
   for (const { atMs, clientCertificates = [] } of servers)
@@ -18,7 +21,7 @@ export function clientCertificateFindings(servers: readonly ReplyOf<'/stats'>[])
     cause: `the client certificate of ${JSON.stringify(client)} is valid only until ${new Date(notAfterMs).toISOString()}`,
     effect: 'After that time, the etcd API refuses the client',
     next: client.startsWith('token ')
-      ? `On a host of the cluster, run "coppice token rotate ${client.slice('token '.length)} --certificate DIR --expires 365d", and give the client the new files`
+      ? `On a host of the cluster, run "${command(`token rotate ${client.slice('token '.length)} --certificate DIR --expires 365d`)}", and give the client the new files`
       : 'Have your CA issue a new certificate with the same Common Name',
   }))
 }

@@ -1,6 +1,6 @@
 // The condition of a cluster, from the servers' status and from the config leader's view. Pure.
-import { DEFAULT_GROUP, findCondition, type ConfigState, type Liveness, type StartedBy } from '@coppice/protocol'
-import type { Context } from '../remedies.ts'
+import { findCondition, type ConfigState, type Liveness, type StartedBy } from '@coppice/protocol'
+import { targetOf, type Context } from '../remedies.ts'
 import { healthOfGroups, type GroupHealth, type SeenGroup } from './group-health.ts'
 import type { InspectedCluster, InspectedServer } from './inspection.ts'
 import { countOf, quorumOf, reconciled, summarize, type Count, type ServerSummary } from './server-summary.ts'
@@ -44,6 +44,6 @@ export function assess(
     isGroupUnknown,
     configServers,
     groups,
-    context: { by, options, hasQuorum, size: liveness?.size ?? state?.size, selected: state?.group ?? DEFAULT_GROUP },
+    context: { ...targetOf({ options, state }), by, hasQuorum, size: liveness?.size ?? state?.size },
   }
 }

@@ -20,6 +20,7 @@ import {
 import { chooseCa, createCa, hasCurrentCa, type RecoveryCa } from './recovery-ca.ts'
 import { planRecovery, type Survivor } from './recovery-plan.ts'
 import { describePlan, describeSilence, planAsJson } from './recovery-report.ts'
+import { printedCommand } from '../../base/printed-command.ts'
 
 export interface RecoveryFlags {
   readonly yes?: boolean
@@ -86,7 +87,7 @@ async function recover(
       throw new ExitError(
         EXIT.conditionNotMet,
         `the cluster can still form a quorum, because the config servers at ${plan.quorum.join(', ')} answer. ` +
-          `${plan.fenced ? 'Run "coppice doctor" on one of those hosts' : 'Start this host again and run "coppice doctor"'}. To replace that cluster anyway, add --force`,
+          `${plan.fenced ? 'Run "coppice doctor --data DIR" on one of those hosts' : `Start this host again and run "${printedCommand('doctor')}"`}. To replace that cluster anyway, add --force`,
       )
     if (flags.dryRun === true) {
       if (plan.lost.length > 0) process.exitCode = EXIT.incomplete

@@ -13,6 +13,7 @@ import {
   readSuccession,
   signStatement,
 } from '@coppice/runtime/server'
+import { commandOf } from '@coppice/protocol/internal/helpers'
 import { messageOf } from '../../base/exit.ts'
 import { serverCredentials } from '../../security/certificates/external-certificates.ts'
 
@@ -129,7 +130,11 @@ export async function explainFence(host: FencedHost): Promise<FenceExplanation |
     groups = await findStranded(host)
   } catch (error) {
     const effect = `It may hold writes that the new cluster lacks, but they cannot be counted now: ${messageOf(error)}`
-    return { cause, effect, next: `Keep the data directory, stop its servers, and run: coppice doctor ${dataOption}` }
+    return {
+      cause,
+      effect,
+      next: `Keep the data directory, stop its servers, and run: ${commandOf({ options: dataOption }, 'doctor')}`,
+    }
   }
   if (groups.length === 0)
     return {
@@ -149,8 +154,8 @@ export async function explainFence(host: FencedHost): Promise<FenceExplanation |
       (isReported ? '' : '. The new cluster could not be told about them, so it raises no alert yet'),
     reportAgain: isReported ? undefined : report,
     next:
-      `Export them: "coppice recover --export stranded-writes ${dataOption}". Then ${rejoin}. ` +
-      `To continue with this host's history instead, which fences the new cluster: "coppice recover --allow-data-loss ${survive}"`,
+      `Export them: "${commandOf({ options: dataOption }, 'recover --export stranded-writes')}". Then ${rejoin}. ` +
+      `To continue with this host's history instead, which fences the new cluster: "${commandOf({ options: survive }, 'recover --allow-data-loss')}"`,
   }
 }
 

@@ -15,6 +15,7 @@ import { firstToken } from '../tokens/first-secrets.ts'
 import { askSecurity, askOpen, isOpen, type ServerAuthMode } from './ask-security.ts'
 import { requestIn } from './pending-request.ts'
 import { refuseLosses } from './reasons-to-wait.ts'
+import { printedCommand } from '../../base/printed-command.ts'
 
 const TIMEOUT_MS = 30_000
 const POLL_MS = 100
@@ -54,7 +55,7 @@ export async function enforceSecurity(operator: Operator, dataDir: string, force
   if (credentials === undefined)
     throw new ExitError(
       EXIT.conditionNotMet,
-      'this cluster has no certificates yet: run "coppice secure" without --enforce first',
+      `this cluster has no certificates yet: run "${printedCommand('secure')}" without --enforce first`,
     )
   await operator.withAdmin(TIMEOUT_MS, async (admin) => {
     const authModes = await authModesOf((await admin.getGroup()).state)
