@@ -54,6 +54,7 @@ class Edit {
   readonly #inherited: ReadonlyMap<unknown, Origin>
   /** The texts of the fields or elements of stored containers, by the JSON of their paths. */
   readonly #texts = new Map<string, ReadonlyMap<string | number, string>>()
+  readonly #parts = new Map<string, readonly string[]>()
 
   constructor(json: string, origins: Origins | undefined, after: unknown) {
     this.#json = json
@@ -72,7 +73,7 @@ class Edit {
   #value(json: string, before: unknown, after: unknown, path: ValuePath): string {
     if (this.#inherited.has(after) || this.#origins?.isOrigin(before) === true) return this.#fresh(after, path)
     if (json[0] === '{' && isRecord(before) && isRecord(after)) return this.#object(json, before, after, path)
-    const parts = json[0] === '[' ? partsOf(json) : undefined
+    const parts = json[0] === '[' ? this.#partsOf(json) : undefined
     if (parts !== undefined && Array.isArray(before) && Array.isArray(after) && parts.length === before.length)
       return joined(json, parts, this.#elements(parts, before, after, path))
     if (differenceOf(before, after) === undefined) return json
@@ -83,7 +84,7 @@ class Edit {
   }
 
   #object(json: string, before: object, after: object, path: ValuePath): string {
-    const parts = partsOf(json)
+    const parts = this.#partsOf(json)
     const fields = new Map<string, string>()
     for (const part of parts) {
       const [head, quoted] = FIELD_NAME.exec(part)!
@@ -128,12 +129,16 @@ class Edit {
     })
   }
 
+  #partsOf(json: string): readonly string[] {
+    return this.#inherited.size === 0 ? partsOf(json) : this.#parts.getOrInsertComputed(json, partsOf)
+  }
+
   #textAt(path: ValuePath): string {
     if (path.length === 0) return this.#json.trim()
     const parent = path.slice(0, -1)
     const texts = this.#texts.getOrInsertComputed(JSON.stringify(parent), () => {
       const json = this.#textAt(parent)
-      const entries = partsOf(json).map((part, i): [string | number, string] => {
+      const entries = this.#partsOf(json).map((part, i): [string | number, string] => {
         if (json[0] === '[') return [i, part.trim()]
         const [head, quoted] = FIELD_NAME.exec(part)!
         return [readJson(quoted!) as string, part.slice(head.length).trim()]

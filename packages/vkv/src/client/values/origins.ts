@@ -57,14 +57,20 @@ export class Origins {
         break
       }
     }
-    const kinds = new Set(this.#origins.values().flatMap(({ path, before: part }) => kindsOf(path, part)))
-    const similar = kinds.size === 0 ? [] : recordsIn(before).filter(([path, part]) => isOfKind(kinds, path, part))
+    let kinds: ReadonlySet<string> | undefined
+    const isSimilar = ([path, part]: [ValuePath, object]): boolean => {
+      if (this.#origins.has(part)) return true
+      kinds ??= new Set(this.#origins.values().flatMap((origin) => kindsOf(origin.path, origin.before)))
+      return isOfKind(kinds, path, part)
+    }
+    const similar = this.#origins.size === 0 ? [] : recordsIn(before).filter(isSimilar)
     const paths = similar.map(([path]) => path).filter(isFollowed)
     this.#marked = changedAt(present, paths, (object, path) => {
       const origin = this.#origins.get(partAt(before, path))
       const symbol = origin === undefined ? KEPT : Symbol('stored object')
       if (origin !== undefined) this.#bySymbol.set(symbol, origin)
-      this.#given.push(Object.assign(object, { [symbol]: true }))
+      Reflect.set(object, symbol, true)
+      this.#given.push(object)
     })
   }
 
