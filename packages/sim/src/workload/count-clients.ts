@@ -104,7 +104,11 @@ export class CountClients {
     const [from, to] = [host.random.pick(SHARES), host.random.pick(SHARES)]
     const move = async (t: Transaction<string, number>): Promise<void> => {
       const shares: number[] = []
-      for (const key of SHARES) shares.push((await t.get(key)) ?? 0)
+      for (const key of SHARES) {
+        shares.push((await t.get(key)) ?? 0)
+        // The second read verifies the first, so only a pause after it lets a later one meet a newer state.
+        if (shares.length === 2) await host.sleep(host.random.exponential(100))
+      }
       const sum = shares.reduce((total, share) => total + share)
       check(sum === 0, 'I6', () => `a transaction has read the shares ${shares.join(', ')}, which never existed`)
       await t.update(from, (share = 0) => share - 1 || DELETE)
