@@ -124,10 +124,10 @@ export class CoppiceJobs implements JobRepository {
   }
 
   /**
-   * Saves the fields that a run changes. With `expectedLockedAt`, it returns false and saves nothing unless the job still
-   * has that lock. Without it, the call fails if the job has been removed.
+   * Saves the fields that a run changes. With `expectedLockedAt`, it saves them only if the job still has that lock,
+   * and returns whether it has. Without it, the call fails if the job has been removed.
    */
-  async saveJobState(job: JobParameters, options: SaveJobStateOptions | undefined): Promise<boolean> {
+  async saveJobState(job: JobParameters, options: SaveJobStateOptions | undefined): Promise<boolean | undefined> {
     const { _id, lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork } = job
     const state = { lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork }
     const expected = options?.expectedLockedAt
@@ -136,7 +136,7 @@ export class CoppiceJobs implements JobRepository {
         ? undefined
         : ({ ...present, ...state, ...modifiedBy(options) } as Job)
     try {
-      if (_id && this.#stored(await this.#table.change(_id, save))) return true
+      if (_id && this.#stored(await this.#table.change(_id, save))) return isSet(expected) ? true : undefined
     } catch (error) {
       if (isSet(expected)) this.#locks.mayHaveStored({ _id, lockedAt } as Job, expected)
       throw error
