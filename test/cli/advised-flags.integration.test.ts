@@ -12,7 +12,7 @@ const PACKAGES = fileURLToPath(new URL('../../packages', import.meta.url))
 const FLAG = /(?<![\w-])--[a-z][a-z-]*[a-z](?![\w-])/g
 /** Shell scripts, the command lines of etcd and of a wrapped command, and flags of Node, age, du and Kubernetes. */
 const OF_OTHER_PROGRAMS =
-  /^# bash[^]*|^ *etcd(ctl)? .*|etcd's --\S+| -- .*|--(max-old-space-size|cpu-prof|decrypt|armor|inodes|skip-hash-check|etcd-\w+file)/gm
+  /^# bash[^]*|^ *etcd(ctl)? .*|etcd's --\S+| -- .*|--(max-old-space-size|permission-audit|permission|cpu-prof|decrypt|armor|inodes|skip-hash-check|etcd-\w+file)/gm
 /** Any of these may be running when a server speaks, or when a finding tells how to start one. */
 const SERVING = ['server', 'dev', 'init', 'join', 'run']
 /** Code that only certain commands reach, although their modules do not import it. */

@@ -2,6 +2,7 @@
 // healthy: a restore or an upgrade must be able to pass its checks before the applications run.
 import type { ReplicaVitals } from '@coppice/protocol/internal/helpers'
 import { listOf, type Finding } from '../finding.ts'
+import { commandOf, targetOf } from '../remedies.ts'
 import type { InspectedCluster } from '../view/inspection.ts'
 import { HIDDEN } from './limits.ts'
 
@@ -13,11 +14,13 @@ const MAX_NAMED = 5
 export function queueFindings(cluster: InspectedCluster): Finding[] {
   return [cluster, ...(cluster.otherGroups ?? [])].flatMap(({ state, servers }) => {
     const queues = servers.find(({ id }) => id === state?.members[0])?.vitals?.replica?.troubledQueues
-    return queues === undefined ? [] : [...backlog(state!.group, queues), ...deadJobs(state!.group, queues)]
+    if (queues === undefined) return []
+    const list = commandOf(targetOf(cluster), 'queue ls', state!.group)
+    return [...backlog(state!.group, queues, list), ...deadJobs(state!.group, queues, list)]
   })
 }
 
-function backlog(group: string, all: readonly TroubledQueue[]): Finding[] {
+function backlog(group: string, all: readonly TroubledQueue[], list: string): Finding[] {
   const queues = all.filter(({ unattended }) => unattended > 0)
   if (queues.length === 0) return []
   const waitS = Math.round(Math.max(...queues.map(({ oldestReadyMs }) => oldestReadyMs)) / 1_000)
@@ -26,14 +29,14 @@ function backlog(group: string, all: readonly TroubledQueue[]): Finding[] {
       name: 'queue-backlog',
       cause: `no worker runs for ${jobsIn(queues, 'unattended', 'ready')} of group ${group}`,
       effect: `The oldest job has waited for ${waitS} s`,
-      next: 'Start the workers, or pause the queue if its jobs are meant to wait. To list the queues: coppice queue ls',
+      next: `Start the workers, or pause the queue if its jobs are meant to wait. To list the queues: ${list}`,
       groups: [group],
       isAdvice: true,
     },
   ]
 }
 
-function deadJobs(group: string, all: readonly TroubledQueue[]): Finding[] {
+function deadJobs(group: string, all: readonly TroubledQueue[], list: string): Finding[] {
   const queues = all.filter(({ dead }) => dead > 0)
   if (queues.length === 0) return []
   return [
@@ -41,7 +44,7 @@ function deadJobs(group: string, all: readonly TroubledQueue[]): Finding[] {
       name: 'dead-jobs',
       cause: `group ${group} has ${jobsIn(queues, 'dead', 'dead')}`,
       effect: 'A dead job has used all its attempts, and does not run again by itself',
-      next: 'Read their errors on the dashboard, and retry or cancel them. To list the queues: coppice queue ls',
+      next: `Read their errors on the dashboard, and retry or cancel them. To list the queues: ${list}`,
       groups: [group],
       isAdvice: true,
     },
