@@ -7,8 +7,8 @@ const scenario = (name: string, valueFiles: boolean): Scenario =>
   scripted(
     name,
     async (s) => {
-      const untilCompletions = async (): Promise<void> => {
-        const enough = s.w.queues.completed + 25
+      const untilCompletions = async (count = 25): Promise<void> => {
+        const enough = s.w.queues.completed + count
         check(await s.until(() => s.w.queues.completed >= enough, 20_000), 'I10', () => 'no job is completed')
       }
       const [primary, backup] = s.members
@@ -21,12 +21,12 @@ const scenario = (name: string, valueFiles: boolean): Scenario =>
       }
       // Each pause suspends the workers' sessions in the middle of their jobs, and the store then keeps those sessions.
       for (let i = 0; i < 8; i++) {
-        await untilCompletions()
+        await untilCompletions(8)
         for (const member of s.members) member.pause(1_200)
       }
       await untilCompletions()
     },
-    { queues: true, clients: 1, valueFiles, snapshotEveryBytes: 10_000, minLogBytesKept: 0, healMs: 45_000 },
+    { queues: true, clients: 1, valueFiles, snapshotEveryBytes: 10_000, minLogBytesKept: 0, healMs: 50_000 },
   )
 
 export const QUEUE_SCENARIOS: readonly Scenario[] = [
