@@ -119,7 +119,7 @@ export class PlainQueue {
     if (job === undefined) return false
     if (outcome === wire.JOB_KEPT) job.state = 'running'
     else if (outcome === wire.JOB_DONE) this.jobs.delete(id)
-    else if (outcome === wire.JOB_RELEASED) this.#release(job)
+    else if (outcome === wire.JOB_RELEASED) this.#takeUnstarted(job)
     else if (outcome === wire.JOB_FAILED) this.#fail(job, retry!.pauseMs)
     else if (outcome === wire.JOB_GIVEN_UP) Object.assign(job, this.#placeAfter(0), { state: 'dead' })
     else if (outcome === wire.JOB_REFUSED) this.#giveBack(Object.assign(job, { returns: job.returns || 1 }))
@@ -130,7 +130,7 @@ export class PlainQueue {
 
   /** Ends the offers that a worker has not accepted, and the claims that it does not know. */
   takeBack(session: Index, isKnown: (claim: Held) => boolean): void {
-    for (const job of this.#claimsOf(session)) if (job.state === 'offered' || !isKnown(job)) this.#release(job)
+    for (const job of this.#claimsOf(session)) if (job.state === 'offered' || !isKnown(job)) this.#takeUnstarted(job)
     for (const former of this.#formers.values())
       if (former.session === session && !(former.isAccepted && isKnown(former))) this.#formers.delete(former.id)
   }
@@ -216,6 +216,13 @@ export class PlainQueue {
 
   #release(job: Job): void {
     Object.assign(job, { state: 'pending', attempt: job.attempt - 1, since: this.#entry.now })
+  }
+
+  /** The job's place in the rate is free again. */
+  #takeUnstarted(job: Job): void {
+    const at = this.#starts.findIndex(({ session, until }) => session === job.session && until === Infinity)
+    if (at >= 0) this.#starts.splice(at, 1)
+    this.#release(job)
   }
 
   #giveBack(job: Job): void {

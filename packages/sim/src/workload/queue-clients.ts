@@ -199,7 +199,7 @@ export class QueueClients {
     if (number % 4 === 0) {
       // The client evaluates this condition, which fails, so the job must keep running.
       const txn = db.kv.typed(ANY_VALUE).txn().if('missing', { value: 1 })
-      await job.complete(txn.else((t) => t.increment('failed')))
+      await job.complete(txn.else((t) => t.put('failed', 1)))
     }
     const { results } = await job.complete(db.kv.txn().increment(`done/${number}`))
     check(results[0]?.value === 1, 'queue', () => `job ${number} was completed ${results[0]?.value} times`)

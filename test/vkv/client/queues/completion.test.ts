@@ -35,6 +35,7 @@ const failing = ({ db }: SetUp) => db.kv.txn().check('k', 7).put('k', 'v')
 test.each<[string, (job: Job, s: SetUp) => unknown, RegExp]>([
   ['ignores a failed condition', (job, s) => job.complete(failing(s)), /"k" did not hold\. Use job\.transact/],
   ['does not await a failed condition', (job, s) => void job.complete(failing(s)), /did not hold/],
+  ['does not await a postponement that fails', (job) => void job.postpone('120' as never), /not a valid duration/],
   ['returns a transaction', (_, s) => failing(s), /never committed; pass it to job\.complete/],
   ['swallows an error', (job, s) => job.complete(s.db.kv.txn().increment('text')).catch(() => 0), /CONFLICT/],
   ['does not await a failed transact', (job) => void job.transact(() => Promise.reject(new Error('mine'))), /mine/],
@@ -105,6 +106,41 @@ test.each<[string, number, (job: Job, outage: Promise<void>) => unknown]>([
   clerk.onSubmit = undefined
   await run(queue.idle())
   expect([attempts, await run(queue.counts())]).toEqual([Array.from({ length: runs }, () => 1), NONE])
+})
+
+test("a handler whose own call fails in an outage uses no attempt, even within the worker's ttl", async () => {
+  const { world, db, clerk, run, sleep } = setUp()
+  const queue = db.queue('mail', { attempts: 1 })
+  queue.work(() => world.now > 10_000 || sleep(11_000).then(() => db.kv.put('k', 'v')))
+  await run(queue.enqueue(1))
+  await world.pass(500)
+  clerk.onSubmit = () => new CoppiceError('lost', { code: 'TIMEOUT', outcome: 'not-applied' })
+  await world.pass(15_000)
+  clerk.onSubmit = undefined
+  await run(queue.idle())
+  expect(await run(queue.counts())).toEqual(NONE)
+})
+
+test('a timeout waits for a commit that is on its way', async () => {
+  const { db, clerk, run, warnings } = setUp()
+  const queue = db.queue('mail', { attempts: 1 })
+  const handle = (job: Job): unknown => {
+    clerk.delayMs = 2_000
+    return job.complete(db.kv.txn().increment('sum'))
+  }
+  queue.work(handle, { timeout: 10 })
+  await run(queue.enqueue(1))
+  await run(queue.idle())
+  expect([await run(db.kv.get('sum')), await run(queue.counts()), warnings]).toEqual(['1', NONE, []])
+})
+
+test('an idle worker does not wait for its ttl when it closes in an outage', async () => {
+  const { world, db, clerk, run } = setUp()
+  const worker = db.queue('mail').work(() => undefined)
+  await world.pass(500)
+  clerk.delayMs = 1e9
+  await run(worker.close())
+  expect(world.now).toBeLessThan(7_000)
 })
 
 test('a close reports the jobs that are done, and gives the others back', async () => {

@@ -120,6 +120,34 @@ test('a raised rate acts at once', async () => {
   expect((await run(queue.counts())).ready).toBe(5)
 })
 
+test('a rate is used in full by jobs that arrive one by one, and a shorter period acts at once', async () => {
+  const { world, db, run } = setUp()
+  const queue = db.queue('api')
+  await run(queue.limit({ rate: { max: 100, per: '1d' } }))
+  queue.work(() => undefined, { concurrency: 5 })
+  for (let i = 0; i < 150; i++) await run(queue.enqueue(i))
+  await world.pass(5_000)
+  expect(await run(queue.counts())).toEqual({ ...NONE, ready: 50 })
+  expect(world.driven.machine.queuesAt(world.now)).toMatchObject([{ started: 100, completed: 100 }])
+  await run(queue.limit({ rate: { max: 100, per: '1s' } }))
+  await world.pass(5_000)
+  expect(await run(queue.counts())).toEqual(NONE)
+})
+
+test('a cancelled handler that hangs keeps its place and its id for ten seconds', async () => {
+  const { world, db, run, warnings } = setUp()
+  const queue = db.queue('api')
+  await run(queue.limit({ running: 1 }))
+  queue.work(({ data }) => data === 'new' || new Promise(() => 0))
+  await run(queue.enqueue('old', { id: 'a' }))
+  await world.pass(500)
+  await run(db.kv.txn().cancel(queue, 'a').enqueue(queue, 'new', { id: 'a' }).commit())
+  await world.pass(9_000)
+  expect((await run(queue.counts())).ready).toBe(1)
+  await world.pass(2_000)
+  expect([await run(queue.counts()), warnings]).toEqual([NONE, [expect.stringMatching(/ignores its signal/)]])
+})
+
 test('jobs lists each state in its order, with ages, due times and workers', async () => {
   const { world, db, run } = setUp()
   Object.assign(world.ports, { processName: 'host:7' })

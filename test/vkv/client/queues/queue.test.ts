@@ -194,15 +194,15 @@ test('a running job that is cancelled is aborted, and cannot be completed', asyn
 test.each(['a value', 'a range'])('the else branch runs only while the job is held, if %s fails', async (what) => {
   const { world, db, clerk, run } = setUp()
   // The client evaluates the conditions of a view with a schema.
-  const kv = db.kv.typed(z.string())
+  const kv = db.kv.typed(z.int())
   const queue = db.queue('mail')
   let job!: Job
   queue.work((running) => untilAborted((job = running)))
-  await run(kv.txn().put('order', 'paid').enqueue(queue, 1, { id: 'a' }).commit())
+  await run(kv.txn().put('order', 2).enqueue(queue, 1, { id: 'a' }).commit())
   await world.pass(500)
   const txn = kv.txn().else((t) => t.increment('refunds'))
-  if (what === 'a value') txn.if('order', { value: 'placed' })
-  else txn.if('order', { value: 'paid' }).unchanged({ prefix: 'order' }, 0, 0)
+  if (what === 'a value') txn.if('order', { value: 1 })
+  else txn.if('order', { value: 2 }).unchanged({ prefix: 'order' }, 0, 0)
   expect(await run(job.complete(txn))).toMatchObject({ ok: false, results: [{ value: 1 }] })
   expect(await run(queue.get('a'))).toMatchObject({ state: 'running' })
 

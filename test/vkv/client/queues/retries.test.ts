@@ -62,6 +62,19 @@ test('the jobs of a worker that has died once run side by side again', async () 
   )
 })
 
+test('the loss of an attempt is logged once, however often the job is postponed afterwards', async () => {
+  const { world, db, connect, run, warnings } = setUp()
+  const queue = db.queue('imports')
+  const dying = connect()
+  dying.db.queue('imports').work(() => new Promise(() => 0), { ttl: '1s' })
+  await run(queue.enqueue(1, { id: 'a' }))
+  await world.pass(500)
+  dying.clerk.crash()
+  queue.work((job) => job.postpone('1s'))
+  await world.pass(10_000)
+  expect([(await run(queue.get('a')))?.error, warnings.length]).toEqual([expect.stringMatching(/fell silent/), 1])
+})
+
 test('a batch is shared among the idle workers', async () => {
   const { world, db, connect, run, sleep } = setUp()
   const taken = [0, 0, 0, 0]
@@ -173,9 +186,7 @@ test('a group before vkv/14 runs the jobs of these clients, and gets its new rul
   ])
   expect(warnings).toHaveLength(4)
   machine.use('vkv/14')
-  await world.pass(70_000)
-  for (const { id } of dead) await run(queue.retry(id))
-  await run(queue.idle())
+  await world.pass(11_000)
   await run(queue.enqueue('postpones'))
   await run(queue.idle())
   expect(await run(queue.jobs({ state: 'delayed' }).toArray())).toContainEqual(expect.objectContaining({ attempt: 0 }))

@@ -56,6 +56,11 @@ export interface AttemptOwner {
   onEnd(attempt: Attempt): void
 }
 
+/** A cancelled handler gets this long to stop. It then loses its place, and a job with its id may start. */
+const CANCELLED_MS = 10_000
+/** A handler that fails after its worker has been cut off for this long has probably failed because of that. */
+const OUTAGE_MS = 8_000
+
 export class Attempt implements JobCalls {
   readonly claim: Claim
   readonly token: Index
@@ -121,8 +126,15 @@ export class Attempt implements JobCalls {
   /** Records that the store has taken the job away. A completion that is on its way may be the cause, and will tell. */
   revoke(isCertain: boolean): void {
     if (!isCertain && this.#completion?.pending !== undefined) return
+    if (this.#isRevoked || this.#hasEnded) return
     this.#isRevoked = true
-    this.#stop(this.#fenced('it was cancelled or replaced, or its worker has lost it'))
+    const error = this.#fenced('it was cancelled or replaced, or its worker has lost it')
+    this.#cancelTimer?.()
+    this.#cancelTimer = this.#rules.part.clerk.clock.after(CANCELLED_MS, () => {
+      this.#tell(error, false, 'has a handler that ignores its signal, so the worker no longer waits for it')
+      this.release()
+    })
+    this.#stop(error)
   }
 
   onReplaced(): void {
@@ -134,7 +146,7 @@ export class Attempt implements JobCalls {
     if (this.#isRevoked) return
     this.#isRevoked = true
     this.#stop(error)
-    if (isGivenBack) this.#tell(error, false, 'goes back to its queue')
+    if (isGivenBack && this.claim.extension !== undefined) this.#tell(error, false, 'goes back to its queue')
     else this.#tell(error, this.isLast && !this.#isReplaced, `was lost in ${this.#shownAttempt}`)
   }
 
@@ -163,7 +175,8 @@ export class Attempt implements JobCalls {
     else if (this.#isRevoked) return this.release()
     else if (this.#isReplaced) this.#tell(error, false, 'has failed after another job had replaced it')
     else if (!isFinal && this.#lacksSpace(refusal?.error)) this.#giveBack(JOB_REFUSED, refusal!.error)
-    else if (!isFinal && this.#wasInterrupted) this.#giveBack(JOB_POSTPONED, error)
+    else if (!isFinal && (this.#wasInterrupted || this.#owner.session.silentMs > OUTAGE_MS))
+      this.#giveBack(JOB_POSTPONED, error)
     else this.#reportFailure(error, isFinal)
     this.release()
   }
@@ -176,13 +189,15 @@ export class Attempt implements JobCalls {
     return this.#completing().complete(txn as never) as never
   }
 
-  async postpone(delay: Duration): Promise<void> {
-    const delayMs = pauseMs(delay, 'postpone')
-    if (this.#completion?.pending !== undefined) throw invalid('postpone: the job is already being completed')
-    this.#check('postpone')
-    if (this.claim.extension === undefined) throw invalid('postpone: the group must first switch to data format vkv/14')
-    this.#report(JOB_POSTPONED, delayMs)
-    await this.#owner.reported()
+  postpone(delay: Duration): Promise<void> {
+    return this.#completing().track('postpone', async () => {
+      const delayMs = pauseMs(delay, 'postpone')
+      this.#check('postpone')
+      if (this.claim.extension === undefined)
+        throw invalid('postpone: the group must first switch to data format vkv/14')
+      this.#report(JOB_POSTPONED, delayMs)
+      await this.#owner.reported()
+    })
   }
 
   /** The result never rejects. */
@@ -255,7 +270,10 @@ export class Attempt implements JobCalls {
     // Earlier trouble does not excuse a handler that has not stopped for it.
     this.#wasInterrupted = !this.#owner.session.valid
     this.#stop(error)
-    this.fail(error)
+    // A commit that is on its way decides the outcome.
+    const { committing } = this.#completion ?? {}
+    if (committing === undefined) this.fail(error)
+    else void committing.then(() => (this.hasCommitted ? this.release() : this.fail(error)))
   }
 
   /** Before vkv/14, the store would run the job again at once, so such an attempt fails instead. */
@@ -275,12 +293,12 @@ export class Attempt implements JobCalls {
   }
 
   #reportFailure(error: unknown, isFinal: boolean): void {
-    const backoffMs = this.isLast || isFinal ? false : this.#rules.backoffMs(this.claim.attempt, error)
-    const text = errorText(error)
+    const wanted = this.isLast || isFinal ? false : this.#rules.backoffMs(this.claim.attempt, error)
+    const canGiveUp = this.claim.extension !== undefined
     // Before vkv/14, a worker cannot give up on a job, but it can keep it from running again.
-    if (backoffMs === false && this.claim.extension === undefined)
-      this.#report(JOB_FAILED, MAX_TTL_MS, this.#stored(text))
-    else this.#report(backoffMs === false ? JOB_GIVEN_UP : JOB_FAILED, backoffMs || 0, this.#stored(text))
+    const backoffMs = wanted === false && !this.isLast && !canGiveUp ? MAX_TTL_MS : wanted
+    const text = errorText(error)
+    this.#report(backoffMs === false && canGiveUp ? JOB_GIVEN_UP : JOB_FAILED, backoffMs || 0, this.#stored(text))
     const next = backoffMs === false ? 'is dead' : `runs again in ${backoffMs} ms`
     this.#tell(error, backoffMs === false, `has failed in ${this.#shownAttempt}, and ${next}`, text)
   }

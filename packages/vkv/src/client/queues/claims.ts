@@ -2,7 +2,7 @@
 // It reports on the jobs that have ended, and claims as many as there is room for. A worker that waits gets an offer
 // through its watch, so an idle worker sends nothing.
 import { CoppiceError, isPermanent, Reader, sameBytes, whenAborted } from '@coppice/protocol'
-import type { Change, Index, Millis } from '@coppice/protocol'
+import type { Change, Index } from '@coppice/protocol'
 import type { WatchHandle } from '@coppice/clerk/core'
 import { byteName } from '../../core/wire/byte-name.ts'
 import { STREAM_QUEUES } from '../../core/wire/changes.ts'
@@ -51,7 +51,7 @@ interface Unsent {
 }
 
 /** After a group before vkv/14 has refused the extended form, the worker does without it for this long. */
-const PLAIN_MS = 60_000
+const PLAIN_MS = 10_000
 /** If a session's deadline is noticed this late, the process has not been running. */
 const BLOCKED_MS = 100
 /** After a completion has lacked space, its place rests this long for each such refusal in a row. */
@@ -74,8 +74,9 @@ export class Claims implements AttemptOwner {
   #isScheduled = false
   /** Resolves when the request in flight has ended. */
   #sending: Promise<void> | undefined
+  #isSendingReports = false
   #failures = 0
-  #plainUntil: Millis = -Infinity
+  #isPlain = false
   /** In a queue with a rate, the number of claims whose starts the store waits to hear of. */
   #uncounted = 0
   /** The index of the latest answered request, which has taken back all earlier offers. */
@@ -91,7 +92,7 @@ export class Claims implements AttemptOwner {
     this.#owner = owner
     this.rules = owner.rules
     this.session = session
-    this.#starter = new Starter(owner.rules.part.clerk.clock)
+    this.#starter = new Starter(owner.rules.part.clerk.clock, this.#attempts)
     this.#onHeld()
     session.onState((state) => {
       if (state === 'held') this.#onHeld()
@@ -109,6 +110,11 @@ export class Claims implements AttemptOwner {
   /** Whether the store knows the outcomes of all attempts that have ended, and has no claim that the worker does not know. */
   get isReported(): boolean {
     return this.#sending === undefined && !this.#isInDoubt && this.#unsent.reports.length === 0
+  }
+
+  /** Whether the store has yet to learn of an attempt's outcome. */
+  get hasOutcomes(): boolean {
+    return this.#isSendingReports || this.#unsent.reports.length > 0
   }
 
   /** Sends a request if one is needed, after the other attempts that end in this turn of the event loop. */
@@ -184,7 +190,9 @@ export class Claims implements AttemptOwner {
         if (!isSettled) unsent.reports.push({ outcome: JOB_KEPT, token, id: claim.id })
     this.#unsent = nothingUnsent()
     this.#isInDoubt = false
+    this.#isSendingReports = unsent.reports.length > 0
     const reply = await this.#send(wanted, isInDoubt, unstarted, unsent)
+    this.#isSendingReports = false
     if (reply !== undefined) {
       this.#uncounted = reply.countsStarts ? unstarted + reply.claims.length : 0
       for (const resolve of unsent.waiters) resolve()
@@ -200,7 +208,7 @@ export class Claims implements AttemptOwner {
     const { part, policy, abandoned } = this.rules
     const { clerk, name: queue } = part
     const { reports } = unsent
-    const isExtended = clerk.clock.now() >= this.#plainUntil
+    const isExtended = !this.#isPlain
     const extension = isExtended ? { hasDefaultAttempts: this.#owner.hasDefaultAttempts, unstarted } : undefined
     const request = {
       session: this.session.id,
@@ -223,7 +231,12 @@ export class Claims implements AttemptOwner {
     } catch (error) {
       this.#sendAgain(unsent)
       if (isExtended && error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') {
-        this.#plainUntil = clerk.clock.now() + PLAIN_MS
+        this.#isPlain = true
+        clerk.clock.after(PLAIN_MS, () => {
+          this.#isPlain = false
+          this.#isInDoubt = true
+          this.schedule()
+        })
         return undefined
       }
       if (this.#failures === 0) this.#owner.onTrouble(error)
@@ -237,7 +250,8 @@ export class Claims implements AttemptOwner {
   #sendAgain({ reports, done, waiters }: Unsent): void {
     this.#unsent.reports.unshift(...reports.filter(({ outcome }) => outcome !== JOB_KEPT))
     this.#unsent.done.push(...done)
-    this.#unsent.waiters.push(...waiters)
+    if (this.rules.abandoned().aborted) for (const resolve of waiters) resolve()
+    else this.#unsent.waiters.push(...waiters)
     this.#isInDoubt = true
   }
 

@@ -35,6 +35,8 @@ export class Completion {
   refusal: Refusal | undefined
   /** Resolves when the running call has ended. Undefined if there is none. */
   pending: Promise<void> | undefined
+  /** The same for the part of the call that waits for the store's verdict. */
+  committing: Promise<unknown> | undefined
   readonly #attempt: Completing
 
   constructor(attempt: Completing) {
@@ -42,7 +44,7 @@ export class Completion {
   }
 
   complete(given: AnyTxn | undefined): Promise<TxnResult<[], []>> {
-    return this.#track('complete', async () => {
+    return this.track('complete', async () => {
       if (given !== undefined && typeof given?.completing !== 'function')
         throw invalid(`complete: expected a transaction that is not committed yet, not ${kindOf(given)}`)
       const txn = given ?? (new Txn(this.#attempt.ports, this.#attempt.kv) as AnyTxn)
@@ -54,7 +56,7 @@ export class Completion {
 
   transact<Result>(f: (t: Transaction) => Result | Promise<Result>): Promise<Result> {
     const { ports, kv, abandoned } = this.#attempt
-    return this.#track('transact', async () => {
+    return this.track('transact', async () => {
       checkFunction(f, 'transact')
       const budget = new Budget(kv.clerk, ports, { timeout: Infinity, failFast: false, signal: abandoned() })
       const commit = (txn: AnyTxn) => this.#commit(txn)
@@ -65,15 +67,16 @@ export class Completion {
   async #commit(txn: AnyTxn): Promise<TxnResult<[], []>> {
     const { kv, step, abandoned, check } = this.#attempt
     check('complete')
-    const result = await txn
-      .completing(kv.clerk, step)
-      .commit({ timeout: Infinity, failFast: false, signal: abandoned() })
-    this.isDone = result.ok
-    return result
+    const commit = txn.completing(kv.clerk, step).commit({ timeout: Infinity, failFast: false, signal: abandoned() })
+    const verdict = commit.then(({ ok }) => (this.isDone = ok)).finally(() => (this.committing = undefined))
+    // The caller gets the error.
+    this.committing = verdict.catch(() => undefined)
+    await verdict
+    return commit
   }
 
-  /** The attempt fails with the call's error, so a handler that does not await the call causes no unhandled rejection. */
-  #track<T>(what: string, call: () => Promise<T>): Promise<T> {
+  /** Runs a call that ends the attempt. The attempt fails with its error, so a handler that does not await the call causes no unhandled rejection. */
+  track<T>(what: string, call: () => Promise<T>): Promise<T> {
     if (this.isDone || this.pending !== undefined)
       return Promise.reject(invalid(`${what}: the job is already being completed, or has been`))
     const isFinal = this.refusal?.isFinal ?? false

@@ -4,6 +4,8 @@ import { sleepOn, type Clock } from '@coppice/protocol'
 
 /** Quick handlers share a turn for this long, so that their outcomes share a request. */
 const TURN_MS = 5
+/** Handlers that wait for something together may then compute together, so only this many begin to wait in one turn. */
+const TURN_HANDLERS = 25
 
 interface Waiting {
   /** Undefined once the attempt can start. */
@@ -13,11 +15,14 @@ interface Waiting {
 
 export class Starter {
   readonly #clock: Clock
+  readonly #attempts: ReadonlySet<unknown>
   readonly #waiting: Waiting[] = []
   #isRunning = false
 
-  constructor(clock: Clock) {
+  /** `attempts` holds those that have not ended. */
+  constructor(clock: Clock, attempts: ReadonlySet<unknown>) {
     this.#clock = clock
+    this.#attempts = attempts
   }
 
   get unstarted(): number {
@@ -40,10 +45,12 @@ export class Starter {
   async #run(): Promise<void> {
     const [clock, waiting] = [this.#clock, this.#waiting]
     this.#isRunning = true
-    for (let busyMs = 0; waiting.length > 0;) {
-      if (busyMs > TURN_MS) {
+    const running = (): number => this.#attempts.size - waiting.length
+    for (let [busyMs, before] = [0, running()]; waiting.length > 0;) {
+      if (busyMs > TURN_MS || running() - before >= TURN_HANDLERS) {
         await sleepOn(clock, 0)
         busyMs = 0
+        before = running()
       }
       if (waiting[0]!.reading !== undefined) await waiting[0]!.reading
       const startedAt = clock.now()

@@ -45,6 +45,8 @@ export interface Workplace {
 const WORK_OPTIONS = new Set(['concurrency', 'timeout', 'ttl', 'onError'])
 /** It outlasts a handler that blocks the event loop for 25 s, just before a renewal is due. */
 const DEFAULT_TTL_MS = 35_000
+/** A closing worker with nothing to report waits this long for its last request, and again for the end of its session. */
+const IDLE_CLOSE_MS = 3_000
 /** The connection's state already tells of these. */
 const OUTAGE_CODES = ['TIMEOUT', 'UNAVAILABLE', 'ABORTED']
 const DEFAULT_TIMEOUT_MS = 15 * 60_000
@@ -62,6 +64,7 @@ export class Worker {
   #claims: Claims | undefined
   #error: Error | undefined
   #onFinished: (() => void) | undefined
+  #cancelIdleWait: (() => void) | undefined
 
   /** @internal */
   constructor({ queue, kv, ports, retries }: Workplace, handler: JobHandler<unknown>, options: WorkOptions = {}) {
@@ -162,8 +165,9 @@ export class Worker {
       this.#closing.abort(undefined)
       this.#onProgress()
     })
+    this.#cancelIdleWait?.()
     // A session that cannot be closed expires.
-    await this.#claims?.session[Symbol.asyncDispose]()
+    await this.#claims?.session.close({ timeout: IDLE_CLOSE_MS }).catch(() => undefined)
   }
 
   #openSession(): Promise<Session> {
@@ -208,6 +212,12 @@ export class Worker {
     if (isCutOff && !heldResourcesOf(this.#queue.part.clerk).closing) this.#abandoned.abort(undefined)
     // A session that has resumed still holds its jobs, which must be given back.
     else if (this.#abandoned.signal.aborted) this.#abandoned = plainAbort()
-    if (this.#owner.attempts.size === 0 && (isCutOff || claims.isReported)) this.#onFinished()
+    if (this.#owner.attempts.size > 0) return
+    if (isCutOff || claims.isReported) this.#onFinished()
+    else if (!claims.hasOutcomes)
+      this.#cancelIdleWait ??= this.#queue.part.clerk.clock.after(IDLE_CLOSE_MS, () => {
+        this.#abandoned.abort(undefined)
+        this.#onFinished!()
+      })
   }
 }

@@ -98,6 +98,11 @@ export class Session {
     return this.#hold.until - (this.#clerk.clock.doubtMs ?? 0)
   }
 
+  /** @internal The time since the latest answered keep-alive was sent. */
+  get silentMs(): Millis {
+    return this.#clerk.clock.now() - (this.validUntil - this.#safeMs())
+  }
+
   /** Records a keep-alive that was sent no later than `sentAt`. */
   kept(sentAt: Millis): void {
     this.#hold.prolong(sentAt, this.#safeMs())

@@ -23,7 +23,7 @@ export function applyLimit(
   const { queue, change } = decodeLimit(b, op.keyStart)
   const old = Limit.of(jobs.at(index, elapsedMs, changes).rows, queue)
   const limit = old ?? new Limit(jobs.rows, queue)
-  limit.change(change)
+  limit.change(change, elapsedMs)
   limit.save(index)
   dispatcher.dispatch(queue)
   out.u8(old === undefined ? 0 : 1)

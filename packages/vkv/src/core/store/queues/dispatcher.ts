@@ -7,12 +7,11 @@ import { compareBytes } from '../../table/compare-bytes.ts'
 import { EXPIRY_QUEUE, ID_BYTES, readOrdered, type ExpiryIndex } from '../../table/expiry-index.ts'
 import { idOf, jobName } from '../../wire/queues/job-names.ts'
 import { CHANGE_JOB_OFFERED, writeClaim } from '../../wire/queues/work.ts'
-import { isLoss } from './job-errors.ts'
+import { isUntoldLoss } from './job-errors.ts'
 import type { Jobs } from './jobs.ts'
 import { Limit } from './limit.ts'
-import type { Counts } from './queue-counters.ts'
 import { APART, OFFERED, PENDING, PLACE_BYTES, RUNNING, RUNS_APART, WAITING, WAKE_UP } from './queue-rows.ts'
-import type { QueueRows } from './queue-rows.ts'
+import type { JobRecord, QueueRows } from './queue-rows.ts'
 import { attemptsOf, type Worker } from './worker-rows.ts'
 
 /** One entry makes at most this many offers for a queue. A tick continues with the rest. */
@@ -85,21 +84,20 @@ export class Dispatcher {
     return Math.max(1, Math.min(wanted, Math.ceil((ready + held + own) / workers) - own))
   }
 
-  /** Begins a job's next attempt, and writes the claim. `state` is OFFERED or RUNNING. */
-  handOut(name: Uint8Array, session: Index, worker: Worker, state: number, counts: Counts, out: Writer): void {
+  /** Begins a job's next attempt, writes the claim, and returns the job. `state` is OFFERED or RUNNING. */
+  handOut(name: Uint8Array, session: Index, worker: Worker, state: number, out: Writer): JobRecord {
     const { payloads, now } = this.#jobs
     const job = this.#jobs.handOut(name, session, state)
     const waitedMs = now - readOrdered(job.place, 0)
-    counts.started++
-    counts.waitedMs += waitedMs
     writeClaim(out, {
       id: idOf(name),
       attempt: job.attempt,
       version: payloads.versionOf(payloads.find(name, 0, name.length)),
       extension: worker.isExtended
-        ? { attempts: attemptsOf(job, worker), followsLoss: isLoss(job.error), waitedMs, trace: job.trace }
+        ? { attempts: attemptsOf(job, worker), followsLoss: isUntoldLoss(job.error), waitedMs, trace: job.trace }
         : undefined,
     })
+    return job
   }
 
   #offer(queue: Uint8Array, session: Index, next: Next): void {
@@ -108,7 +106,7 @@ export class Dispatcher {
     jobs.workers.set(jobs.index, queue, session, worker, { ...worker, waitingAt: 0 })
     const w = this.#value
     w.reset()
-    this.handOut(jobName(queue, next, PLACE_BYTES), session, worker, OFFERED, jobs.counters.of(queue), w)
+    this.handOut(jobName(queue, next, PLACE_BYTES), session, worker, OFFERED, w)
     jobs.publish(queue, session, CHANGE_JOB_OFFERED, w.view())
   }
 

@@ -17,7 +17,7 @@ import { idOf, queueOf, topicOfWorker } from '../../wire/queues/job-names.ts'
 import { CHANGE_JOB_REPLACED, CHANGE_JOB_REVOKED, type Retry } from '../../wire/queues/work.ts'
 import { endOf } from '../lifetimes/session-table.ts'
 import { FormerAttempts, type FormerAttempt } from './former-attempts.ts'
-import { countedErrorBytes, LOSS_MARK, WORKER_ENDED } from './job-errors.ts'
+import { asTold, countedErrorBytes, LOSS_MARK, WORKER_ENDED } from './job-errors.ts'
 import { QueueCounters } from './queue-counters.ts'
 import { APART, APART_LOSSES, BLOCKED, CANCELLED, DEAD, PENDING, REPLACED, RUNNING } from './queue-rows.ts'
 import { isClaimed, PLACE_BYTES, QueueRows, type JobRecord } from './queue-rows.ts'
@@ -139,14 +139,15 @@ export class Jobs {
     const next = this.#unclaimed(job, job.attempt - 1, place)
     this.#set(name, job, {
       ...next,
-      error: refusal?.length ? refusal : job.error,
+      error: refusal?.length ? refusal : asTold(job.error),
       returns: Math.min(returns + 1, MAX_RETURNS),
     })
   }
 
   postpone(name: Uint8Array, job: JobRecord, { pauseMs, earlierMs }: Retry): void {
     if (pauseMs === 0) return this.giveBack(name, job)
-    this.#set(name, job, this.#unclaimed(job, job.attempt - 1, this.#place(pauseMs, earlierMs)))
+    const next = this.#unclaimed(job, job.attempt - 1, this.#place(pauseMs, earlierMs))
+    this.#set(name, job, { ...next, error: asTold(job.error) })
   }
 
   /** Ends a claim whose attempt has failed. The job may have `attempts` in all. */

@@ -45,12 +45,16 @@ export class Limit {
   }
 
   /** The recent starts still count under a new rate. */
-  change(change: LimitChange): void {
+  change(change: LimitChange, now: Millis): void {
+    const perMs = this.rule.rate?.perMs
     const { running, ...others } = this.rule
     if (typeof change === 'object') this.rule = change
     else this.#isPaused = change === 'pause'
     if (change === 'remove') this.rule = {}
     if (change === 'resume' && running === 0) this.rule = others
+    // The steps of a long period reach far into the future.
+    if (this.rule.rate?.perMs !== perMs)
+      this.#starts = this.#starts.map(({ at, count }) => ({ at: Math.min(at, now + 1), count }))
     if (this.rule.rate === undefined) {
       this.#starts = []
       this.#unstarted.clear()
@@ -69,13 +73,16 @@ export class Limit {
     return oldest === undefined || this.#freePlaces() <= 0 ? Infinity : oldest.at + this.rule.rate!.perMs
   }
 
+  /** A negative count takes back claims whose handlers have not started. */
   onClaims(session: Index, count: number): void {
     if (this.rule.rate === undefined || count === 0) return
-    this.#unstarted.set(session, (this.#unstarted.get(session) ?? 0) + count)
+    const unstarted = (this.#unstarted.get(session) ?? 0) + count
+    if (unstarted > 0) this.#unstarted.set(session, unstarted)
+    else this.#unstarted.delete(session)
     this.#hasChanged = true
   }
 
-  /** Records that all but `unstarted` of the worker's claims have started by now, or never will. */
+  /** Records that all but `unstarted` of the worker's claims have started by now. */
   onStarts(session: Index, unstarted: number, now: Millis): void {
     const count = (this.#unstarted.get(session) ?? 0) - unstarted
     if (count <= 0) return

@@ -4,14 +4,20 @@ import { EMPTY_BYTES, MAX_STORED_REPLY_BYTES, type Index, type Writer } from '@c
 import type { Job } from '@coppice/replica'
 import { jobName, MAX_JOB_ID_BYTES, MAX_TRACE_BYTES } from '../../wire/queues/job-names.ts'
 import { CHANGE_WORKER_ENDED, JOB_DONE, JOB_GIVEN_UP, JOB_KEPT, JOB_POSTPONED } from '../../wire/queues/work.ts'
-import { JOB_REFUSED, REPLY_COUNTS_STARTS, REPLY_EXTENDED, REPLY_WAITING } from '../../wire/queues/work.ts'
+import {
+  JOB_REFUSED,
+  JOB_RELEASED,
+  REPLY_COUNTS_STARTS,
+  REPLY_EXTENDED,
+  REPLY_WAITING,
+} from '../../wire/queues/work.ts'
 import type { JobReport, WorkRequest } from '../../wire/queues/work.ts'
 import { WRITE_OK, WRITE_SESSION_ENDED } from '../../wire/replies/replies.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import type { Jobs } from './jobs.ts'
 import { Limit } from './limit.ts'
-import type { Counts } from './queue-counters.ts'
-import { CANCELLED, OFFERED, REPLACED, RUNNING, type QueueRows } from './queue-rows.ts'
+import { countStart, type Counts } from './queue-counters.ts'
+import { CANCELLED, OFFERED, REPLACED, RUNNING, type JobRecord, type QueueRows } from './queue-rows.ts'
 import { attemptsOf, type Worker } from './worker-rows.ts'
 
 /** A reply takes payloads up to this size in all, and claims for as long as it can be stored for a retry. */
@@ -44,12 +50,23 @@ export class Workers {
     const start = out.length
     out.u8(WRITE_OK)
     out.u53(jobs.index)
-    for (const report of reports) out.u8(this.#report(request, worker, report, counts) ? 1 : 0)
+    /** The claims that end although their handlers have not started. */
+    let unused = 0
+    for (const report of reports) {
+      const name = jobName(queue, report.id)
+      const job = jobs.held(name, session, report.token)
+      if (job !== undefined) this.#report(name, job, worker, report, counts)
+      if (job !== undefined && isExtended && report.outcome === JOB_RELEASED) unused++
+      out.u8(job !== undefined || this.#reportFormer(name, session, report) ? 1 : 0)
+    }
     // The worker has not seen an offer that it does not mention, or cannot take it.
-    this.#releaseAll(OFFERED, queue, session, [])
-    if (request.policy !== undefined) this.#releaseAll(RUNNING, queue, session, reports)
+    unused += this.#releaseAll(OFFERED, queue, session, [])
+    if (request.policy !== undefined) unused += this.#releaseAll(RUNNING, queue, session, reports)
     this.#endFormers(queue, session, request.policy && reports)
-    const waitingAt = this.#claim(request, worker, counts, out, start) ? jobs.index : 0
+    const limit = Limit.of(this.#rows, queue)
+    limit?.onClaims(session, -unused)
+    limit?.onStarts(session, extension?.unstarted ?? 0, jobs.now)
+    const waitingAt = this.#claim(request, worker, limit, out, start) ? jobs.index : 0
     if (request.policy !== undefined || waitingAt !== old!.waitingAt || isExtended !== old!.isExtended)
       jobs.workers.set(jobs.index, queue, session, old, { ...worker, waitingAt })
     this.#dispatcher.dispatch(queue)
@@ -86,13 +103,9 @@ export class Workers {
     return ended
   }
 
-  /** Returns whether the worker held the job. */
-  #report({ queue, session }: WorkRequest, worker: Worker, report: JobReport, counts: Counts): boolean {
+  #report(name: Uint8Array, job: JobRecord, worker: Worker, { outcome, retry }: JobReport, counts: Counts): void {
     const jobs = this.#jobs
-    const { outcome, retry } = report
-    const name = jobName(queue, report.id)
-    const job = jobs.held(name, session, report.token)
-    if (job === undefined) return this.#reportFormer(name, session, report)
+    if (job.state === OFFERED && outcome !== JOB_RELEASED) countStart(counts, job, jobs.now)
     if (outcome === JOB_DONE) {
       jobs.remove(name, job)
       counts.completed++
@@ -104,10 +117,9 @@ export class Workers {
       jobs.fail(name, job, outcome === JOB_GIVEN_UP ? 0 : attemptsOf(job, worker), retry)
       counts.failed++
     }
-    return true
   }
 
-  /** Whatever the outcome of a former attempt, it has no effect on the job that has its id now. */
+  /** Returns whether the attempt may go on. Its outcome has no effect on the job that has its id now. */
   #reportFormer(name: Uint8Array, session: Index, { outcome, token }: JobReport): boolean {
     const jobs = this.#jobs
     const former = jobs.formers.get(name)
@@ -117,15 +129,19 @@ export class Workers {
     return former.state === REPLACED
   }
 
-  /** Releases the worker's jobs of one state, except those with a report in `kept`. */
-  #releaseAll(state: number, queue: Uint8Array, session: Index, kept: readonly JobReport[]): void {
-    if (this.#rows.at(state, queue, session).first() === undefined) return
+  /** Releases the worker's jobs of one state, except those with a report in `kept`, and returns their number. */
+  #releaseAll(state: number, queue: Uint8Array, session: Index, kept: readonly JobReport[]): number {
+    let released = 0
+    if (this.#rows.at(state, queue, session).first() === undefined) return released
     const claims = claimsIn(kept)
     for (const id of this.#rows.at(state, queue, session).all()) {
       const name = jobName(queue, id)
       const job = this.#rows.job(name)!
-      if (!claims.has(claimName(job.token, id))) this.#jobs.release(name, job)
+      if (claims.has(claimName(job.token, id))) continue
+      this.#jobs.release(name, job)
+      released++
     }
+    return released
   }
 
   /** Ends the former attempts that the worker has not accepted, and those that are missing from a list of all that it knows. */
@@ -143,12 +159,11 @@ export class Workers {
   }
 
   /** Completes the reply that begins at `start`. Returns whether the worker wants more jobs than it could get. */
-  #claim(request: WorkRequest, worker: Worker, counts: Counts, out: Writer, start: number): boolean {
+  #claim(request: WorkRequest, worker: Worker, limit: Limit | undefined, out: Writer, start: number): boolean {
     const { queue, session, wanted, policy, extension } = request
     const { payloads, now, index } = this.#jobs
     const dispatcher = this.#dispatcher
-    const limit = Limit.of(this.#rows, queue)
-    limit?.onStarts(session, extension?.unstarted ?? 0, now)
+    const counts = this.#jobs.counters.of(queue)
     const [share, room] = [dispatcher.shareOf(queue, session, wanted), limit?.room(now) ?? Infinity]
     const hasJobsApart = dispatcher.hasJobsApart(queue)
     const lastAt = start + MAX_STORED_REPLY_BYTES - (extension ? MAX_EXTENDED_CLAIM_BYTES : MAX_CLAIM_BYTES)
@@ -159,7 +174,7 @@ export class Workers {
       const name = claimed < room ? dispatcher.nextReady(queue, session, hasJobsApart) : undefined
       isWaiting = name === undefined
       if (name === undefined || claimed === share) break
-      dispatcher.handOut(name, session, worker, RUNNING, counts, out)
+      countStart(counts, dispatcher.handOut(name, session, worker, RUNNING, out), now)
       const handle = payloads.find(name, 0, name.length)
       const length = payloads.valueLengthOf(handle)
       // A reply is lost with any of its payloads. The request after a lost reply has a policy, and must not meet that again.
