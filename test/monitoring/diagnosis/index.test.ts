@@ -232,10 +232,12 @@ test('a quota is reported from 80 % on', () => {
 test('dead jobs and a backlog without a worker are advice, which names the largest queues', () => {
   const troubledQueues = [1, 2, 3, 4, 5, 6].map((dead) => ({ name: `q${dead}`, dead, unattended: 0, oldestReadyMs: 0 }))
   troubledQueues.push({ name: 'mail\n', dead: 0, unattended: 1, oldestReadyMs: 90_000 })
-  expect(findingsOf(cluster({ r1: replica({ troubledQueues }) }), 'server')).toMatchObject([
+  const looked = { ...cluster({ r1: replica({ troubledQueues }) }), options: '--data here' }
+  expect(findingsOf(looked, 'server')).toMatchObject([
     {
       cause: 'no worker runs for 1 ready job in the queue "mail\\n" of group main',
       effect: 'The oldest job has waited for 90 s',
+      next: expect.stringMatching(/: coppice queue ls --data here$/),
       isAdvice: true,
     },
     { cause: 'group main has 21 dead jobs in the queues "q6", "q5", "q4", "q3", "q2" and 1 more', isAdvice: true },
