@@ -7,6 +7,7 @@ import { editedText } from './codecs.ts'
 import { ValueProblem, type ValuePath } from './invalid-value.ts'
 import type { Origin, Origins } from './origins.ts'
 import { differenceOf } from './same-value.ts'
+import { remembered } from './remembered.ts'
 import { fieldOf, isObject, isRecord } from './value-paths.ts'
 
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/.source
@@ -130,13 +131,13 @@ class Edit {
   }
 
   #partsOf(json: string): readonly string[] {
-    return this.#inherited.size === 0 ? partsOf(json) : this.#parts.getOrInsertComputed(json, partsOf)
+    return this.#inherited.size === 0 ? partsOf(json) : remembered(this.#parts, json, partsOf)
   }
 
   #textAt(path: ValuePath): string {
     if (path.length === 0) return this.#json.trim()
     const parent = path.slice(0, -1)
-    const texts = this.#texts.getOrInsertComputed(JSON.stringify(parent), () => {
+    const texts = remembered(this.#texts, JSON.stringify(parent), () => {
       const json = this.#textAt(parent)
       const entries = this.#partsOf(json).map((part, i): [string | number, string] => {
         if (json[0] === '[') return [i, part.trim()]

@@ -2,6 +2,7 @@
 // the schema does not declare, or values that it reads as others. That content stays with the object if the function keeps,
 // changes or spreads it, and never goes to another. Such an object therefore carries an enumerable symbol while the function runs.
 import { ValueProblem, type ValuePath } from './invalid-value.ts'
+import { remembered } from './remembered.ts'
 import { differencesOf } from './same-value.ts'
 import { dateOf } from './schema.ts'
 import { fieldOf, isObject, isRecord, partAt } from './value-paths.ts'
@@ -170,7 +171,7 @@ function aligned(value: unknown, data: unknown, print: Print): (path: ValuePath)
   const isSame = (part: unknown, json: unknown): boolean => {
     if (!Array.isArray(json)) return isRecord(part) && (isCopyable(part) || Object.isExtensible(part))
     if (!Array.isArray(part) || part.length !== json.length) return false
-    return orders.getOrInsertComputed(json, () => isInOrder(part, json))
+    return remembered(orders, json, () => isInOrder(part, json))
   }
   return (path) => {
     let [part, json] = [value, data]
