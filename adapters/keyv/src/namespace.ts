@@ -11,6 +11,8 @@ export class Namespace {
   readonly #former: FormerEntries
   #markers: Promise<AdapterEntry[]> | undefined
   #hasStoredMarkers = false
+  /** Resolves when all writes so far have been sent. It is undefined if none is waiting. */
+  #unsent: Promise<void> | undefined
 
   constructor(store: AdapterStore, layout: Layout) {
     this.#store = store
@@ -19,6 +21,7 @@ export class Namespace {
   }
 
   async get(key: string): Promise<string | undefined> {
+    if (this.#unsent !== undefined) await this.#unsent
     const text = await this.#store.getText(this.#layout.stored(key))
     if (text !== undefined || this.#former.isSettled(key)) return text
     const former = await this.#former.keysOf([key])
@@ -27,40 +30,48 @@ export class Namespace {
   }
 
   async getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
+    await this.#unsent
     return this.#getMany(keys, await this.#former.keysOf(keys))
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
+    await this.#unsent
     return this.#eachKey(keys, await this.#former.keysOf(keys), (stored) => this.#store.hasMany(stored))
   }
 
   async setMany(entries: readonly (AdapterEntry & { readonly key: string })[]): Promise<void> {
     const [first] = entries
     if (first === undefined) return
-    if (entries.length === 1 && this.#hasStoredMarkers && this.#former.isSettled(first.key))
+    if (
+      entries.length === 1 &&
+      this.#hasStoredMarkers &&
+      this.#unsent === undefined &&
+      this.#former.isSettled(first.key)
+    )
       return this.#store.set(this.#layout.stored(first.key), first.value, first.ttlMs)
-    const former = await this.#former.keysOf(entries.map(({ key }) => key))
-    const writes: AdapterEntry[] = entries.flatMap((entry, i) => [
-      { ...entry, key: this.#layout.stored(entry.key) },
-      // Delete the former entry. Otherwise its value would reappear when the new one expires.
-      ...former[i]!.map((key) => ({ key, value: '', ttlMs: 0 })),
-    ])
-    if (!this.#hasStoredMarkers) writes.unshift(...(await this.#markersOnce()))
-    await this.#store.setMany(writes)
+    const keys = entries.map(({ key }) => key)
+    const search = Promise.all([this.#former.keysOf(keys), this.#hasStoredMarkers ? [] : this.#markersOnce()])
+    await this.#inOrder(search, ([former, markers]) => {
+      const writes = entries.flatMap((entry, i) => [
+        { ...entry, key: this.#layout.stored(entry.key) },
+        // Delete the former entry. Otherwise its value would reappear when the new one expires.
+        ...former[i]!.map((key) => ({ key, value: '', ttlMs: 0 })),
+      ])
+      return this.#store.setMany([...markers, ...writes])
+    })
     this.#hasStoredMarkers = true
   }
 
   /** Returns for each key whether it existed. */
-  async deleteMany(keys: readonly string[]): Promise<boolean[]> {
-    // Without a wait, a later set cannot overtake the deletion.
-    const isSettled = keys.every((key) => this.#former.isSettled(key))
-    const former = isSettled ? keys.map(() => []) : await this.#former.keysOf(keys)
-    return this.#eachKey(keys, former, (stored) => this.#store.deleteMany(stored))
+  deleteMany(keys: readonly string[]): Promise<boolean[]> {
+    return this.#inOrder(this.#former.keysOf(keys), (former) =>
+      this.#eachKey(keys, former, (stored) => this.#store.deleteMany(stored)),
+    )
   }
 
   async clear(): Promise<void> {
     const { prefix } = this.#layout
-    await this.#store.clear(prefix)
+    await this.#inOrder(Promise.resolve(), () => this.#store.clear(prefix))
     if (prefix === NO_NAMESPACE) await this.#deleteKeysWithoutColon()
     await this.#former.clear()
   }
@@ -73,7 +84,23 @@ export class Namespace {
       if (prefixOf(key) === prefix) yield [listed(key), textOf(value)]
   }
 
-  /** The first writes share one search, and so keep their order. */
+  /** Sends a write when its search has ended and all earlier writes have been sent, so that it overtakes none. */
+  async #inOrder<Found, T>(search: Promise<Found>, send: (found: Found) => Promise<T>): Promise<T> {
+    const { promise: sent, resolve } = Promise.withResolvers<void>()
+    const earlier = this.#unsent
+    this.#unsent = sent
+    let writing: Promise<T>
+    try {
+      await Promise.allSettled([earlier, search])
+      writing = send(await search)
+    } finally {
+      if (this.#unsent === sent) this.#unsent = undefined
+      resolve()
+    }
+    return writing
+  }
+
+  /** The first writes share one search. */
   #markersOnce(): Promise<AdapterEntry[]> {
     return (this.#markers ??= this.#former.markers().catch((error: unknown) => {
       this.#markers = undefined

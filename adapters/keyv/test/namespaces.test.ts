@@ -100,3 +100,24 @@ describe('an entry under a former key', () => {
     expect(await new Keyv6({ store: new KeyvCoppice(db, { prefix }), namespace: 'user' }).get('7')).toBe('old')
   })
 })
+
+describe.each([undefined, 'a', 'a:b'])('in the namespace %s, calls take effect in their order', (namespace) => {
+  const CALLS = {
+    set: [(store, key) => store.set(key, 'later'), 'later'],
+    delete: [(store, key) => store.delete(key), undefined],
+    clear: [(store) => store.clear(), undefined],
+  } as const
+  const cases = Object.keys(CALLS).flatMap((call) => ['k', 'user:7'].map((key) => [call, key]))
+
+  test.each(cases)('%s of %s does not overtake a write that nothing awaits', async (call, key) => {
+    const [start, expected] = CALLS[call]
+    const store = new KeyvCoppice(db, { prefix: fresh() })
+    store.namespace = namespace
+    // The first write searches for former entries, and the second need not.
+    for (let round = 0; round < 2; round++) {
+      const entries = [key, 'other'].map((key) => ({ key, value: 'earlier' }))
+      await Promise.all([store.setMany(entries), start(store, key)])
+      expect(await store.get(key)).toBe(expected)
+    }
+  })
+})
