@@ -102,7 +102,83 @@ test.each<[string, (kv: Kv) => Kv<Data, Data>, fc.Arbitrary<unknown>]>([
   },
 )
 
+describe('bytes as a value', () => {
+  const inverted = (bytes: Uint8Array) => bytes.map((byte) => ~byte)
+  const writes: [string, (view: Kv<string, unknown>, bytes: Uint8Array) => Promise<unknown>][] = [
+    ['put', (view, bytes) => view.put('k', bytes)],
+    ['putMany', (view, bytes) => view.putMany([{ key: 'k', value: bytes }])],
+    ['condPut', (view, bytes) => view.condPut('k', undefined, bytes)],
+    ['update', (view, bytes) => view.update('k', () => bytes)],
+    ['txn', async (view, bytes) => view.txn().put('k', bytes).commit()],
+    ['transact', (view, bytes) => view.transact((t) => t.put('k', bytes))],
+  ]
+
+  test.each(writes)('%s passes them through a codec whose values are bytes', async (_, write) => {
+    const { world, kv } = setUp()
+    const view = kv.with<Uint8Array>({ encode: inverted, decode: inverted })
+    await world.run(write(view as Kv<string, unknown>, Uint8Array.of(1, 2)))
+    expect([...(await world.run(kv.bytes.get('k')))!]).toEqual([254, 253])
+    await world.run(view.update('k', (bytes) => Uint8Array.of(...bytes!, 3)))
+    expect([...(await world.run(view.get('k')))!]).toEqual([1, 2, 3])
+  })
+
+  test.each(writes)('%s takes them as the stored form only if the view can read them', async (_, write) => {
+    const { world, kv } = setUp()
+    const big = kv.with({
+      encode: (n: bigint) => Buffer.from(n.toString()),
+      decode: (b) => BigInt(Buffer.from(b).toString()),
+    })
+    for (const view of [kv.json(), kv.typed(z.number()), big] as Kv<string, unknown>[]) {
+      await expect(world.run(write(view, Buffer.from('seven')))).rejects.toMatchObject(REFUSED)
+      expect(await world.run(kv.has('k'))).toBe(false)
+      await world.run(write(view, Buffer.from('7')))
+      expect(Number(await world.run(view.get('k')))).toBe(7)
+      await world.run(kv.delete('k'))
+    }
+  })
+
+  test('a condition can name bytes that the view cannot read', async () => {
+    const { world, kv } = setUp()
+    await world.run(kv.put('k', 'seven'))
+    expect(await world.run(kv.json().condPut('k', Buffer.from('seven'), 7))).toMatchObject({ ok: true })
+  })
+})
+
+test('the function of else cannot be async, because the commit would lack its later steps', () => {
+  const txn = setUp().kv.txn()
+  expect(() => txn.else((async () => undefined) as never)).toThrow('cannot be async')
+})
+
 describe('kv.json()', () => {
+  class Secret {
+    #text = 'lost'
+    static reveal(secret: Secret): string {
+      return secret.#text
+    }
+  }
+
+  test('stores an instance whose private members are static, accessors or methods', async () => {
+    class Order {
+      static #count = 0
+      static next(): number {
+        return this.#count++
+      }
+      items = [1]
+      get #size(): number {
+        return this.items.length
+      }
+      #twice(this: void, item: number): number {
+        return 2 * item
+      }
+      doubled(): number[] {
+        return [this.#size, ...this.items.map(this.#twice)]
+      }
+    }
+    const { world, kv } = setUp()
+    await world.run(kv.json().put('k', new Order()))
+    expect(await world.run(kv.get('k'))).toBe('{"items":[1]}')
+  })
+
   test.each<[string, unknown, unknown[]]>([
     ['the type Set', { roles: new Set(['admin']) }, ['roles']],
     ['the type Map', [{ stock: new Map() }], [0, 'stock']],
@@ -116,6 +192,7 @@ describe('kv.json()', () => {
     ['the type Uint8Array', { a: Buffer.from('a') }, ['a']],
     ['the private fields of Money', { price: new Money() }, ['price']],
     ['the private fields of Price', [new (class Price extends Money {})()], [0]],
+    ['the private fields of Secret', new Secret(), []],
     ['the private fields of Compiled', new Compiled(), []],
     ['the type Set', { a: { toJSON: () => ({ roles: new Set() }) } }, ['a', 'roles']],
     ['NaN', { a: { toJSON: () => NaN } }, ['a']],

@@ -6,7 +6,7 @@ import type { Step } from '../../core/wire/operations/txn-operations.ts'
 import { generatedId, jobName, MAX_JOB_ID_BYTES, queueOf } from '../../core/wire/queues/job-names.ts'
 import { durationMs } from '../calls/duration.ts'
 import type { StepList } from '../kv/transactions/txn-steps.ts'
-import { invalid, kindOf, textBytes } from '../values/codecs.ts'
+import { invalid, isStoredForm, kindOf, textBytes, type Comparing } from '../values/codecs.ts'
 import { ownEncoding } from '../values/filled-defaults.ts'
 import type { View } from '../values/view.ts'
 
@@ -64,9 +64,10 @@ export function addEnqueue<T>(
   if (typeof ifAbsent !== 'boolean') throw invalid(`enqueue: ifAbsent must be true or false, not ${kindOf(ifAbsent)}`)
   if (ifAbsent && id === undefined) throw invalid('enqueue: ifAbsent needs an id')
   const key = id === undefined ? jobName(part.name, EMPTY_BYTES) : nameOfJob(part, id)
-  const value = view.value(part.name, data, 'the job')
   // A view takes bytes for the stored form, which no worker could decode.
-  if (value === data) throw invalid('enqueue: the data of a job must be JSON; encode bytes as text, such as base64')
+  if (isStoredForm(view.values as Comparing, data))
+    throw invalid('enqueue: the data of a job must be JSON; encode bytes as text, such as base64')
+  const value = view.value(part.name, data, 'the job')
   const delayMs = delay === undefined ? 0 : pauseMs(delay, 'delay')
   const position = list.steps.length
   list.add(

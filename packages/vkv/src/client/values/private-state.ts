@@ -1,7 +1,9 @@
 // Recognizes an instance of a class whose state JSON cannot see, because it is not in the instance's public fields.
 
-/** A use of a private field, as opposed to the call of a private method. */
-const PRIVATE_FIELD = /\bthis\.#[\p{ID_Continue}$]+(?![\p{ID_Continue}$(])/u
+/** A use of a private member, other than a call. */
+const PRIVATE_USE = /(?<=[\p{ID_Continue}$])\.(#[\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])/gu
+/** The declaration of a private member that holds nothing of an instance: a static member, an accessor or a method. */
+const STATELESS = /\bstatic\s*(#[\p{ID_Continue}$]+)|(?<!\.)(#[\p{ID_Continue}$]+)\s*\(/gu
 
 interface Class {
   readonly hasPrivateFields: boolean
@@ -39,9 +41,14 @@ function classOf(prototype: object | null): Class {
   const members = Object.getOwnPropertyDescriptors(prototype) as Record<string, PropertyDescriptor>
   const source = Object.hasOwn(members, 'constructor') ? String(members['constructor']!.value) : ''
   known = {
-    hasPrivateFields: inherited.hasPrivateFields || PRIVATE_FIELD.test(source),
+    hasPrivateFields: inherited.hasPrivateFields || usesPrivateField(source),
     getters: [...inherited.getters, ...Object.keys(members).filter((name) => members[name]!.get !== undefined)],
   }
   classes.set(prototype, known)
   return known
+}
+
+function usesPrivateField(source: string): boolean {
+  const stateless = new Set([...source.matchAll(STATELESS)].map(([, field, method]) => field ?? method))
+  return [...source.matchAll(PRIVATE_USE)].some(([, name]) => !stateless.has(name))
 }
