@@ -223,3 +223,8 @@ test.each([10, 40_000])('a get finds a value of %i bytes although its holder end
   }
   expect((await world.run(cache.get('k')))?.length).toBe(length)
 })
+
+test('a cache refuses the view of another connection, which may belong to another group', () => {
+  const [one, other] = [open(new World(1)), open(new World(2))]
+  expect(() => one.db.cached({ of: other.db.kv })).toThrow('the view belongs to another connection')
+})
