@@ -17,7 +17,7 @@ function importsOf(file: string): string[] {
       .every((n) => n.trim() === '' || /^\s*type\s/.test(n))
     if (types === undefined && onlyTypes !== true) found.push(from!)
   }
-  return found
+  return [...found, ...source.matchAll(/\bimport\('([^']+)'\)/g).map(([, from]) => from!)]
 }
 
 function loaded(entry: string): { files: Set<string>; modules: Set<string> } {

@@ -5,7 +5,7 @@ import { Module, type DynamicModule, type FactoryProvider, type ModuleMetadata }
 import { DiscoveryModule, ModulesContainer } from '@nestjs/core'
 import { CronOnceJobs } from './cron-once.ts'
 import { RUNNING, RunningMethods } from './running.ts'
-import { Shutdown, ShutdownOrderModule } from './shutdown.ts'
+import { Shutdown, ShutdownOrderModule, type Connection } from './shutdown.ts'
 import { COPPICE } from './tokens.ts'
 
 /** The options of the module, in addition to those of `connect`. */
@@ -20,7 +20,6 @@ export interface CoppiceModuleAsyncOptions extends Pick<ModuleMetadata, 'imports
   readonly useFactory: (...args: never[]) => CoppiceModuleOptions | Promise<CoppiceModuleOptions>
 }
 
-type Connection = ReturnType<typeof openOrUse>
 const CONNECTION = Symbol('coppice connection')
 
 /** Provides the `Db` globally, and enables `@CronOnce` and `@Locked`: `imports: [CoppiceModule.forRoot({ url })]`. */
@@ -40,7 +39,8 @@ export class CoppiceModule {
       inject,
       useFactory: async (...args: unknown[]) => {
         const { url, ...options } = await useFactory(...(args as never[]))
-        return openOrUse(url, options)
+        const { db, close } = openOrUse(url, options)
+        return { db, close, isOwn: db !== url }
       },
     }
     const db: FactoryProvider<Db> = { provide: COPPICE, inject: [CONNECTION], useFactory: ({ db }: Connection) => db }
@@ -48,8 +48,8 @@ export class CoppiceModule {
     const shutdown: FactoryProvider<Shutdown> = {
       provide: Shutdown,
       inject: [ModulesContainer, CronOnceJobs, RUNNING, CONNECTION],
-      useFactory: (modules: ModulesContainer, jobs: CronOnceJobs, methods: RunningMethods, { close }: Connection) =>
-        new Shutdown(modules, jobs, methods, close),
+      useFactory: (modules: ModulesContainer, jobs: CronOnceJobs, methods: RunningMethods, opened: Connection) =>
+        new Shutdown(modules, jobs, methods, opened),
     }
     return {
       module: CoppiceModule,

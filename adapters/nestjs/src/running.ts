@@ -40,14 +40,14 @@ export class RunningMethods {
 
   /**
    * Waits as a drain does. New calls are admitted until the running ones have ended, because those may need them. From
-   * then on, only admitted work can call a method.
+   * then on, only admitted work can call a method, if `refuses` is true.
    */
-  async finish(): Promise<void> {
+  async finish(refuses: boolean): Promise<void> {
     if (this.#state === 'open') {
       this.#state = 'waiting'
       await Promise.allSettled(this.#calls)
     }
-    this.#state = 'refusing'
+    if (refuses) this.#state = 'refusing'
     await Promise.allSettled(this.#calls)
   }
 }

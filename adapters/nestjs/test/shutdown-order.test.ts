@@ -17,7 +17,7 @@ for (const major of [10, 11, 12]) {
 }
 
 describe.each(versions)('@coppice/nestjs', (major, nest) => {
-  const { COPPICE, CoppiceModule, CronOnce, Global, Inject, Locked, Module, NestFactory } = nest
+  const { COPPICE, CoppiceModule, CronOnce, Global, Inject, Locked, Injectable, Module, NestFactory, Scope } = nest
 
   function decorate({ prototype }, method: string, decorator) {
     const descriptor = Object.getOwnPropertyDescriptor(prototype, method)
@@ -44,7 +44,7 @@ describe.each(versions)('@coppice/nestjs', (major, nest) => {
       return Part
     }
     const imports = [moduleOf('global 1'), CoppiceModule.forRoot(options), moduleOf('global 2'), moduleOf('imported')]
-    return NestFactory.createApplicationContext(moduleOf('root', imports, [Jobs]), {
+    return NestFactory.createApplicationContext(moduleOf('root', imports, [Jobs].flat()), {
       logger: false,
       abortOnError: false,
     })
@@ -132,6 +132,36 @@ describe.each(versions)('@coppice/nestjs', (major, nest) => {
       .catch(({ code }) => events.push(code))
     await app.close()
     expect(events.filter((event) => !POOLS.includes(event))).toEqual(['CLOSED', 'flushed'])
+  })
+
+  test(`a queue's workers stop first, so none of their jobs is refused a method (Nest ${major})`, async () => {
+    const [events, name] = [[], fresh()]
+    class Flusher {
+      async flush() {
+        events.push('flushed')
+      }
+      async onApplicationShutdown() {
+        await sleep(200)
+        await this.flush()
+      }
+    }
+    Injectable({ scope: Scope.TRANSIENT })(Flusher)
+    decorate(Flusher, 'flush', Locked(fresh()))
+    class Jobs {
+      async pay() {
+        events.push('paid')
+      }
+    }
+    decorate(Jobs, 'pay', Locked(fresh()))
+    Inject(Flusher)(Jobs.prototype, 'flusher')
+    const app = await start([Jobs, Flusher], events)
+    const queue = app.get(COPPICE).queue(name, { attempts: 1 })
+    await Promise.all(Array.from({ length: 200 }, (_, i) => queue.enqueue(i)))
+    queue.work(() => sleep(50).then(() => app.get(Jobs).pay()))
+    await vi.waitUntil(() => events.length > 0, 50_000)
+    await app.close()
+    expect(events.slice(events.lastIndexOf('paid') + 1).sort()).toEqual(['flushed', ...POOLS].sort())
+    expect(await db.queue(name).counts()).toMatchObject({ running: 0, dead: 0 })
   })
 
   test(`a cron run that is being claimed is executed before the pools close (Nest ${major})`, async () => {

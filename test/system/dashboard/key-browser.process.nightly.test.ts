@@ -103,7 +103,7 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
 
     await page.fill('#key-value', '3')
     await db.kv.put(key, '4')
-    await shows(page, 'key-note', 'Another client has changed')
+    await shows(page, 'key-note', 'This key has been changed')
     await edits(page, '3')
     expect(await page.isDisabled('#key-save')).toBe(true)
     await click(page, 'Discard edit')

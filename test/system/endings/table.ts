@@ -136,7 +136,7 @@ export const FAREWELLS: Record<string, (f: Fixture) => Promise<unknown>> = {
 
 /** Methods that the rows above use, or that are the endings themselves. */
 export const PARTS: Record<string, string> = {
-  db: 'close drain waitUntil resolve',
+  db: 'close closeWorkers drain waitUntil resolve',
   kv: 'merge',
   copy: 'settle',
   watch: 'next return',

@@ -22,6 +22,9 @@ spec:
   template:
     metadata:
       labels: {{ merge (deepCopy $other) $pod.metadata.labels | toJson }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       # Otherwise this pod, on a failed node, would hold up its successor. It has no state, and ignores a later revision.

@@ -304,6 +304,11 @@ export class Db {
     return result
   }
 
+  /** @internal Closes the workers of all queues, and leaves the connection as it is. */
+  async closeWorkers(): Promise<void> {
+    await Promise.all([...heldResourcesOf(this.clerk).workers].map((worker) => worker.close()))
+  }
+
   /** Closes the connection, or waits for a drain that has begun. */
   async [Symbol.asyncDispose](): Promise<void> {
     await (this.#draining ?? this.close())

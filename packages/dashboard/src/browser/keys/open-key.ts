@@ -41,9 +41,7 @@ export function noteOf({ shown, theirs, earlier }: OpenKey): string {
   if (earlier !== undefined) return 'This is an earlier version.'
   if (theirs?.version === 0) return 'This key has expired or was deleted since you began to edit.'
   if (theirs !== undefined)
-    return shown.version === 0
-      ? 'This key already exists.'
-      : 'Another client has changed this key since you began to edit.'
+    return shown.version === 0 ? 'This key already exists.' : 'This key has been changed since you began to edit.'
   return shown.version === 0 ? `This key does not exist.${may('write') ? ' Saving a value creates it.' : ''}` : ''
 }
 

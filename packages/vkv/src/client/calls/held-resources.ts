@@ -22,6 +22,8 @@ export class HeldResources {
   readonly locks = new WorkCount()
   /** The locks and sessions that have not ended. */
   readonly holds = new Set<{ readonly leftMs: Millis }>()
+  /** The workers of queues that have not ended. */
+  readonly workers = new Set<{ close(): Promise<void> }>()
   readonly #all = new Set<GiveBack>()
   #closed: Promise<void> | undefined
 

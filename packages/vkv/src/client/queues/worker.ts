@@ -107,7 +107,12 @@ export class Worker {
     }
     const drain = drainOf(part.clerk)
     if (drain.hasBegun) this.#closing.abort(undefined)
-    this.#closed = this.#live().finally(() => cancelDrain())
+    const { workers } = heldResourcesOf(part.clerk)
+    workers.add(this)
+    this.#closed = this.#live().finally(() => {
+      workers.delete(this)
+      cancelDrain()
+    })
     const cancelDrain = drain.onBegin(() => void this.close().finally(drain.work.enter()))
   }
 
