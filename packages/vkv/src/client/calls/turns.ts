@@ -14,6 +14,7 @@ const turnsOf = perClerk((): { readonly lines: Lines; calls: number } => ({ line
 
 /** Whether a call holds its turn for this name. */
 export const hasLine = (clerk: ClerkLike, name: string): boolean => turnsOf(clerk).lines.has(name)
+export const hasLines = (clerk: ClerkLike): boolean => turnsOf(clerk).lines.size > 0
 
 /** The place of one call among the calls of its connection for the same name. */
 export class Turn {

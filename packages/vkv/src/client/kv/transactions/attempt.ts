@@ -6,7 +6,7 @@ import { byteName } from '../../../core/wire/byte-name.ts'
 import type { Guard } from '../../../core/wire/operation-parts.ts'
 import { boundsOf, type KeySpan } from '../../../core/wire/queries/queries.ts'
 import { abortCheck, type Budget } from '../../calls/budget.ts'
-import { hasLine } from '../../calls/turns.ts'
+import { hasLine, hasLines } from '../../calls/turns.ts'
 import type { KvPorts } from '../../ports.ts'
 import { bytesCodec, invalid, shown } from '../../values/codecs.ts'
 import { ownEncoding } from '../../values/filled-defaults.ts'
@@ -93,7 +93,10 @@ export class Attempt {
     if (this.#reads.outdated !== undefined) return this.#conflict(this.#reads.outdated, true)
     if (!this.#hasSteps) return { result }
     const seen = this.#reads.all
-    const awaited = this.#hasTurn ? undefined : seen.find((each) => hasLine(clerk, lineOf(each)) && this.#writes(each))
+    const awaited =
+      this.#hasTurn || !hasLines(clerk)
+        ? undefined
+        : seen.find((each) => hasLine(clerk, lineOf(each)) && this.#writes(each))
     const verdict = awaited ?? (await this.#commit(this.#txn, seen, this.#ownCommit))
     return typeof verdict === 'number' ? { result } : this.#conflict(verdict, this.#writes(verdict))
   }
@@ -139,8 +142,10 @@ export class Attempt {
 
   /** Returns the values that the keys have for the function at the time of this call. */
   async read(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
-    const known = keys.map((key) => Promise.resolve(this.#writeOf(byteName(key))))
-    const own = await Promise.all(known)
+    const known = keys.map((key) => this.#writeOf(byteName(key)))
+    const own = known.some((write) => write instanceof Promise)
+      ? await Promise.all(known.map((write) => Promise.resolve(write)))
+      : (known as (Pending | undefined)[])
     const found = await this.#reads.get(keys.filter((_, i) => own[i] === undefined))
     this.#checkSize()
     let next = 0

@@ -45,11 +45,12 @@ export class ReadSet {
   /** The entries of the ranges, which need no conditions of their own. */
   readonly #inRanges = new Map<string, Found>()
   /** The index of the snapshot. It is chosen when a round needs it. */
-  #at: Promise<Index> | undefined
+  #at: Promise<Index> | Index | undefined
   /** Until then, the keys of the first round are only known to have been current at this index and during that round. */
   #firstAt: Index | undefined
   #next: { readonly round: Round; readonly done: Promise<readonly Scanned[]> } | undefined
-  #last: Promise<unknown> = Promise.resolve()
+  /** The latest round, until it has ended. */
+  #last: Promise<unknown> | undefined
 
   constructor(clerk: ClerkLike, budget: Budget, verify: Verify) {
     this.#clerk = clerk
@@ -92,19 +93,31 @@ export class ReadSet {
   #nextRound(): { readonly round: Round; readonly done: Promise<readonly Scanned[]> } {
     if (this.#next !== undefined) return this.#next
     const round: Round = { keys: new Map(), scans: [] }
-    const done = this.#last.then(async () => {
-      await new Promise<void>((resolve) => this.#clerk.clock.endOfTurn(resolve))
-      this.#next = undefined
-      return this.#run(round)
-    })
-    // The callers of a round get its error.
-    this.#last = done.catch(() => undefined)
+    const done = this.#runAfter(this.#last, round)
+    this.#last = done
     return (this.#next = { round, done })
+  }
+
+  async #runAfter(previous: Promise<unknown> | undefined, round: Round): Promise<readonly Scanned[]> {
+    // The callers of a round get its error.
+    if (previous !== undefined) await previous.catch(() => undefined)
+    try {
+      // The queries of a round that begins in this callback leave in the same turn.
+      return await new Promise((resolve) =>
+        this.#clerk.clock.endOfTurn(() => {
+          this.#next = undefined
+          resolve(this.#run(round))
+        }),
+      )
+    } finally {
+      if (this.#next === undefined) this.#last = undefined
+    }
   }
 
   async #run({ keys: wanted, scans }: Round): Promise<readonly Scanned[]> {
     if (this.outdated !== undefined) this.#fail(this.outdated)
-    const keys = [...wanted].filter(([name]) => !this.#has(name)).map(([, key]) => key)
+    for (const name of wanted.keys()) if (this.#has(name)) wanted.delete(name)
+    const keys = [...wanted.values()]
     if (keys.length + scans.length === 0) return []
     let results: Results
     try {
@@ -113,7 +126,8 @@ export class ReadSet {
       if (!(error instanceof CompactedError)) throw error
       results = await (scans.length + this.#ranges.size === 0 ? this.#reread(keys) : this.#readAndVerify(keys, scans))
     }
-    keys.forEach((key, i) => this.#keys.set(byteName(key), { key, found: results.entries[i] }))
+    let position = 0
+    for (const [name, key] of wanted) this.#keys.set(name, { key, found: results.entries[position++] })
     for (const { covered, entries } of results.scanned) {
       const name = nameOf(covered.span)
       if (!this.#ranges.has(name)) this.rangeKeys += covered.keys
@@ -127,29 +141,32 @@ export class ReadSet {
     const [clerk, budget, [first, ...others]] = [this.#clerk, this.#budget, scans]
     if (first !== undefined) {
       const counted = await scan(clerk, { span: first.span }, budget)
-      this.#at = Promise.resolve(counted.covered.since)
+      this.#at = counted.covered.since
       if (first.page !== undefined) return this.#readSnapshot(keys, scans)
       const { entries, scanned } = await this.#readSnapshot(keys, others)
       return { entries, scanned: [counted, ...scanned] }
     }
     // One reply shows one state, so a function with a single round of gets does not wait for the snapshot's index.
     const newest = newestIndex(clerk, keys[0]!, budget)
-    newest.catch(() => undefined)
+    let known: Index | undefined
+    newest.then(
+      (index) => (known = index),
+      () => undefined,
+    )
     const { entries, at } = await readPiece(clerk, keys, budget)
-    this.#at = newest.then((index) => Math.max(index, at))
-    this.#at.catch(() => undefined)
+    this.#at = known === undefined ? newest.then((index) => Math.max(index, at)) : Math.max(known, at)
+    if (typeof this.#at !== 'number') this.#at.catch(() => undefined)
     if (entries.length < keys.length) return this.#readSnapshot(keys, [])
     this.#firstAt = at
     return { entries, scanned: [] }
   }
 
   async #readSnapshot(keys: readonly Uint8Array[], scans: readonly Scan[]): Promise<Results> {
-    const at = await this.#at!
+    const at = typeof this.#at === 'number' ? this.#at : await this.#at!
     const earlier = at > (this.#firstAt ?? at) ? [...this.#keys.values()] : []
-    const [{ entries }, scanned] = await Promise.all([
-      readAt(this.#clerk, [...earlier.map(({ key }) => key), ...keys], at, this.#budget),
-      Promise.all(scans.map((each) => scan(this.#clerk, each, this.#budget, at))),
-    ])
+    const reading = readAt(this.#clerk, [...earlier.map(({ key }) => key), ...keys], at, this.#budget)
+    const scanning = scans.map((each) => scan(this.#clerk, each, this.#budget, at))
+    const [{ entries }, ...scanned] = scans.length === 0 ? [await reading] : await Promise.all([reading, ...scanning])
     this.#advance(at, earlier, entries)
     return { entries: entries.slice(earlier.length), scanned }
   }
@@ -180,7 +197,7 @@ export class ReadSet {
   #advance(at: Index, earlier: readonly SeenKey[], entries: Results['entries']): void {
     const changed = earlier.find(({ found }, i) => found?.version !== entries[i]?.version)
     if (changed !== undefined) this.#fail(changed)
-    this.#at = Promise.resolve(at)
+    this.#at = at
     this.#firstAt = undefined
   }
 

@@ -56,7 +56,7 @@ export class RunningCalls {
   async run<T>(f: () => T | Promise<T>, clock: Clock): Promise<T> {
     const result = await f()
     if (this.#state === 'running') this.#state = 'returned'
-    await Promise.all(this.#running)
+    if (this.#running.size > 0) await Promise.all(this.#running)
     // A callback that waits for no input or timer shows itself by then.
     await new Promise<void>((resolve) => clock.endOfTurn(resolve))
     if (this.#outlived !== undefined) throw this.#outlived

@@ -82,7 +82,9 @@ export class Transaction<K = string, V = string, W = never> {
   get(key: K | KeyLike, options?: unknown): Promise<V | undefined> {
     return this.#attempt.call('get', async () => {
       checkNoOptions(options, 'get')
-      return (await this.#read([key]))[0]
+      const name = this.#view.key(key)
+      const [value] = await this.#attempt.read([name])
+      return value && this.#view.decode(name, value)
     })
   }
 
@@ -92,14 +94,10 @@ export class Transaction<K = string, V = string, W = never> {
     return this.#attempt.call('getMany', async () => {
       checkNoOptions(options, 'getMany')
       if (!Array.isArray(keys)) throw invalid(`getMany: expected a list of keys, not ${kindOf(keys)}`)
-      return this.#read(keys)
+      const names = keys.map((key) => this.#view.key(key))
+      const values = await this.#attempt.read(names)
+      return values.map((value, i) => value && this.#view.decode(names[i]!, value))
     })
-  }
-
-  async #read(keys: readonly (K | KeyLike)[]): Promise<(V | undefined)[]> {
-    const names = keys.map((key) => this.#view.key(key))
-    const values = await this.#attempt.read(names)
-    return values.map((value, i) => value && this.#view.decode(names[i]!, value))
   }
 
   /**
