@@ -77,6 +77,7 @@ export const CALLS: Record<string, Row> = {
   'queue.jobsWithoutData': (f, o) => consume(f.queue.jobsWithoutData(o)),
   'queue.info': (f, o) => f.queue.info(o),
   'queue.clear': (f, o) => f.queue.clear({ state: 'dead', ...o }),
+  'queue.clearInBatches': (f, o) => consume(f.queue.clearInBatches({ state: 'dead', ...o })),
   'queue.limit': (f, o) => f.queue.limit({ running: 5 }, o),
   'queue.changeLimit': (f, o) => f.queue.changeLimit('resume', o),
   'quotas.set': (f, o) => f.db.quotas.set('limited/', 1_000_000, o),

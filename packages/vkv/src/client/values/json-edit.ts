@@ -11,11 +11,11 @@ import { remembered } from './remembered.ts'
 import { fieldOf, isObject, isRecord } from './value-paths.ts'
 
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/.source
-const PUNCTUATION = new RegExp(`${STRING}|[[\\]{},]`, 'g')
 const NUMBERS = new RegExp(`${STRING}|-?\\d[\\d.eE+-]*`, 'g')
 const FIELD_NAME = new RegExp(`^\\s*(${STRING})\\s*:`)
 /** A double holds every number with fewer characters. */
 const LONG_NUMBER = 16
+const MAY_BE_LONG = new RegExp(`[\\d.eE+-]{${LONG_NUMBER}}`)
 
 const AMBIGUOUS =
   'the stored elements have content that this view does not read, and the update does not show which of them it keeps; edit, add and remove elements in separate updates, or replace the value with put'
@@ -74,6 +74,7 @@ class Edit {
   #value(json: string, before: unknown, after: unknown, path: ValuePath): string {
     if (this.#inherited.has(after) || this.#origins?.isOrigin(before) === true) return this.#fresh(after, path)
     if (json[0] === '{' && isRecord(before) && isRecord(after)) return this.#object(json, before, after, path)
+    if (this.#isKeptList(before, after)) return json
     const parts = json[0] === '[' ? this.#partsOf(json) : undefined
     if (parts !== undefined && Array.isArray(before) && Array.isArray(after) && parts.length === before.length)
       return joined(json, parts, this.#elements(parts, before, after, path))
@@ -84,12 +85,21 @@ class Edit {
     return this.#fresh(after, path)
   }
 
+  /** Whether a list has only objects with hidden content, and all are as and where they were. */
+  #isKeptList(before: unknown, after: unknown): boolean {
+    if (!Array.isArray(before) || !Array.isArray(after) || before.length !== after.length) return false
+    return after.every((each: object, i) => {
+      const origin = this.#inherited.get(each)
+      return origin !== undefined && origin.before === before[i] && isUntouched(origin.before, each)
+    })
+  }
+
   #object(json: string, before: object, after: object, path: ValuePath): string {
     const parts = this.#partsOf(json)
     const fields = new Map<string, string>()
     for (const part of parts) {
       const [head, quoted] = FIELD_NAME.exec(part)!
-      const name = readJson(quoted!) as string
+      const name = nameOf(quoted!)
       if (Object.hasOwn(after, name)) {
         const value = this.apply(part.slice(head.length), fieldOf(before, name), fieldOf(after, name), [...path, name])
         fields.set(name, head.trimStart() + value)
@@ -119,11 +129,17 @@ class Edit {
   /** Returns the text of a value that has no counterpart at its place. Its objects may come from other places. */
   #fresh(value: unknown, path: ValuePath): string {
     const origin = this.#inherited.get(value)
-    if (origin !== undefined) return this.#object(this.#textAt(origin.path), origin.before, value as object, path)
+    if (origin !== undefined) {
+      const json = this.#textAt(origin.path)
+      return isUntouched(origin.before, value as object)
+        ? json
+        : this.#object(json, origin.before, value as object, path)
+    }
     if (this.#inherited.size > 0 && isObject(value)) {
       if (Array.isArray(value)) return `[${value.map((element, i) => this.#fresh(element, [...path, i])).join()}]`
       return this.#object('{}', {}, value, path)
     }
+    if (this.#rounded.size === 0) return JSON.stringify(value)
     return JSON.stringify(value, (_name, part: unknown) => {
       if (this.#rounded.has(part)) throw new ValueProblem(ROUNDED, path, undefined)
       return part
@@ -142,7 +158,7 @@ class Edit {
       const entries = this.#partsOf(json).map((part, i): [string | number, string] => {
         if (json[0] === '[') return [i, part.trim()]
         const [head, quoted] = FIELD_NAME.exec(part)!
-        return [readJson(quoted!) as string, part.slice(head.length).trim()]
+        return [nameOf(quoted!), part.slice(head.length).trim()]
       })
       return new Map(entries)
     })
@@ -195,6 +211,17 @@ function placesBefore(
   return from
 }
 
+const nameOf = (quoted: string): string => (quoted.includes('\\') ? (readJson(quoted) as string) : quoted.slice(1, -1))
+
+/** Whether both objects have the same fields in the same order, with equal values that are not objects. */
+function isUntouched(before: object, after: object): boolean {
+  const [old, names] = [Object.keys(before), Object.keys(after)]
+  return (
+    old.length === names.length &&
+    names.every((name, i) => name === old[i] && fieldOf(before, name) === fieldOf(after, name))
+  )
+}
+
 /** Returns the positions of the elements by their JSON. */
 function placesOf(elements: readonly unknown[]): Map<string, number[]> {
   const places = new Map<string, number[]>()
@@ -208,6 +235,7 @@ function placesOf(elements: readonly unknown[]): Map<string, number[]> {
 /** Returns the values of the numbers in a JSON text that would be written with other digits than they have. */
 function roundedIn(json: string): Set<number> {
   const rounded = new Set<number>()
+  if (!MAY_BE_LONG.test(json)) return rounded
   for (const [token] of json.matchAll(NUMBERS))
     if (token[0] !== '"' && token.length >= LONG_NUMBER && digitsOf(String(Number(token))) !== digitsOf(token))
       rounded.add(Number(token))
@@ -221,12 +249,14 @@ const digitsOf = (number: string): string => /[1-9](?:\d*[1-9])?/.exec(number.re
 function partsOf(json: string): string[] {
   const parts: string[] = []
   let [depth, start] = [0, 1]
-  for (const { 0: token, index } of json.matchAll(PUNCTUATION)) {
-    if (token === '{' || token === '[') depth++
-    else if (token === '}' || token === ']') depth--
-    else if (token === ',' && depth === 1) {
-      parts.push(json.slice(start, index))
-      start = index + 1
+  for (let at = 0; at < json.length; at++) {
+    const char = json[at]
+    if (char === '"') for (at++; at < json.length && json[at] !== '"'; at++) at += json[at] === '\\' ? 1 : 0
+    else if (char === '{' || char === '[') depth++
+    else if (char === '}' || char === ']') depth--
+    else if (char === ',' && depth === 1) {
+      parts.push(json.slice(start, at))
+      start = at + 1
     }
   }
   const last = json.slice(start, -1).trimEnd()
