@@ -6,7 +6,7 @@ export const GROUPS = ['main', 'payroll'] as const
 export type Group = (typeof GROUPS)[number]
 
 /**
- * What each group holds. All of it lies outside the prefix shop/, and begins with the group's name.
+ * The data of each group. All of it lies outside the prefix shop/, and begins with the group's name.
  * - `data`: the key GROUP-key with its value, and the dead job GROUP-job with its payload and error.
  * - `locks`: the held lock GROUP-lock.
  * - `names`: the queue GROUP-queue, and the quota of GROUP-quota/.

@@ -1,4 +1,4 @@
-// What a queue may do when its quota or its group is full.
+// Queues whose quota or group is full.
 import { expect, test } from 'vitest'
 import { NONE, setUp } from '../support/queues.ts'
 

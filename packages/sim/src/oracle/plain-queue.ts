@@ -193,7 +193,7 @@ export class PlainQueue {
     return Object.assign(job, { state, session, token: this.#entry.index, attempt: job.attempt + 1 })
   }
 
-  /** What a worker is told of its claim. */
+  /** Returns the fields of a claim that its worker gets. */
   shown(job: Job, session: Index): unknown[] {
     return [job.id, job.attempt, this.workers.get(session)!.extension && this.#attemptsOf(job)]
   }

@@ -75,7 +75,7 @@ export interface Operation {
   denial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined
   /** Whether it is accepted on nearly full servers, because it only removes something or keeps something alive. */
   allowedWhenFull?(op: ParsedOperation, b: Uint8Array, store: KeyStore): boolean
-  /** What it may add although it is allowed when the store is full. It then needs room in the reserve. */
+  /** Estimates the bytes that it adds although a full store admits it. It then needs room in the reserve. */
   growth?(op: ParsedOperation, b: Uint8Array, store: KeyStore): Growth | undefined
   /** Whether the effect or the reply of the operation at `start` depends on the log time. */
   readsTime?(b: Uint8Array, start: number): boolean

@@ -27,7 +27,7 @@ class Money {
     return `${this.#cents}`
   }
 }
-/** What a compiler makes of a private field. */
+/** The form that a compiler gives a private field. */
 const secrets = new WeakMap<object, string>()
 class Compiled {
   constructor() {

@@ -56,7 +56,7 @@ export interface ObservedServer {
     refusalOf(who: CallerCredentials): Promise<HttpRefusal | undefined>
     /** Whether this replica knows the caller, and no prefix or role confines it. */
     isUnconfined(who: CallerCredentials): boolean
-    /** What the caller's token may do in other groups. This does not check that the token is still valid. */
+    /** The rights of the caller's token in other groups. This does not check that the token is still valid. */
     clusterRoleOf(who: CallerCredentials): ClusterRole | undefined
   }
   /** The id of the cluster; '' until the server knows it. */

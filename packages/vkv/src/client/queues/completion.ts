@@ -9,7 +9,7 @@ import { Txn, type TxnPart, type TxnResult } from '../kv/transactions/txn.ts'
 import type { KvPorts } from '../ports.ts'
 import { checkFunction, invalid, kindOf } from '../values/codecs.ts'
 
-/** What a completion needs of its attempt. */
+/** The parts of an attempt that its completion needs. */
 export interface Completing {
   readonly ports: KvPorts
   /** The view of `db.kv`. */

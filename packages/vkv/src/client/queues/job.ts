@@ -1,4 +1,4 @@
-// What a handler sees of its job.
+// The job as its handler sees it.
 import type { AbortSignalLike, Duration } from '@coppice/protocol'
 import type { Transaction } from '../kv/transactions/transact.ts'
 import type { Txn, TxnResult } from '../kv/transactions/txn.ts'

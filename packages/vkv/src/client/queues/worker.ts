@@ -34,7 +34,7 @@ export interface WorkOptions<T = unknown> {
   readonly onError?: ((error: unknown, job: FailedJob<T>) => unknown) | undefined
 }
 
-/** What a worker takes from its queue. */
+/** The parts of a queue that its workers use. */
 export interface Workplace {
   readonly queue: Queue
   readonly kv: TxnPart<string, string>

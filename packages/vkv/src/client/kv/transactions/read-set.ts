@@ -1,4 +1,4 @@
-// What one run of `transact` has read. All of it belongs to one state of the store, the snapshot. The reads of one turn of the
+// The reads of one run of `transact`. All of them belong to one state of the store, the snapshot. The reads of one turn of the
 // event loop are sent together as a round, and a round begins when the previous one has ended.
 import { CompactedError, CoppiceError, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
