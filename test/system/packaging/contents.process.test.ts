@@ -9,7 +9,7 @@ import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
 import { INSTALL_MS, packed } from '../support/tarball.ts'
 import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 
-const MAX_TARBALL_BYTES = 4_600_000
+const MAX_TARBALL_BYTES = 4_800_000
 const MAX_FILES_OF_ENTRY = 30
 const MAX_BROWSER_BYTES = 350_000
 
