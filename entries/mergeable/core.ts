@@ -58,6 +58,7 @@ export type {
   Delta,
   Derivation,
   DraftOf,
+  Duration,
   Editing,
   Element,
   FailedPart,

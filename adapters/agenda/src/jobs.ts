@@ -24,11 +24,6 @@ import { matches } from './unique-index.ts'
 
 const CONNECT_RETRY_MS = 250
 
-/** The types of Agenda 6.2.0 lack these options. */
-interface SaveJobStateOptions extends JobRepositoryOptions {
-  readonly expectedLockedAt?: Date | undefined
-}
-
 export class CoppiceJobs implements JobRepository {
   readonly #db: Db
   readonly #table: JobTable
@@ -127,7 +122,11 @@ export class CoppiceJobs implements JobRepository {
    * Saves the fields that a run changes. With `expectedLockedAt`, it saves them only if the job still has that lock,
    * and returns whether it has. Without it, the call fails if the job has been removed.
    */
-  async saveJobState(job: JobParameters, options: SaveJobStateOptions | undefined): Promise<boolean | undefined> {
+  async saveJobState(
+    job: JobParameters,
+    // The types of Agenda 6.2.0 lack this option.
+    options: (JobRepositoryOptions & { readonly expectedLockedAt?: Date | undefined }) | undefined,
+  ): Promise<boolean | undefined> {
     const { _id, lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork } = job
     const state = { lockedAt, nextRunAt, lastRunAt, progress, failReason, failCount, failedAt, lastFinishedAt, fork }
     const expected = options?.expectedLockedAt
