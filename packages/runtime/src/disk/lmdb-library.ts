@@ -13,10 +13,8 @@ export type LmdbKey = string | number | LmdbKey[]
 /** lmdb exports its encoding of keys, but does not declare it. `open` has no type here, for the reason above. */
 interface Library {
   readonly open: unknown
-  /** @internal A program without Node's types does not know Buffer. */
-  keyValueToBuffer(this: void, key: LmdbKey): Buffer
-  /** @internal */
-  bufferToKeyValue(this: void, bytes: Buffer): LmdbKey
+  keyValueToBuffer(this: void, key: LmdbKey): Uint8Array
+  bufferToKeyValue(this: void, bytes: Uint8Array): LmdbKey
 }
 
 let library: Library | undefined

@@ -43,7 +43,7 @@ export class LmdbReader {
   }
 
   table(name: string): LmdbTableReader {
-    const { keyValueToBuffer } = lmdbLibrary()
+    const keyValueToBuffer = (key: LmdbKey): Buffer => Buffer.from(lmdbLibrary().keyValueToBuffer(key))
     const get = (key: LmdbKey): Uint8Array | undefined => {
       const wanted = keyValueToBuffer(key)
       const { pages, root } = this.#treeOf(name)
