@@ -51,8 +51,10 @@ export class TokenRevalidator implements Task {
     if (why !== 'revoked' && why !== 'expired') return
     this.#questions.whenSure(read, (permit) => {
       // An epoch change has intervened. The clients of a former member move, and are told by their new home.
-      if (permit === undefined && role.configuration?.members.includes(options.id) === true)
+      if (permit === undefined && role.configuration?.members.includes(options.id) === true) {
         this.#checkAt = Math.min(this.#checkAt, step.now + ACCESS.questionTimeoutMs)
+        this.#s.scheduler.activate(this)
+      }
       if (permit?.refusal === undefined || this.#told.has(connection)) return
       this.#told.add(connection)
       step.reply(connection, { kind: 'denied', requestId: 0, ...permit.refusal })
