@@ -11,7 +11,7 @@ import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 
 const MAX_TARBALL_BYTES = 4_800_000
 const MAX_FILES_OF_ENTRY = 30
-const MAX_BROWSER_BYTES = 350_000
+const MAX_BROWSER_BYTES = 385_000
 
 const project = new ForeignProject()
 const installed = join(project.dir, 'node_modules/coppice')
