@@ -1,5 +1,6 @@
-// Who may use each HTTP route and each command, and what its reply holds. The rows are written by hand, so that no change
-// widens access unnoticed. A new route or command needs one row; access-table.test.ts names those that lack it.
+// The access table says who may use each HTTP route and each command, and what its reply holds. The rows are written by
+// hand, so that no change widens access unnoticed. A new route or command needs one row; access-table.test.ts names
+// those that lack it.
 import type { Scope } from '@coppice/protocol'
 
 export const GROUPS = ['main', 'payroll'] as const

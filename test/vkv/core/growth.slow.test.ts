@@ -1,4 +1,4 @@
-// What a full store admits does not make it grow, beyond its reserve (PROTOCOL 5 R4).
+// The writes that a full store admits do not make it grow beyond its reserve (PROTOCOL 5 R4).
 import { encodeCondPut, encodeDelete, encodePut } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import { OPERATIONS } from '../../../packages/vkv/src/core/operation-table.ts'

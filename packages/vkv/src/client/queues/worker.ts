@@ -43,7 +43,7 @@ export interface Workplace {
 }
 
 const WORK_OPTIONS = new Set(['concurrency', 'timeout', 'ttl', 'onError'])
-/** It outlasts a handler that blocks the event loop for 25 s, just before a renewal is due. */
+/** The default ttl outlasts a handler that blocks the event loop for 25 s, just before a renewal is due. */
 const DEFAULT_TTL_MS = 35_000
 /** A closing worker with nothing to report waits this long for its last request, and again for the end of its session. */
 const IDLE_CLOSE_MS = 3_000
