@@ -177,7 +177,7 @@ function overview() {
     '# API reference',
     GENERATED,
     tableOf(mainPackages),
-    'Each [adapter](../adapters.md) has a page of its own.',
+    'Each [adapter](../guide/adapters/README.md) has a page of its own.',
     '## Lower layers',
     'These are for administration from a program, and for hosting a state machine that implements the raw interface.',
     tableOf(otherPackages),

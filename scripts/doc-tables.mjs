@@ -1,6 +1,7 @@
 // Writes the tables of the manual that the source defines: the server settings, the alerts and the audit log's actions.
 // The schema of the Helm chart also gets the names of the settings.
 import { readFileSync, writeFileSync } from 'node:fs'
+import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { format, resolveConfig } from 'prettier'
 import { alertRules } from '../packages/cli/src/alerts/rules.ts'
@@ -11,7 +12,7 @@ import { DEFAULT_PARAMS } from '../packages/protocol/src/index.ts'
 /** Replaces the first table below a heading. */
 function withTable(page, heading, columns, rows) {
   const table = [columns, columns.map(() => '-'), ...rows].map((cells) => `| ${cells.join(' | ')} |\n`).join('')
-  const place = new RegExp(`(^## ${heading}\\n[^]*?)(?:^\\|.*\\n)+`, 'm')
+  const place = new RegExp(`(^#+ ${heading}\\n[^]*?)(?:^\\|.*\\n)+`, 'm')
   if (!place.test(page)) throw new Error(`the page has no table below the heading "${heading}"`)
   return page.replace(place, (_, before) => before + table)
 }
@@ -21,7 +22,7 @@ function withSettings(page) {
     const isNegated = flag.startsWith('--no-')
     const meaning = help.replace(/\w+:\/\/\S+/g, '`$&`') + (byDefault && !isNegated ? ` (default: ${byDefault})` : '')
     const environment = `\`${variable}\`${isNegated ? ' set to `false`' : ''}`
-    return [`[\`${flag}\`](${link})`, environment, isStored ? 'yes' : 'no', meaning]
+    return [`[\`${flag}\`](${posix.relative('reference', link)})`, environment, isStored ? 'yes' : 'no', meaning]
   })
   return withTable(page, 'Server settings', ['flag', 'environment', 'stored', 'meaning'], rows)
 }
@@ -55,10 +56,9 @@ function withAuditActions(page) {
 }
 
 const FILES = {
-  'docs/command.md': withSettings,
+  'docs/reference/settings.md': withSettings,
   'deploy/helm/coppice/values.schema.json': withSettingNames,
-  'docs/operating/monitoring.md': withAlerts,
-  'docs/operating/audit.md': withAuditActions,
+  'docs/reference/telemetry.md': (page) => withAuditActions(withAlerts(page)),
 }
 
 /** Returns the path of each file with such a table, and the text that it should have. */

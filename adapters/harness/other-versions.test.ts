@@ -48,7 +48,7 @@ describe('unsupported versions', () => {
     const read = (path: string) => readFileSync(join(import.meta.dirname, '..', path), 'utf8')
     const { version } = oldestOf(library)
     expect(/[\d.]+/.exec(JSON.parse(read(`${name}/package.json`)).peerDependencies[library])[0]).toBe(version)
-    const row = read('../docs/adapters.md')
+    const row = read('../docs/guide/adapters/README.md')
       .split('\n')
       .find((line) => line.startsWith(`| [\`coppice/${name}\`]`))
     expect(row.split('|')[3].trim()).toBe(version)

@@ -1,8 +1,8 @@
-// Compiles each program of docs/adapters and docs/jobs with strict types, and runs it on the suites'
+// Compiles each program of the adapters' pages and of the recipes with strict types, and runs it on the suites'
 // cluster. `console.log(…) // text` states what a program must print. The programs with adapters in the manual of
 // the previous release are included.
 import { execFile } from 'node:child_process'
-import { readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
@@ -18,10 +18,9 @@ const root = join(adapters, '..')
 const programs = join(adapters, 'programs')
 const run = promisify(execFile)
 
-const jobs = join(root, 'docs', 'jobs')
 const pages = [
   ...adapterDirs().map((dir) => [adapterPage(dir), basename(dir)]),
-  ...readdirSync(jobs).map((name) => [join(jobs, name), `jobs/${name}`]),
+  [join(root, 'docs/guide/recipes.md'), 'recipes'],
 ]
 const current = pages.flatMap(([file, name]) => examplesOf(file, name))
 const released = upgradedPrograms().filter(

@@ -1,6 +1,6 @@
 // The disaster drill. Three hosts in network namespaces run a cluster with TLS and three groups, one of them a user's
 // state machine, while applications keep writing. The operator's commands are those of
-// docs/operating/disaster-recovery.md, which a shell runs exactly as they are printed. Each round has four steps:
+// docs/operating/recovery.md, which a shell runs exactly as they are printed. Each round has four steps:
 //
 //   1. Two hosts are destroyed. The survivor runs `coppice recover`, and two new hosts join.
 //   2. The two dead hosts return together with their old disks, and must fence themselves.

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs'
  * @param {string} [page]
  * @returns {{ ip: string, isNew: boolean, line: string }[]}
  */
-export function runbook(title, page = 'disaster-recovery.md') {
+export function runbook(title, page = 'recovery.md') {
   const text = readFileSync(new URL(`../../docs/operating/${page}`, import.meta.url), 'utf8')
   const section = text.split(/^## /m).find((each) => each.startsWith(`${title}\n`))
   let comment = ''

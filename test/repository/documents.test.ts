@@ -65,7 +65,7 @@ test('every file that ARCHITECTURE.md names exists', () => {
 })
 
 test('the code cites exactly the rules of the protocol', () => {
-  const protocol = read('docs/protocol.md')
+  const protocol = read('docs/internals/protocol.md')
   const rules = [...protocol.matchAll(/^(?:- )?\*\*([A-Z]\d+)\*\*/gm)].map(([, rule]) => rule!)
   const sections = [...protocol.matchAll(/^#+ (\d(?:\.\d)?) /gm)].map(([, section]) => section!)
   expect(rules.length).toBeGreaterThan(35)
@@ -85,7 +85,7 @@ test('the code cites exactly the rules of the protocol', () => {
 })
 
 test('the index of the protocol lists the rules of each section', () => {
-  const [index, ...sections] = read('docs/protocol.md').split(/^## (?=\d)/m)
+  const [index, ...sections] = read('docs/internals/protocol.md').split(/^## (?=\d)/m)
   const listed = [...index!.matchAll(/^\| \[\d.*?\|(.*?)\|/gm)].map(([, cell]) =>
     [...cell!.matchAll(/([A-Z])(\d+)(?:–[A-Z](\d+))?/g)].flatMap(([, letter, first, last = first]) =>
       Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => `${letter}${Number(first) + i}`),
@@ -106,7 +106,7 @@ test('the table of settings has every environment variable of Coppice', () => {
   const derived = schema
     .match(/(?<=^ {2})\w+/gm)!
     .map((field) => `COPPICE_${field.replace(/[A-Z]/g, '_$&').toUpperCase()}`)
-  const page = read('docs/command.md')
+  const page = read('docs/reference/settings.md')
   expect([...quoted, ...derived].filter((name) => !page.includes(`\`${name}\``))).toEqual([])
 })
 
@@ -114,7 +114,7 @@ test("the manual's index leads to every page, directly or through the index of i
   const linksOf = (page: string): string[] =>
     [...read(page).matchAll(/\]\(([^)#\s]+\.md)/g)].map(([, file]) => join(dirname(page), file!))
   const direct = linksOf('docs/README.md')
-  const indexes = direct.filter((page) => /^docs.(adapters|\w+.README)\.md$/.test(page))
+  const indexes = direct.filter((page) => /^docs\b.+\bREADME\.md$/.test(page))
   const reached = new Set(['docs/README.md', ...direct, ...indexes.flatMap(linksOf)].map((page) => join(page)))
   expect(under('docs', '.md').filter((page) => !reached.has(join(page)))).toEqual([])
 })

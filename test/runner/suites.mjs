@@ -4,7 +4,7 @@
 //   npm run suites -- keyv unstorage      only of these adapters
 //   npm run suites -- --chaos             and once more on real processes, whose primary is killed every five seconds
 //   npm run suites -- --newest            with the newest releases that the peer ranges allow, as the nightly tier does
-//   npm run suites -- --write             and writes the table in docs/adapters.md; may be combined with --chaos
+//   npm run suites -- --write             and writes the table in docs/internals/testing.md; may be combined with --chaos
 //
 // What they need is installed below adapters/, with a lock file of its own: `npm ci` stays as it is.
 import { basename, join, relative, sep } from 'node:path'

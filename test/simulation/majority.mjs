@@ -1,4 +1,4 @@
-// Runs sequences of events on simulated hosts, and counts the violations by kind. docs/simulator.md has the
+// Runs sequences of events on simulated hosts, and counts the violations by kind. docs/internals/simulator.md has the
 // options and the notation. The exit code is 1 after a violation.
 import { Command, InvalidArgumentError } from 'commander'
 import { allSequences, randomLosses, randomSequence } from './majority/generate.ts'

@@ -122,7 +122,7 @@ does a member whose disk was lost.
 Each cell is the longest time without an acknowledged write, in simulated milliseconds. It is the worst of ${4 * seeds} runs (${seeds} per
 moment), or of ${seeds} in the rows about lost messages, late messages and another operator. Four clients pause for 15 ms between
 calls and also read, so a few tens of milliseconds mean that there was no noticeable pause. An empty cell means that this
-kind of change has no such message. The failure of a member is detected after about 1,000 ms ([timeouts](operating/slow-hosts.md)),
+kind of change has no such message. The failure of a member is detected after about 1,000 ms ([timeouts](../../docs/reference/cluster.md#setting-the-timeouts)),
 and that of a config leader after 700 to 1,400 ms.
 
 The messages are:

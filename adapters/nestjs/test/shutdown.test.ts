@@ -7,7 +7,7 @@ import { rounds } from '../../../test/kit/rounds.mjs'
 import { ORDER, takeSigterms } from '../../../test/system/support/sigterms.ts'
 
 const [, SHUTDOWN] = /```text\n([^`]*)```/.exec(
-  readFileSync(join(import.meta.dirname, '../../../docs/adapters/nestjs.md'), 'utf8'),
+  readFileSync(join(import.meta.dirname, '../../../docs/guide/adapters/nestjs.md'), 'utf8'),
 )
 
 /** Besides its requests, the application always has a `@Locked` method running in the background. */

@@ -14,7 +14,7 @@ const TITLES = {
   'bullmq-default': 'BullMQ, not durable',
 }
 const MARKS = { etcd: 'etcd wins', release: 'got worse' }
-/** The rows that Coppice loses by design. docs/performance.md gives the reason above each table. */
+/** The rows that Coppice loses by design. docs/reference/performance.md gives the reason above each table. */
 const TRADED = ['renewals, median ms', 'one member at 60 ms: a lone put, at the leader']
 
 export function addFigure(results, row, system, figure) {

@@ -1,5 +1,5 @@
 // npm run bench -- scoreboard: six benchmarks on this build, the last release and etcd. It prints all three, and marks each row
-// that is more than a fifth behind. After each part, it writes that part's table into docs/performance.md. Once all parts
+// that is more than a fifth behind. After each part, it writes that part's table into docs/reference/performance.md. Once all parts
 // have results, it also writes the summary in README.md.
 // The scoreboard needs Linux, root, etcd, etcdctl, redis-server, cc, ip and ss. If a part fails, it runs the others and exits with 1.
 //
@@ -86,7 +86,7 @@ function writePages(pages, out) {
   if (measured.length === 0) throw new UsageError(`${out} has no results`)
   const boards = Object.fromEntries(measured.map((name) => [name, readJson(join(out, `${name}.json`))]))
   const rewrite = (path, change) => writeFileSync(path, change(readFileSync(path, 'utf8'), boards))
-  rewrite(join(pages, 'docs/performance.md'), withTables)
+  rewrite(join(pages, 'docs/reference/performance.md'), withTables)
   // The summary has rows of several parts, and counts the rows of all.
   if (measured.length === NAMES.length) rewrite(join(pages, 'README.md'), withSummary)
 }

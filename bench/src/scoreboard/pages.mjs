@@ -31,7 +31,7 @@ export function withSummary(page, boards) {
   const lost = all.filter((figures) => loses(figures, 'etcd'))
   const versions = new Set(Object.values(boards).map(({ setting }) => /etcd [\d.]+/.exec(setting)[0]))
   const intro = `Three members of Coppice beside three of ${[...versions].join(' and ')}, on one host with the clients:`
-  const total = `etcd wins ${lost.length} of the ${all.length} rows of the [scoreboard](docs/performance.md) by more than a fifth.`
+  const total = `etcd wins ${lost.length} of the ${all.length} rows of the [scoreboard](docs/reference/performance.md) by more than a fifth.`
   return withSection(page, 'summary', `${intro}\n\n${tableOf('less is better', Object.fromEntries(shown))}\n\n${total}`)
 }
 

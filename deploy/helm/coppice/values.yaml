@@ -37,7 +37,7 @@ tls:
   # '1.2' admits clients and proxies that lack TLS 1.3.
   minVersion: '1.3'
 
-# The server settings of docs/command.md, under their names in coppice.json. For example:
+# The server settings of docs/reference/settings.md, under their names in coppice.json. For example:
 #   allowOrigin: [https://shop.example.com]
 #   backupTo: s3://my-bucket/coppice
 settings: {}

@@ -43,7 +43,7 @@ test('a latency that Coppice trades for something else is marked as lost by desi
 
 test('the manual gets every row of every part, and a later run replaces only its own table', () => {
   const boards = Object.fromEntries(Object.keys(PARTS).map((name) => [name, board]))
-  const page = withTables(pageOf('docs/performance.md'), boards)
+  const page = withTables(pageOf('docs/reference/performance.md'), boards)
   expect(rowsIn(page)).toHaveLength(6 * 6)
   expect(withTables(page, { reads: board })).toBe(page)
   expect(() => withTables('# No markers', boards)).toThrow('lacks <!-- scoreboard: zones -->')

@@ -65,7 +65,7 @@ test("etcd's metrics follow the calls, the size and the leader, and need the set
   expect(values['etcd_server_quota_backend_bytes']).toBeGreaterThan(Number(dbSize))
   expect(values['etcd_disk_wal_fsync_duration_seconds_count']).toBeGreaterThan(0)
   expect(await scrape(other.address)).toEqual({})
-  const manual = readFileSync(new URL('../../../docs/etcd-api.md', import.meta.url), 'utf8')
+  const manual = readFileSync(new URL('../../../docs/reference/etcd.md', import.meta.url), 'utf8')
   const names = new Set(Object.keys(values).map((name) => name.replace(/(_bucket|_sum|_count)?(\{.*)?$/, '')))
   expect([...names].sort()).toEqual(manual.match(/(?<=^\| `)(etcd|grpc)_\w+/gm)!.sort())
 

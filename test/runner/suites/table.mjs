@@ -1,4 +1,4 @@
-// Formats the results of the adapters' suites for the terminal and for docs/adapters.md.
+// Formats the results of the adapters' suites for the terminal and for docs/internals/testing.md.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../../scripts/setup.mjs'
@@ -34,19 +34,19 @@ export function textTable(suites) {
     .join('\n')
 }
 
-/** Puts the table between its markers in docs/adapters.md. */
+/** Puts the table between its markers in docs/internals/testing.md. */
 export async function writeTable(suites) {
   // Imported late, because `npm test` loads this file before anything is installed.
   const { format, resolveConfig } = await import('prettier')
-  const file = join(root, 'docs', 'adapters.md')
+  const file = join(root, 'docs', 'internals', 'testing.md')
   const text = readFileSync(file, 'utf8')
   const from = text.indexOf(BEGIN)
   const to = text.indexOf(END)
   if (from < 0 || to < from)
-    throw new Error(`docs/adapters.md lacks the markers of the table: ${BEGIN.trim()} … ${END}`)
+    throw new Error(`docs/internals/testing.md lacks the markers of the table: ${BEGIN.trim()} … ${END}`)
   const columns = suites.some(({ underKills }) => underKills !== undefined) ? 6 : 5
   const rows = suites.map(({ adapter, suite, tests, passed, underKills }) => {
-    const name = SHARED_FOLDERS.includes(adapter) ? 'all' : `[${adapter}](adapters/${adapter}.md)`
+    const name = SHARED_FOLDERS.includes(adapter) ? 'all' : `[${adapter}](../guide/adapters/${adapter}.md)`
     return [name, suite, authorOf(suite), tests, passed, underKills ?? '']
   })
   const head = ['adapter', 'suite', 'written by', 'tests', 'passed', 'passed under kills']

@@ -1,4 +1,4 @@
-// The notation for a sequence of events on hosts, such as `primary=2 crash1+ crash2 move1`. docs/simulator.md explains it.
+// The notation for a sequence of events on hosts, such as `primary=2 crash1+ crash2 move1`. docs/internals/simulator.md explains it.
 
 import type { ClusterSize } from '@coppice/protocol'
 import { isClusterSize } from '@coppice/protocol/internal/helpers'

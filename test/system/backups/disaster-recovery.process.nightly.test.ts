@@ -1,4 +1,4 @@
-// Runs the commands of docs/operating/disaster-recovery.md, in the order of the page, through a shell. The hosts are
+// Runs the commands of docs/operating/recovery.md, in the order of the page, through a shell. The hosts are
 // ports on loopback, and `systemctl stop` is a signal.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'

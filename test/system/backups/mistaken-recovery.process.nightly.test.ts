@@ -27,7 +27,7 @@ import {
 
 const network = Network.create(DEPLOYMENT_SIZE)
 const inNetwork = test.skipIf(network === undefined)
-const RUNBOOK = new URL('../../../docs/operating/disaster-recovery.md', import.meta.url)
+const RUNBOOK = new URL('../../../docs/operating/recovery.md', import.meta.url)
 const UNIT = new URL('../../../deploy/coppice.service', import.meta.url)
 const LONG = { timeout: 400_000 }
 let deployment: Deployment

@@ -1,4 +1,4 @@
-// Rehearses "Move from etcd" of docs/etcd-api.md with the commands of that page, and then freezes each host in turn.
+// Rehearses "Move from etcd" of docs/etcd/moving.md with the commands of that page, and then freezes each host in turn.
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,7 +16,7 @@ import { PASSWORDS, startSecuredEtcd } from './secured-etcd.ts'
 const FREEZE_MS = 25_000
 const HOSTS = ['127.0.73.1', '127.0.73.2', '127.0.73.3']
 
-const page = readFileSync(new URL('../../../docs/etcd-api.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../../docs/etcd/moving.md', import.meta.url), 'utf8')
 const section = page.split(/^## /m).find((each) => each.startsWith('Move from etcd'))!
 const [install, pausePatroni, copy, exportCa, resumePatroni, checkHealth] = section.match(/(?<=```sh\n)[^`]+/g)!
 

@@ -51,7 +51,7 @@ function releaseIn(namespace: string) {
       until('ready pods', async () => (await ofPods('status.conditions[0].status')) === 'True True True', SLOW_MS),
     /** The guide's command that waits for a rollout. */
     untilRolledOut: () =>
-      kubectl(...commandsOf('docs/operating/kubernetes.md', 'rollout status').split('\n')[1]!.split(' ').slice(1)),
+      kubectl(...commandsOf('docs/operating/containers.md', 'rollout status').split('\n')[1]!.split(' ').slice(1)),
   }
 }
 

@@ -135,7 +135,7 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
     const helm = (...args: string[]) => run(['helm', ...args, '--namespace', 'upgraded'])
     const pods = () => run(['kubectl', 'get', 'statefulset/db-coppice', '--namespace', 'upgraded', '-o', 'json'])
     await helm('install', 'db', CHART, '--create-namespace', '--set', 'image.tag=former')
-    const [upgrade] = commandsOf('docs/operating/kubernetes.md', 'holdVersion').split('\n')
+    const [upgrade] = commandsOf('docs/operating/containers.md', 'holdVersion').split('\n')
     await helm(...upgrade!.replace('deploy/helm/coppice', CHART).split(' ').slice(1))
     expect(await pods()).toContain(`"coppice:${THIS_RELEASE}"`)
     expect(await pods()).toContain('COPPICE_HOLD_VERSION')

@@ -7,7 +7,7 @@ import { Host } from '../../kit/host.ts'
 import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
 import { commandsOf, follow, INSTALL_MS } from '../support/tarball.ts'
 
-const PAGE = 'docs/first-machine.md'
+const PAGE = 'docs/machines/tutorial.md'
 const page = readFileSync(join(REPOSITORY, PAGE), 'utf8')
 const empty = new ForeignProject()
 const project = join(empty.dir, 'seats')

@@ -8,7 +8,7 @@ import { MUTANTS } from '../../simulation/mutants/index.ts'
 import { MUTANT_SCENARIOS } from '../../simulation/scenarios/index.ts'
 
 test('every rule of the protocol has a mutant, except those that the protocol lists', () => {
-  const protocol = readFileSync(new URL('../../../docs/protocol.md', import.meta.url), 'utf8')
+  const protocol = readFileSync(new URL('../../../docs/internals/protocol.md', import.meta.url), 'utf8')
   const rules = protocol.match(/(?<=^(?:- )?\*\*)[A-Z]\d+(?=\*\*)/gm)!
   const sections = protocol.match(/(?<=^#+ )\d+(?:\.\d)?(?= )/gm)!
   const cited = MUTANTS.flatMap(({ rule }) => rule.match(/\b[A-Z]?\d+(?:\.\d)?\b/g) ?? [rule])

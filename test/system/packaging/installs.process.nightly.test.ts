@@ -14,7 +14,7 @@ import { commandsOf, follow, INSTALL_MS, packed, runScript, type Packed } from '
 
 const SLOW = { timeout: INSTALL_MS }
 const TSC = join(REPOSITORY, 'node_modules/typescript/bin/tsc')
-const PACKAGES_PAGE = 'docs/packages.md'
+const PACKAGES_PAGE = 'docs/install.md'
 const VERSION_LINE = `${manifestOf(REPOSITORY).version}\n`
 
 let shared: Packed
@@ -27,7 +27,7 @@ function emptyProject(): ForeignProject {
 }
 
 const pathWith = (...dirs: string[]) => ({ PATH: [...dirs, process.env['PATH']].join(delimiter) })
-/** The commands of docs/packages.md that contain `text`, for the repository under test. */
+/** The commands of docs/install.md that contain `text`, for the repository under test. */
 const documented = (text: string) => commandsOf(PACKAGES_PAGE, text).replaceAll('/PATH/TO/coppice', shared.clone)
 
 test('the commands of the install page set up a host that stores a key', SLOW, async () => {

@@ -37,7 +37,7 @@ describe('a project', () => {
   test('of ECMAScript modules passes with the command of the manual', SLOW, async () => {
     project.write('esm/package.json', '{ "type": "module" }')
     project.write('esm/all.test.js', `import { jest } from '@jest/globals'\n${withImports(BROAD_TEST)}`)
-    const [, ...args] = commandsOf('docs/testing.md', 'jest').trim().split(' ')
+    const [, ...args] = commandsOf('docs/guide/testing.md', 'jest').trim().split(' ')
     await expectPasses(project, 3, [...args, '--config=esm/package.json'])
   })
 

@@ -1,4 +1,4 @@
-// Runs the installed package on each platform in the table of docs/platforms.md.
+// Runs the installed package on each platform in the table of docs/reference/platforms.md.
 import { afterAll, beforeAll, test } from 'vitest'
 import { ForeignProject } from '../support/foreign-project.ts'
 import { platformNamed, PLATFORMS, runScenario } from '../support/platforms.ts'

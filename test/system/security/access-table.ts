@@ -101,7 +101,7 @@ export function isAllowed(caller: Caller, group: Group, row: Row): boolean | und
   return row.isFiltered === true && has(caller, group, 'token') ? undefined : false
 }
 
-/** The rule of docs/security.md: what a caller may learn of a group, by any route or command. */
+/** The rule of docs/operating/security.md: what a caller may learn of a group, by any route or command. */
 export function mayKnow(caller: Caller, group: Group, fact: Fact): boolean {
   const hasOneOf = (...needs: Need[]): boolean => needs.some((need) => has(caller, group, need))
   if (caller.is === 'operator') return true

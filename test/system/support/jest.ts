@@ -8,7 +8,7 @@ export const JEST_VERSION = '30.5.2'
 
 /** The test that the manual prints. It is CommonJS. */
 export const MANUAL_TEST = /^```javascript\n([^]*?)^```$/m.exec(
-  readFileSync(join(REPOSITORY, 'docs/testing.md'), 'utf8'),
+  readFileSync(join(REPOSITORY, 'docs/guide/testing.md'), 'utf8'),
 )![1]!
 
 /** Jest gives each test file its own globals, so values from Node and from the test differ in their classes. */

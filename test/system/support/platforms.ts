@@ -79,13 +79,13 @@ const SETUPS: Readonly<Record<string, Setup>> = {
   },
 }
 
-const table = readFileSync(join(REPOSITORY, 'docs/platforms.md'), 'utf8')
+const table = readFileSync(join(REPOSITORY, 'docs/reference/platforms.md'), 'utf8')
 export const PLATFORMS = [...table.matchAll(/^\| (.+?) +\| ([\d.]+) +\| ([\d.]+) +\|$/gm)].map(
   ([, name, node, libuv]): Platform => ({ name: name!, node: node!, libuv: libuv!, ...SETUPS[name!]! }),
 )
 expect(
   PLATFORMS.map(({ name }) => name),
-  'the rows of docs/platforms.md',
+  'the rows of docs/reference/platforms.md',
 ).toEqual(Object.keys(SETUPS))
 
 export const platformNamed = (name: string): Platform => PLATFORMS.find((each) => each.name === name)!

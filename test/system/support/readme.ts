@@ -33,7 +33,7 @@ export function examplesOf(file: string, name: string): Example[] {
 }
 
 /** The manual's page about the adapter in this directory. */
-export const adapterPage = (dir: string): string => join(root, 'docs', 'adapters', `${basename(dir)}.md`)
+export const adapterPage = (dir: string): string => join(root, 'docs', 'guide', 'adapters', `${basename(dir)}.md`)
 
 /**
  * The examples of today's README and manual. The API reference shows declarations, not programs. The programs of the
@@ -41,7 +41,7 @@ export const adapterPage = (dir: string): string => join(root, 'docs', 'adapters
  */
 export function todaysExamples(): Example[] {
   const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.md') && !/^(adapters|api|jobs)[/\\]/.test(file))
+    .filter((file) => file.endsWith('.md') && !/^(api[/\\]|guide[/\\](adapters[/\\]|recipes\.md))/.test(file))
     .map((file) => `docs/${file}`)
   return ['README.md', ...pages].flatMap((file) => examplesOf(join(root, file), file))
 }

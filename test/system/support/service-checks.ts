@@ -17,7 +17,7 @@ async function startCluster(): Promise<Cluster> {
 /** Runs the manual's HTTP server, with slower work and without the SIGTERM that it sends to itself. */
 export async function checkShutdowns(count: number): Promise<void> {
   const cluster = await startCluster()
-  const { code } = examplesOf(join(ROOT, 'docs/services.md'), 'services').find(({ code }) =>
+  const { code } = examplesOf(join(ROOT, 'docs/guide/services.md'), 'services').find(({ code }) =>
     code.includes('createServer'),
   )!
   let program = await relocated(code, cluster.addresses)

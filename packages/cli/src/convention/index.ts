@@ -1,4 +1,4 @@
-// The convention of the command line (docs/command.md#conventions). It is applied to the whole tree, so a new command
+// The convention of the command line (docs/reference/command.md#conventions). It is applied to the whole tree, so a new command
 // follows it by using the usual names: `ls`, `rm`, `--yes`, and the placeholders `prefix`, `duration`, `file` and `dir`.
 import type { Command } from 'commander'
 import { addLiteralOption } from './doubts.ts'

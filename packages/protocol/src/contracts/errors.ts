@@ -8,7 +8,7 @@ import type { ClerkId, Epoch, Index, RequestId } from '../cluster/ids.ts'
  */
 export type Outcome = 'not-applied' | 'applied' | 'unknown'
 
-/** The kind of a failure. See docs/errors.md. */
+/** The kind of a failure. See docs/reference/errors.md. */
 export type ErrorCode =
   | 'TIMEOUT' // the call's deadline passed
   | 'ABORTED' // the call's signal was aborted (name is AbortError)

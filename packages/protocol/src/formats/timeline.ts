@@ -1,4 +1,4 @@
-// The timeline of a group, which relates log time to the wall clock (docs/design/time.md). Replicas store it, pass it on with the
+// The timeline of a group, which relates log time to the wall clock (docs/internals/design/time.md). Replicas store it, pass it on with the
 // log, and put it into backups.
 import * as z from 'zod/mini'
 

@@ -1,5 +1,5 @@
 // Aborts and timeouts at each stage of a call's way, for every public call: code, outcome and all
-// that an error must carry. What is seen here is the table of docs/errors.md, and the test compares
+// that an error must carry. What is seen here is the table of docs/reference/errors.md, and the test compares
 // the two.
 import { readFileSync } from 'node:fs'
 import { afterEach, describe, expect, test } from 'vitest'
@@ -166,7 +166,7 @@ function cell({ code, outcome, retryable }: CoppiceError): string {
   return `\`${code}\` ${outcome}${retryable ? ', retryable' : ''}`
 }
 
-const document = readFileSync(new URL('../../../../docs/errors.md', import.meta.url), 'utf8')
+const document = readFileSync(new URL('../../../../docs/reference/errors.md', import.meta.url), 'utf8')
 
 describe.each(STAGES)('$name', (stage) => {
   const row = document.split('\n').find((line) => line.startsWith(`| ${stage.name}`))

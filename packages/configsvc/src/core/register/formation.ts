@@ -1,4 +1,4 @@
-// Determines the voters, and forms a new cluster (PROTOCOL P7; the reasons are in docs/design/config-service.md).
+// Determines the voters, and forms a new cluster (PROTOCOL P7; the reasons are in docs/internals/design/config-service.md).
 // Before any value has been accepted, a candidate needs promises from all configured servers. The first value records
 // their store ids, and from then on only those stores count.
 import { DEFAULT_GROUP } from '@coppice/protocol'

@@ -1,4 +1,4 @@
-// What a replica knows about the pauses of log time and the restores in its group's past (docs/design/time.md). It is not part of
+// What a replica knows about the pauses of log time and the restores in its group's past (docs/internals/design/time.md). It is not part of
 // the replicated state, so only queries may use it.
 import type { Index, Millis } from '@coppice/protocol'
 

@@ -1,5 +1,5 @@
 // Decides whether the next durable write runs inline on the event loop or in the thread pool (measurements in
-// docs/design/storage.md). An inline write costs less CPU time but blocks everything else, which pays off while the
+// docs/internals/design/storage.md). An inline write costs less CPU time but blocks everything else, which pays off while the
 // disk is fast.
 
 /** If recent inline writes average more than this many milliseconds, the disk is too slow for them. */

@@ -1,5 +1,5 @@
 // Decides how a client reaches a server whose advertised address may not be reachable from the client's network
-// (docs/design/addresses.md). The routes are, in order of preference:
+// (docs/internals/design/addresses.md). The routes are, in order of preference:
 // 1. the advertised address, or the address to which it is mapped;
 // 2. an address from the client's URL (called an entry) that leads to the same server;
 // 3. a relay by any server in the client's URL.

@@ -1,6 +1,6 @@
 // The log's time at one replica (PROTOCOL 6). The log's time keeps advancing while there is no primary: the next
 // primary adds the time that its own clock has measured since the previous primary's last message. Every estimate here
-// is a lower bound in real time, so a failover never makes anything expire early. See docs/design/time.md for the
+// is a lower bound in real time, so a failover never makes anything expire early. See docs/internals/design/time.md for the
 // reasoning.
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { KeptTime } from '../../options.ts'

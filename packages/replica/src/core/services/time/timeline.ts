@@ -1,4 +1,4 @@
-// Relates log time to real time (docs/design/time.md). Log time pauses only between two epochs, so one offset dates all entries
+// Relates log time to real time (docs/internals/design/time.md). Log time pauses only between two epochs, so one offset dates all entries
 // of an epoch. A replica measures the offsets of its own epochs, and gets the others together with their entries.
 import { GENESIS_NEXT, MAX_TIMELINE_SPANS } from '@coppice/protocol'
 import type { BackupHead, Index, Lineage, Millis, TimelineSpan } from '@coppice/protocol'

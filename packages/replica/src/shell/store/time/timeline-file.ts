@@ -1,4 +1,4 @@
-// Keeps a replica's timeline across restarts (docs/design/time.md). The file is overwritten in place, and only its first line
+// Keeps a replica's timeline across restarts (docs/internals/design/time.md). The file is overwritten in place, and only its first line
 // counts. If it is damaged or missing, the replica knows less exactly when its older entries were written, and does not know
 // which indexes a reset of the cluster id has skipped.
 import { constants, readFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// The limits of one HTTP/2 connection. docs/etcd-api.md states them for operators.
+// The limits of one HTTP/2 connection. docs/reference/etcd.md states them for operators.
 import { DEFAULT_WINDOW_BYTES } from './frames.ts'
 
 /** The limits that depend on whether the peer has authenticated. */
