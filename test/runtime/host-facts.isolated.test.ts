@@ -10,6 +10,7 @@ import { fenceKindOf, fenceOf, setFence } from '@coppice/runtime/server'
 import { afterAll, expect, test, vi } from 'vitest'
 import { readyRoutes } from '../../packages/monitoring/src/routes/health.ts'
 import { SegmentFiles } from '../../packages/replica/src/shell/log/segment-files.ts'
+import { SYSTEM_PORTS } from '../../packages/replica/src/shell/store/store-ports.ts'
 import { StoreSpace } from '../../packages/replica/src/shell/store/store-space.ts'
 import { FreeSpace } from '../../packages/replica/src/shell/monitor/free-space.ts'
 import { DiskProbe } from '../../packages/replica/src/shell/monitor/disk-probe.ts'
@@ -82,10 +83,11 @@ test('a quota is detected before the store meets it, and so is its end', async (
 })
 
 test('a disk counts as full for as long as a quota refuses the next log segment', async () => {
-  const files = new SegmentFiles(mkdtempSync(join(dir, 'log-')), 'store', new StoreSpace())
+  const files = new SegmentFiles(SYSTEM_PORTS, mkdtempSync(join(dir, 'log-')), 'store', new StoreSpace())
   files.space.serve({ ballast: undefined, warn: () => undefined })
   const space = new FreeSpace(dir)
-  await using file = await open(join(dir, 'any'), 'w')
+  const file = SYSTEM_PORTS.fs.openSync(join(dir, 'any'), 'create')
+  file.closeSync()
   const quota = vi.spyOn(Object.getPrototypeOf(file), 'write').mockRejectedValue(QUOTA_ERROR)
   const prepared = files.prepare(1)
   await expect.poll(() => space.refusal).toBe('has reached its disk quota')

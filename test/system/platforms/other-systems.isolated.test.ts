@@ -1,7 +1,7 @@
 // The code paths of macOS and Windows, run here under a changed `process.platform`. These tests show which calls
 // are made, not what those systems do with them.
 import type * as Fs from 'node:fs'
-import { constants, existsSync, mkdtempSync, openSync, closeSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -35,18 +35,25 @@ function pretend(platform: string): string {
 }
 
 test('on macOS, the log flushes the drive before it acknowledges a small or a large write', async () => {
-  await import('@coppice/runtime/server')
+  const { nodeFiles } = await import('@coppice/runtime/server')
   const dir = pretend('darwin')
   const { DurableWriter } = await import('../../../packages/replica/src/shell/log/durable-write.ts')
-  const fd = openSync(join(dir, 'log'), constants.O_RDWR | constants.O_CREAT)
+  writeFileSync(join(dir, 'log'), '')
+  const file = await nodeFiles.open(join(dir, 'log'), 'durable')
   for (const bytes of [10, 1_000_000]) {
     calls.length = 0
     const written = new Promise((resolve) =>
-      new DurableWriter((write) => write()).write(fd, [new Uint8Array(bytes)], bytes, 0, () => resolve([...calls])),
+      new DurableWriter(
+        (write) => write(),
+        () => 0,
+      ).write(file, [new Uint8Array(bytes)], bytes, 0, () => resolve([...calls])),
     )
     expect(await written).toEqual(['flush'])
   }
-  closeSync(fd)
+  calls.length = 0
+  file.writeSync([new Uint8Array(10)], 0)
+  expect(calls).toEqual(['flush'])
+  await file.close()
 })
 
 test('on macOS, the store flushes the drive before it acknowledges a commit', async () => {

@@ -22,6 +22,11 @@ export class SpaceWait {
   #warn: ((message: string) => void) | undefined
   /** The paths whose last write was refused. Only the first refusal is logged. */
   readonly #refused = new Set<string>()
+  readonly #sleep: (ms: number) => Promise<void>
+
+  constructor(pause: (ms: number) => Promise<void> = sleep) {
+    this.#sleep = pause
+  }
 
   begin(warn: (message: string) => void): void {
     this.#warn = warn
@@ -61,7 +66,7 @@ export class SpaceWait {
         return await this.attempt(path, write, makeRoom)
       } catch (error) {
         if (noSpaceCodeOf(error) === undefined || this.#warn === undefined) throw error
-        await sleep(RETRY_MS)
+        await this.#sleep(RETRY_MS)
       }
     }
   }

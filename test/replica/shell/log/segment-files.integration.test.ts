@@ -1,10 +1,11 @@
 // Preparing a log segment, for which the writes of a busy replica may have to wait.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { open, type FileHandle } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { nodeFiles, type DiskFile } from '@coppice/runtime/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SegmentFiles } from '../../../../packages/replica/src/shell/log/segment-files.ts'
+import { SYSTEM_PORTS } from '../../../../packages/replica/src/shell/store/store-ports.ts'
 import { StoreSpace } from '../../../../packages/replica/src/shell/store/store-space.ts'
 import { freshDir, openStore, recordOf } from '../support/stores.ts'
 
@@ -15,22 +16,23 @@ const FULL_SIZE_NUMBER = 5
 async function prepare(maxBytes = Infinity, fullAt = Infinity) {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-segments-'))
   onTestFinished(() => rmSync(dir, { recursive: true }))
-  await using sample = await open(join(dir, 'sample'), 'w')
+  const sample = nodeFiles.openSync(join(dir, 'sample'), 'create')
+  sample.closeSync()
   const seen = { roundTrips: 0, running: 0, bytes: 0, largest: 0 }
   const { write } = sample
   const spy = vi.spyOn(Object.getPrototypeOf(sample), 'write')
   onTestFinished(() => spy.mockRestore())
-  spy.mockImplementation(async function (this: FileHandle, ...args: unknown[]) {
-    const [buffer, offset, length, at] = args as [Uint8Array, number, number, number]
+  spy.mockImplementation(async function (this: DiskFile, ...args: unknown[]) {
+    const [[buffer], at] = args as [[Uint8Array], number]
     if (at >= fullAt) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
     if (seen.running++ === 0) seen.roundTrips++
-    const result = await write.bind(this)(buffer, offset, Math.min(length, maxBytes), at)
+    const written = await write.call(this, [buffer.subarray(0, maxBytes)], at)
     seen.running--
-    seen.bytes += result.bytesWritten
-    seen.largest = Math.max(seen.largest, length)
-    return result
+    seen.bytes += written
+    seen.largest = Math.max(seen.largest, buffer.length)
+    return written
   })
-  const files = new SegmentFiles(dir, 'store', new StoreSpace())
+  const files = new SegmentFiles(SYSTEM_PORTS, dir, 'store', new StoreSpace())
   ;(await files.prepare(FULL_SIZE_NUMBER)).close()
   return { ...seen, content: readFileSync(files.pathOf(FULL_SIZE_NUMBER)) }
 }
@@ -55,9 +57,10 @@ test('a write waits for as long as a new segment is refused, and then succeeds',
   const opened = await openStore(dir)
   await opened.recovered()
   opened.store.outlastFullDisk({ ballast: undefined, warn: () => undefined })
-  await using sample = await open(join(dir, 'sample'), 'w')
+  const sample = nodeFiles.openSync(join(dir, 'sample'), 'create')
+  sample.closeSync()
   const refusal = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
-  const spy = vi.spyOn(Object.getPrototypeOf(sample), 'write').mockRejectedValue(refusal)
+  const spy = vi.spyOn(Object.getPrototypeOf(sample), 'flush').mockRejectedValue(refusal)
   onTestFinished(() => spy.mockRestore())
   const written = Promise.all([0, 1, 2, 3].map((index) => opened.write(recordOf(index, 1, MiB))))
   await expect.poll(() => spy.mock.calls.length, { timeout: 20_000 }).toBeGreaterThan(1)

@@ -2,7 +2,8 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
-import { expect, test } from 'vitest'
+import { nodeFiles } from '@coppice/runtime/server'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Ballast, BALLAST_BYTES, ballastPathIn } from '../../../../packages/replica/src/shell/monitor/ballast.ts'
 import { StoreSpace } from '../../../../packages/replica/src/shell/store/store-space.ts'
 import { freshDir, openStore } from '../support/stores.ts'
@@ -50,10 +51,12 @@ test('an additional group gives up the file that an earlier release has kept for
   const dir = freshDir()
   const { store } = await openStore(dir)
   writeFileSync(ballastPathIn(dir), 'x')
+  const remove = vi.spyOn(nodeFiles, 'remove')
+  onTestFinished(() => remove.mockRestore())
   store.outlastFullDisk({ ballast: new Ballast(dir), warn: expect.fail })
-  expect(existsSync(ballastPathIn(dir))).toBe(true)
+  expect(remove).not.toHaveBeenCalled()
   store.outlastFullDisk({ ballast: ballastWith(), warn: expect.fail })
-  expect(existsSync(ballastPathIn(dir))).toBe(false)
+  await expect.poll(() => existsSync(ballastPathIn(dir))).toBe(false)
 })
 
 /** A store with a ballast of 12 MiB and one idle file of 1 MiB, on a full disk. */

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readRecordHeader } from '@coppice/protocol'
+import { nodeFiles } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
 import { setAside } from '../../../../packages/replica/src/shell/store/set-aside.ts'
 import { crashed, freshDir, openStore, recordOf, reopen } from '../support/stores.ts'
@@ -44,10 +45,10 @@ test('records that cannot be saved are not truncated', async () => {
 test('the oldest tails are deleted to stay within the bounds, and other files are left alone', async () => {
   const dir = freshDir()
   const bounds = { files: 2, bytes: 3 * recordOf(1).bytes.length }
-  for (let index = 1; index <= 11; index++) await setAside(dir, tailOf(index), bounds)
+  for (let index = 1; index <= 11; index++) await setAside(nodeFiles, dir, tailOf(index), bounds)
   expect(filesIn(dir)).toEqual(['10-epoch-1-index-10.records', '11-epoch-1-index-11.records'])
   writeFileSync(join(dir, 'set-aside', 'notes.txt'), 'kept')
-  await setAside(dir, tailOf(20, 21, 22, 23), bounds)
+  await setAside(nodeFiles, dir, tailOf(20, 21, 22, 23), bounds)
   expect(filesIn(dir)).toEqual(['12-epoch-1-index-20.records', 'notes.txt'])
   expect(readFileSync(join(dir, 'set-aside', filesIn(dir)[0]!))).toHaveLength(bounds.bytes)
 })

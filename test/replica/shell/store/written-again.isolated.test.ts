@@ -15,7 +15,11 @@ vi.mock('node:fs', async (original) => {
     disk.written.push(part)
     return fs.writeSync(fd, bytes, offset, length, at)
   }
-  return { ...fs, default: { ...fs, writeSync }, writeSync }
+  const writevSync = (fd: number, buffers: Uint8Array[], at: number): number => {
+    const bytes = Buffer.concat(buffers)
+    return writeSync(fd, bytes, 0, bytes.length, at)
+  }
+  return { ...fs, default: { ...fs, writeSync, writevSync }, writeSync, writevSync }
 })
 
 const LAST = Buffer.alloc(64, 0x77)

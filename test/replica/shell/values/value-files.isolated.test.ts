@@ -1,17 +1,19 @@
 // The value files against a plain map, with a power cut before every step of appending, restarting and reclaiming, and
 // with a disk that is full at random steps (V2, V4).
+import { INSTANT, MemoryDisk, MemoryFiles } from '@coppice/runtime/internal/memory'
 import { expect, test } from 'vitest'
 import { Journal } from '../../../../packages/replica/src/core/journal/journal.ts'
 import { encodeMark } from '../../../../packages/replica/src/core/journal/mark.ts'
 import { bytesIn, withList } from '../../../../packages/replica/src/core/journal/values/packing.ts'
 import type { HeldStore } from '../../../../packages/replica/src/shell/store/storage.ts'
+import { SYSTEM_PORTS } from '../../../../packages/replica/src/shell/store/store-ports.ts'
 import { markFiles } from '../../../../packages/replica/src/shell/values/marking.ts'
 import { ValueFiles } from '../../../../packages/replica/src/shell/values/value-files.ts'
 import { rounds } from '../../../kit/index.mjs'
 import { seeded } from '../../../kit/random.mjs'
-import { UnreliableDisk } from './unreliable-disk.ts'
 
-const FILE_BYTES = 1_000
+const SIZES = { ...SYSTEM_PORTS.sizes, values: 1_000 }
+const newDisk = () => new MemoryDisk({ mayLosePower: true })
 
 /** The values by address that a snapshot names, and the end of the files at that time. */
 interface Snapshot {
@@ -19,8 +21,8 @@ interface Snapshot {
   readonly end: number
 }
 
-async function opened(disk: UnreliableDisk, { end }: Snapshot): Promise<ValueFiles> {
-  const files = new ValueFiles('values', disk.fs, FILE_BYTES)
+async function opened(disk: MemoryDisk, { end }: Snapshot, fs = new MemoryFiles(disk)): Promise<ValueFiles> {
+  const files = new ValueFiles({ ...SYSTEM_PORTS, fs, sizes: SIZES }, 'values')
   await files.open()
   await files.restart(end)
   return files
@@ -67,21 +69,29 @@ const unlessFull = (work: Promise<void>) =>
     (error) => (error.code === 'ENOSPC' ? false : Promise.reject(error)),
   )
 
-/** Runs random steps. `sabotage` may break the calls of each disk. Resolves with the values that any power cut loses. */
-async function run(seed: number, sabotage = (_disk: UnreliableDisk) => {}) {
+/** Runs random steps. `sabotage` may break the calls of each process. Resolves with the values that any power cut loses. */
+async function run(seed: number, sabotage = (_fs: MemoryFiles) => {}) {
   const random = seeded(seed)
   const int = (below: number) => Math.floor(random() * below)
   const lost: number[] = []
-  const cuts: [UnreliableDisk, Snapshot][] = []
-  let disk!: UnreliableDisk
+  const cuts: [MemoryDisk, Snapshot][] = []
+  let disk!: MemoryDisk
   let files!: ValueFiles
   let snapshot!: Snapshot
   let values!: Map<number, Buffer>
-  const startFrom = async (from: UnreliableDisk, committed: Snapshot) => {
+  const startFrom = async (from: MemoryDisk, committed: Snapshot) => {
     ;[disk, snapshot, values] = [from, committed, new Map(committed.values)]
-    sabotage(disk)
-    disk.beforeChange = () => cuts.push([disk.afterPowerCut(random), snapshot]) > 0 && random() < 0.05
-    files = await opened(disk, snapshot)
+    const fs = new MemoryFiles(disk, {
+      ...INSTANT,
+      schedule(_call, _path, complete) {
+        cuts.push([disk.afterPowerFailure(random), snapshot])
+        if (random() < 0.05) disk.capacityBytes = disk.usedBytes + int(2) * int(100)
+        complete()
+        disk.capacityBytes = Infinity
+      },
+    })
+    sabotage(fs)
+    files = await opened(disk, snapshot, fs)
   }
   const append = async () => {
     const parts = Array.from({ length: 1 + int(4) }, () => Buffer.alloc(32 + int(200), String(random())))
@@ -99,7 +109,7 @@ async function run(seed: number, sabotage = (_disk: UnreliableDisk) => {}) {
     if (random() < 0.05) await commit()
     lost.push(...lostIn(files, values))
   }
-  await startFrom(new UnreliableDisk(), { values: new Map(), end: 0 })
+  await startFrom(newDisk(), { values: new Map(), end: 0 })
   for (let step = 0; step < 150 && lost.length === 0; step++) {
     const dice = random()
     if (dice < 0.65) await append()
@@ -112,7 +122,6 @@ async function run(seed: number, sabotage = (_disk: UnreliableDisk) => {}) {
     for (const [cut, committed] of happened) lost.push(...lostIn(await opened(cut, committed), committed.values))
     lost.push(...lostIn(files, values))
   }
-  disk.beforeChange = () => false
   await commit()
   return { lost, disk, snapshot }
 }
@@ -124,31 +133,32 @@ test('no power cut and no full disk loses a value, and what is not needed is rec
     const { lost, disk, snapshot } = await run(seed)
     expect(lost, `seed ${seed}`).toEqual([])
     await reclaim(await opened(disk, snapshot), snapshot)
-    const used = Buffer.concat([...disk.names.values()].map(({ bytes }) => bytes)).length
-    expect(used, `seed ${seed}`).toBeLessThan(2 * Buffer.concat([...snapshot.values.values()]).length)
+    expect(disk.usedBytes, `seed ${seed}`).toBeLessThan(2 * Buffer.concat([...snapshot.values.values()]).length)
   }
 })
 
 test.each([
-  ['directory', ({ fs }: UnreliableDisk) => (fs.syncDirectory = async () => {})],
-  ['compacted file', (disk: UnreliableDisk) => withoutSync(disk, '.tmp')],
-  ['appended file', (disk: UnreliableDisk) => withoutSync(disk, '.values')],
+  ['directory', (fs: MemoryFiles) => (fs.syncDirectory = async () => {})],
+  ['compacted file', (fs: MemoryFiles) => withoutSync(fs, '.tmp')],
+  ['appended file', (fs: MemoryFiles) => withoutSync(fs, '.values')],
 ])('the model notices if the %s is not synced', async (_, sabotage) => {
   expect((await run(1, sabotage)).lost).not.toEqual([])
 })
 
-function withoutSync({ fs }: UnreliableDisk, ending: string): void {
-  const { open } = fs
-  fs.open = async (path, flags) =>
-    Object.assign(await open(path, flags), String(path).endsWith(ending) && { datasync: async () => {} })
+function withoutSync(fs: MemoryFiles, ending: string): void {
+  const open = fs.open.bind(fs)
+  fs.open = async (path, mode) =>
+    Object.assign(await open(path, mode), path.endsWith(ending) && { flush: async () => {} })
 }
 
 test('a flipped bit in any byte costs one value, or is noticed when the files are opened, also across reclaiming', async () => {
   const { disk, snapshot } = await run(2)
-  for (const [name, { bytes }] of disk.names) {
-    for (let at = 0; at < bytes.length; at += rounds(7, 1)) {
-      const copy = disk.afterPowerCut(() => 0)
-      copy.names.get(name)!.bytes[at]! ^= 1 << (at & 7)
+  const fs = new MemoryFiles(disk)
+  await fs.syncDirectory('values')
+  for (const path of fs.listSync('values').map((name) => `values/${name}`)) {
+    for (let at = 0; at < fs.statSync(path).size; at += rounds(7, 1)) {
+      const copy = disk.afterPowerFailure(() => 0)
+      copy.damage(path, at, 1 << (at & 7))
       const files = await opened(copy, snapshot)
       const lost = lostIn(files, snapshot.values)
       const unnoticed = lost.filter((address) => files.has({ address, length: 1 }))
@@ -167,7 +177,7 @@ test('nothing is reclaimed if the journal is replaced while its blocks are read'
 })
 
 test('values that are longer than the pieces of a copy survive it', async () => {
-  const disk = new UnreliableDisk()
+  const disk = newDisk()
   const files = await opened(disk, { values: new Map(), end: 0 })
   const parts = [100, 3e6, 5e6, 9e6, 40, 50].map((length) => Buffer.alloc(length, `${length}-`))
   await files.execute({ op: 'appendValues', address: 0, parts })
@@ -181,7 +191,7 @@ test('values that are longer than the pieces of a copy survive it', async () => 
 })
 
 test('a restart keeps the values of copied history, until a snapshot has passed them', async () => {
-  const disk = new UnreliableDisk()
+  const disk = newDisk()
   const empty = { values: new Map(), end: 0 }
   const files = await opened(disk, empty)
   const [kept, later] = [Buffer.alloc(100, 'kept'), Buffer.alloc(50, 'later')]

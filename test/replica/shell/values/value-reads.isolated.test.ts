@@ -1,13 +1,11 @@
 // The reads of values, on a model of a disk with a page cache. The clock counts only the disk's time.
 import { randomBytes } from 'node:crypto'
-import { expect, test, vi } from 'vitest'
+import { nextTurn } from '@coppice/runtime'
+import { expect, test } from 'vitest'
 import { ValueReads } from '../../../../packages/replica/src/shell/values/value-reads.ts'
 
-const clock = vi.hoisted(() => ({ now: 1 }))
-vi.mock('../../../../packages/runtime/src/process/time/timers.ts', async (original) => ({
-  ...(await original<object>()),
-  monotonicMs: () => clock.now,
-}))
+const clock = { now: 1 }
+const PORTS = { now: () => clock.now, nextTurn }
 
 const [VALUES, VALUE_BYTES, PAGE_BYTES, REGION_BYTES] = [8_192, 1_000, 4_096, 256 * 1024]
 const stored = randomBytes(VALUES * VALUE_BYTES)
@@ -32,15 +30,15 @@ function diskWith(missMs: number, badAt = -1) {
     async read(...args: Parameters<typeof read>) {
       seen.pooled.push(args[2])
       await new Promise(setImmediate)
-      return { bytesRead: read(...args) }
+      return read(...args)
+    },
+    readSync(...args: Parameters<typeof read>): number {
+      seen.inline++
+      return read(...args)
     },
   }
-  const readSync = (_fd: number, ...args: Parameters<typeof read>): number => {
-    seen.inline++
-    return read(...args)
-  }
   const file = { from: 0, offsetOf: ({ address }: { address: number }) => address, handle }
-  return { seen, reads: new ValueReads(() => file as never, { readSync } as never), into: Buffer.alloc(stored.length) }
+  return { seen, reads: new ValueReads(() => file as never, PORTS), into: Buffer.alloc(stored.length) }
 }
 
 const gapOf = (n: number) => ({ at: n * VALUE_BYTES, address: n * VALUE_BYTES, length: VALUE_BYTES, crc: 0 })
@@ -109,7 +107,7 @@ test.each([
 ])('%s (%j ms) makes the disk count as slow for a while: %s', (_, delays, isSlow) => {
   const left = [...delays]
   const readSync = () => (clock.now += left.shift()!)
-  const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync } as never)
+  const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: { readSync } }) as never, PORTS)
   while (left.length > 0) reads.readNow(gapOf(0), new Uint8Array(VALUE_BYTES), 0, true)
   expect(reads.isSlow).toBe(isSlow)
   clock.now += 60_000

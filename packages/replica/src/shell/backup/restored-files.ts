@@ -16,6 +16,7 @@ import type { StateOptions, StoredState } from '../../core/storage/stored-state.
 import { JOURNAL, VALUES } from '../../core/tuning.ts'
 import { storeBytes } from '../store/checksums.ts'
 import { JOURNAL_DIR, JournalFiles } from '../store/journal/journal-files.ts'
+import { SYSTEM_PORTS } from '../store/store-ports.ts'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.ts'
 import { HistoryScratch } from './history-scratch.ts'
 
@@ -35,7 +36,7 @@ export class RestoredFiles {
   constructor(dataDir: string) {
     this.#dataDir = dataDir
     this.#dir = join(dataDir, STAGING_DIR)
-    this.#values = new ValueFiles(join(this.#dir, VALUES_DIR))
+    this.#values = new ValueFiles(SYSTEM_PORTS, join(this.#dir, VALUES_DIR))
   }
 
   /** The options of a state that uses these files. A smaller cache would make a small store use value files. */
@@ -47,7 +48,7 @@ export class RestoredFiles {
   attach(state: StoredState): void {
     rmSync(this.#dir, { recursive: true, force: true })
     makeDirectory(this.#dir)
-    const blocks = new JournalFiles(join(this.#dir, JOURNAL_DIR))
+    const blocks = new JournalFiles(SYSTEM_PORTS, join(this.#dir, JOURNAL_DIR))
     this.#user = { state, blocks, io: new JournalIo(state.changes, CHANGE_LOG_BYTES, storeBytes) }
     this.#scratch = new HistoryScratch(join(this.#dir, SCRATCH_FILE), () => this.#freeBytes > JOURNAL.reservedBytes)
     state.changes.scratch = this.#scratch

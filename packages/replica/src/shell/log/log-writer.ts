@@ -1,9 +1,8 @@
 // Appends records to the log's segment files, durably and in order (PROTOCOL 7). Records that arrive during a write are
 // combined into the next write, which is a single system call (group commit). The next segment is prepared while the
 // current segment fills.
-import { setTimeout as sleep } from 'node:timers/promises'
-import { afterSending } from '@coppice/runtime/server'
 import type { Index } from '@coppice/protocol'
+import type { StorePorts } from '../store/store-ports.ts'
 import { DurableWriter, type Retry } from './durable-write.ts'
 import { FRAME_BYTES, TRAILER_BYTES, writeFrameHead, writeTrailer } from './segment-format.ts'
 import type { Segment } from './segment.ts'
@@ -16,7 +15,7 @@ const MAX_GROUP_RECORDS = 256
 /** The maximum size of one write in bytes, unless a single record is larger. */
 const MAX_GROUP_BYTES = 4 * 1024 * 1024
 
-export interface WriterPorts {
+export interface WriterPorts extends Pick<StorePorts, 'now' | 'sleep' | 'afterSending'> {
   /** Returns segment `number` once it is durably prepared. `isNeeded` says whether records wait for it. */
   readonly next: (number: number, isNeeded: () => boolean) => Promise<Segment>
   /** Repeats a write for as long as the disk has no space for it. */
@@ -56,7 +55,7 @@ export class LogWriter {
   constructor(segment: Segment, ports: WriterPorts) {
     this.#segment = segment
     this.#ports = ports
-    this.#disk = new DurableWriter(ports.retry)
+    this.#disk = new DurableWriter(ports.retry, ports.now)
   }
 
   /**
@@ -93,7 +92,7 @@ export class LogWriter {
       await this.#upcoming
       this.#least = Math.max(this.#least, segment.number + 1)
       if (!this.#busy && this.#segment === segment) this.#switchSegment()
-      await sleep(1)
+      await this.#ports.sleep(1)
     }
   }
 
@@ -106,7 +105,7 @@ export class LogWriter {
   #schedule(): void {
     if (this.#scheduled || this.#busy) return
     this.#scheduled = true
-    afterSending(this.#run)
+    this.#ports.afterSending(this.#run)
   }
 
   readonly #run = (): void => {
@@ -140,7 +139,7 @@ export class LogWriter {
     this.#writing = true
     writeTrailer(this.#trailer, segment.tag, this.commitIndex)
     buffers.push(this.#trailer)
-    this.#disk.write(segment.fd, buffers, bytes + TRAILER_BYTES, at, (error) => {
+    this.#disk.write(segment.file, buffers, bytes + TRAILER_BYTES, at, (error) => {
       this.#writing = false
       if (this.#stopped) this.#whenWritten?.()
       else if (error === null) this.#onWritten(from, to)

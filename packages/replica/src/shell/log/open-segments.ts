@@ -2,7 +2,6 @@
 // erased, because it was never acknowledged. Corruption in the middle of the log causes an error that names the corrupt
 // record.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
-import { nextTurn } from '@coppice/runtime'
 import { storeBytes } from '../store/checksums.ts'
 import { lastGeneration, limitOf, type Manifest } from '../store/lmdb/manifest.ts'
 import { damaged, type LogMark } from '../store/lmdb/store-metadata.ts'
@@ -28,14 +27,14 @@ export async function readSegments(path: string, files: SegmentDirectory, marks:
       if (number < first || number > marks.prepared) {
         // A segment beyond `prepared` must be empty, because nothing is written to a segment before the metadata
         // records it as prepared.
-        if (number > marks.prepared && holdsRecords(files.pathOf(number), number))
+        if (number > marks.prepared && holdsRecords(files.ports.fs, files.pathOf(number), number))
           throw damaged(path, `the file is out of date: the write-ahead log continues in ${files.pathOf(number)}`)
         continue
       }
       const segment = await files.open(number)
       segments.push(segment)
       findEnd(segment, marks.mixed)
-      await nextTurn()
+      await files.ports.nextTurn()
     }
     checkAllThere(files, segments, marks)
     checkWhole(path, segments, marks)
@@ -50,7 +49,9 @@ export async function readSegments(path: string, files: SegmentDirectory, marks:
 export async function openSegments(path: string, files: SegmentFiles, marks: LogMarks): Promise<Segment[]> {
   const segments = await readSegments(path, files, marks)
   try {
-    for (const number of files.numbers()) if (!segments.some((each) => each.number === number)) files.remove(number)
+    await files.prepareDirectory()
+    for (const number of files.numbers())
+      if (!segments.some((each) => each.number === number)) await files.remove(number)
     for (const segment of segments) segment.cutTorn()
     segments.findLast((segment) => !segment.empty)?.writeLastAgain()
     return segments

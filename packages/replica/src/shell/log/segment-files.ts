@@ -1,22 +1,18 @@
 // Manages the log's segment files: finds them, prepares the next file before it is needed, and reuses obsolete files.
 // Preparing is slow, because the file is filled with zeros and made durable.
-import { closeSync, existsSync, fdatasyncSync, openSync, readdirSync, readSync, rmSync, writeSync } from 'node:fs'
-import { open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { makeDirectory, randomSeed } from '@coppice/runtime'
-import { noSpaceCodeOf, retryWhileOutOfFiles } from '@coppice/runtime/server'
+import { noSpaceCodeOf, type FileSystem } from '@coppice/runtime/server'
 import { noteRefusal } from '../monitor/space-refusals.ts'
+import type { FileSizes, StorePorts } from '../store/store-ports.ts'
 import type { StoreSpace } from '../store/store-space.ts'
 import { damaged } from '../store/lmdb/store-metadata.ts'
+import { writeAll } from '../store/write-all.ts'
 import { fillWithZeros } from './fill-with-zeros.ts'
 import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } from './segment-format.ts'
 import { Segment } from './segment.ts'
 
 const MiB = 1024 * 1024
-/** The size of a segment file. The first ones are smaller, so that a small store has a small directory. */
-const SEGMENT_BYTES = 16 * MiB
-const FIRST_SEGMENT_BYTES = MiB
 /**
  * This many obsolete segment files are kept for reuse, which is about as many as the snapshot of a small state frees. A
  * store that reports ample free space keeps as many as a recent snapshot has freed, up to a limit, because a new file must
@@ -27,41 +23,35 @@ const AMPLE = { freeBytes: 4096 * MiB, idleFiles: 80, decay: 0.05 }
 const NAME = /^(\d{8})\.log$/
 const IDLE = /\.idle$/
 
-async function hasSpace(dir: string, bytes: number): Promise<boolean> {
-  const { bavail, bfree, frsize } = await statfs(dir)
-  return (process.getuid?.() === 0 ? Math.max(bavail, bfree) : bavail) * frsize >= bytes
-}
-
 /** The minimum size of a segment's file. */
-function sizeOf(number: number): number {
-  return Math.min(SEGMENT_BYTES, FIRST_SEGMENT_BYTES * 2 ** Math.min(number - 1, 16))
+function sizeOf({ firstSegment, segment }: FileSizes, number: number): number {
+  return Math.min(segment, firstSegment * 2 ** Math.min(number - 1, 16))
 }
 
 /**
  * Returns a description of any log data in `dir`, which proves that the store there is not new. Returns undefined if
  * there is none.
  */
-export function recordsIn(dir: string): string | undefined {
-  const number = numbersIn(dir).find((each) => holdsRecords(pathOf(dir, each), each))
+export function recordsIn(fs: FileSystem, dir: string): string | undefined {
+  const number = numbersIn(fs, dir).find((each) => holdsRecords(fs, pathOf(dir, each), each))
   return number === undefined ? undefined : `its write-ahead log has records (${pathOf(dir, number)})`
 }
 
 /** Whether segment `number` was ever written to. */
-export function holdsRecords(path: string, number: number): boolean {
+export function holdsRecords(fs: FileSystem, path: string, number: number): boolean {
   const bytes = new Uint8Array(HEADER_BYTES + FRAME_BYTES)
-  const fd = openSync(path, 'r')
+  const file = fs.openSync(path, 'read')
   try {
-    readSync(fd, bytes, 0, bytes.length, 0)
+    file.readSync(bytes, 0, bytes.length, 0)
   } finally {
-    closeSync(fd)
+    file.closeSync()
   }
   const header = decodeHeader(bytes)
   return header?.number === number && frameHeadAt(bytes, HEADER_BYTES, header.tag) !== undefined
 }
 
-function numbersIn(dir: string): number[] {
-  if (!existsSync(dir)) return []
-  const found = readdirSync(dir).flatMap((name) => NAME.exec(name)?.[1] ?? [])
+function numbersIn(fs: FileSystem, dir: string): number[] {
+  const found = fs.listSync(dir).flatMap((name) => NAME.exec(name)?.[1] ?? [])
   return found.map(Number).sort((a, b) => a - b)
 }
 
@@ -71,12 +61,14 @@ function pathOf(dir: string, number: number): string {
 
 /** Finds and opens the existing segments, and changes nothing. */
 export class SegmentDirectory {
+  readonly ports: StorePorts
   readonly dir: string
   /** The checksum of the store's id. */
   protected readonly store: number
   readonly #isReadOnly: boolean
 
-  constructor(dir: string, storeId: string, isReadOnly: boolean) {
+  constructor(ports: StorePorts, dir: string, storeId: string, isReadOnly: boolean) {
+    this.ports = ports
     this.dir = dir
     this.store = crc32(storeId)
     this.#isReadOnly = isReadOnly
@@ -84,7 +76,7 @@ export class SegmentDirectory {
 
   /** The numbers of the existing segments, in ascending order. */
   numbers(): number[] {
-    return numbersIn(this.dir)
+    return numbersIn(this.ports.fs, this.dir)
   }
 
   pathOf(number: number): string {
@@ -97,20 +89,21 @@ export class SegmentDirectory {
    */
   async open(number: number): Promise<Segment> {
     const path = this.pathOf(number)
-    const file = await open(path, 'r')
-    const bytes = new Uint8Array(HEADER_BYTES)
+    const file = await this.ports.fs.open(path, this.#isReadOnly ? 'read' : 'durable')
     try {
+      const bytes = new Uint8Array(HEADER_BYTES)
       await file.read(bytes, 0, HEADER_BYTES, 0)
-    } finally {
+      const header = decodeHeader(bytes)
+      if (header?.number !== number) throw damaged(path, 'the file header is damaged')
+      if (header.store !== 0 && header.store !== this.store)
+        throw damaged(path, 'the file belongs to a different store')
+      const segment = new Segment(path, number, header.tag, file)
+      if (segment.capacity >= sizeOf(this.ports.sizes, number)) return segment
+      throw damaged(path, `the file was truncated to ${segment.capacity} bytes`)
+    } catch (error) {
       await file.close()
+      throw error
     }
-    const header = decodeHeader(bytes)
-    if (header?.number !== number) throw damaged(path, 'the file header is damaged')
-    if (header.store !== 0 && header.store !== this.store) throw damaged(path, 'the file belongs to a different store')
-    const segment = new Segment(path, number, header.tag, this.#isReadOnly)
-    if (segment.capacity >= sizeOf(number)) return segment
-    segment.close()
-    throw damaged(path, `the file was truncated to ${segment.capacity} bytes`)
   }
 }
 
@@ -121,13 +114,17 @@ export class SegmentFiles extends SegmentDirectory {
   #isAmple = false
   #mostFreed = 0
 
-  /** Deletes the obsolete files that an earlier process has left. */
-  constructor(dir: string, storeId: string, space: StoreSpace) {
-    super(dir, storeId, false)
+  constructor(ports: StorePorts, dir: string, storeId: string, space: StoreSpace) {
+    super(ports, dir, storeId, false)
     this.space = space
     space.dropIdleFile = () => this.#dropIdle()
-    makeDirectory(dir)
-    for (const name of readdirSync(dir)) if (IDLE.test(name)) rmSync(join(dir, name))
+  }
+
+  /** Creates the directory, or deletes the obsolete files that an earlier process has left in it. */
+  async prepareDirectory(): Promise<void> {
+    const { fs } = this.ports
+    await fs.makeDirectory(this.dir)
+    for (const name of await fs.list(this.dir)) if (IDLE.test(name)) await fs.remove(join(this.dir, name))
   }
 
   /** The total size of the obsolete segment files that the log is sure to reuse, in bytes. */
@@ -136,13 +133,12 @@ export class SegmentFiles extends SegmentDirectory {
   }
 
   /** Writes the header of an open segment again if `open` would reject it. Returns whether it did. */
-  restoreHeader({ fd, number, tag }: Segment): boolean {
+  restoreHeader({ file, number, tag }: Segment): boolean {
     const bytes = new Uint8Array(HEADER_BYTES)
-    readSync(fd, bytes, 0, HEADER_BYTES, 0)
+    file.readSync(bytes, 0, HEADER_BYTES, 0)
     const header = decodeHeader(bytes)
     if (header?.number === number && header.tag === tag && [0, this.store].includes(header.store)) return false
-    writeSync(fd, encodeHeader({ number, tag, store: this.store }), 0, HEADER_BYTES, 0)
-    fdatasyncSync(fd)
+    file.writeSync([encodeHeader({ number, tag, store: this.store })], 0)
     return true
   }
 
@@ -151,15 +147,17 @@ export class SegmentFiles extends SegmentDirectory {
    * which loses no data. Deletes pass through the log, so it may use the ballast once `isNeeded` says that records wait.
    */
   async prepare(number: number, isNeeded: () => boolean = () => false): Promise<Segment> {
+    const { fs, sizes } = this.ports
+    const hasSpace = async (): Promise<boolean> => (await fs.freeBytes(this.dir)) >= sizeOf(sizes, number)
     let refusal: unknown
     const attempt = async (): Promise<Segment> => {
       // An attempt that cannot succeed would fill the disk for everybody else.
-      if (refusal !== undefined && this.#idle.length === 0 && !(await hasSpace(this.dir, sizeOf(number)))) throw refusal
-      return retryWhileOutOfFiles(() => this.#prepare(number)).catch(async (error: unknown) => {
+      if (refusal !== undefined && this.#idle.length === 0 && !(await hasSpace())) throw refusal
+      return this.#prepare(number).catch(async (error: unknown) => {
         const code = noSpaceCodeOf(error)
         if (code === undefined) throw error
-        await rm(this.pathOf(number), { force: true })
-        noteRefusal(this.dir, (await hasSpace(this.dir, sizeOf(number))) ? code : undefined)
+        await fs.remove(this.pathOf(number))
+        noteRefusal(this.dir, (await hasSpace()) ? code : undefined)
         throw (refusal = error)
       })
     }
@@ -168,25 +166,26 @@ export class SegmentFiles extends SegmentDirectory {
 
   async #prepare(number: number): Promise<Segment> {
     const path = this.pathOf(number)
-    const size = sizeOf(number)
+    const { fs, sizes, random } = this.ports
+    const size = sizeOf(sizes, number)
     const again = this.#idle.pop()
-    if (again !== undefined && again.bytes >= size) await rename(again.path, path)
-    else if (again !== undefined) await rm(again.path)
+    if (again !== undefined && again.bytes >= size) await fs.rename(again.path, path)
+    else if (again !== undefined) await fs.remove(again.path)
     // The tag marks every record that is written during this use of the file. It must not be zero, because a new file
     // is full of zeros.
-    const tag = (randomSeed() | 1) >>> 0
-    const file = await open(path, existsSync(path) ? 'r+' : 'w+', 0o600)
+    const tag = (random() | 1) >>> 0
+    const file = await fs.open(path, 'create')
     try {
       // Write zeros only beyond the current end of the file. The old contents of a reused file need not be erased,
       // because the old records carry a different tag and are ignored.
-      await fillWithZeros(file, (await file.stat()).size, size)
-      await file.write(encodeHeader({ number, tag, store: this.store }), 0, HEADER_BYTES, 0)
-      await file.sync()
+      await fillWithZeros(file, file.stat().size, size)
+      await writeAll(file, [encodeHeader({ number, tag, store: this.store })], 0)
+      await file.flush()
     } finally {
       await file.close()
     }
-    await this.#syncDir()
-    return new Segment(path, number, tag)
+    await fs.syncDirectory(this.dir)
+    return new Segment(path, number, tag, await fs.open(path, 'durable'))
   }
 
   /**
@@ -194,19 +193,20 @@ export class SegmentFiles extends SegmentDirectory {
    * segment's number is never used again. `together` is the number of segments that have become obsolete with it.
    */
   async retire(segment: Segment, together = 1): Promise<void> {
+    const { fs, sizes } = this.ports
     segment.close()
     this.#mostFreed = Math.max(together, this.#mostFreed - AMPLE.decay)
     const most = this.#isAmple ? Math.min(Math.ceil(this.#mostFreed) + MAX_IDLE_FILES, AMPLE.idleFiles) : MAX_IDLE_FILES
     while (this.#idle.length > most) await this.#dropIdle()
     // Removing a file of this size takes milliseconds, so it must not run on the event loop.
-    if (this.#idle.length >= most || segment.capacity > SEGMENT_BYTES) return rm(segment.path)
+    if (this.#idle.length >= most || segment.capacity > sizes.segment) return fs.remove(segment.path)
     const path = join(this.dir, `${++this.#idleNumber}.idle`)
     try {
-      await rename(segment.path, path)
+      await fs.rename(segment.path, path)
       this.#idle.push({ path, bytes: segment.capacity })
     } catch (error) {
       if (noSpaceCodeOf(error) === undefined) throw error
-      await rm(segment.path)
+      await fs.remove(segment.path)
     }
   }
 
@@ -219,23 +219,12 @@ export class SegmentFiles extends SegmentDirectory {
   /** Deletes one of the files that are kept for reuse. The last one stays, so that the log can take deletes. */
   async #dropIdle(): Promise<boolean> {
     if (this.#idle.length <= 1) return false
-    await rm(this.#idle.pop()!.path, { force: true })
+    await this.ports.fs.remove(this.#idle.pop()!.path)
     return true
   }
 
   /** Deletes a segment file that is obsolete, or that an earlier process created but never used. */
-  remove(number: number): void {
-    rmSync(this.pathOf(number))
-  }
-
-  async #syncDir(): Promise<void> {
-    // Windows cannot open directories, and its file system makes names durable automatically.
-    if (process.platform === 'win32') return
-    const dir = await open(this.dir, 'r')
-    try {
-      await dir.sync()
-    } finally {
-      await dir.close()
-    }
+  remove(number: number): Promise<void> {
+    return this.ports.fs.remove(this.pathOf(number))
   }
 }

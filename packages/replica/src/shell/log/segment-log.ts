@@ -1,7 +1,6 @@
 // The write-ahead log as a sequence of segment files (PROTOCOL 7). The manifest determines which records are live, that
 // is, still part of the log. Truncating the end of the log starts a new segment. Compacting the beginning of the log
 // frees the segments below the compaction point.
-import { fstatSync, writeSync } from 'node:fs'
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import type { OpenFile } from '@coppice/runtime/server'
 import { storeBytes } from '../store/checksums.ts'
@@ -78,7 +77,7 @@ export class SegmentLog {
     }
     if (segments.length === 0) opened(await next(marks.prepared + 1))
     const retry = (write: () => Promise<void>): Promise<void> => files.space.retry(files.dir, write, () => true)
-    const writer = new LogWriter(segments.at(-1)!, { next, opened, retry, failed: ports.failed })
+    const writer = new LogWriter(segments.at(-1)!, { ...files.ports, next, opened, retry, failed: ports.failed })
     for (const segment of segments) writer.commitIndex = Math.max(writer.commitIndex, segment.readCommitIndex())
     writer.goOnAt(lastGeneration(marks.manifest))
     return new SegmentLog(path, files, segments, ready, writer)
@@ -142,11 +141,11 @@ export class SegmentLog {
 
   /** Gives truncated files their sizes again, and returns their paths. */
   restoreSizes(): Promise<string[]> {
-    return this.#pathsWhere(({ fd, capacity }) => {
-      const isShort = fstatSync(fd).size < capacity
+    return this.#pathsWhere(({ file, capacity }) => {
+      const isShort = file.stat().size < capacity
       // A write in flight may extend the file too, and must not be cut off.
       if (!isShort || this.writer.isWriting) return false
-      writeSync(fd, new Uint8Array(1), 0, 1, capacity - 1)
+      file.writeSync([new Uint8Array(1)], capacity - 1)
       return true
     })
   }

@@ -1,6 +1,6 @@
 // One log segment as an open file. It locates and reads records; log-writer.ts writes them.
-import { closeSync, constants, fdatasyncSync, fstatSync, openSync, readSync, statSync, writeSync } from 'node:fs'
 import type { Index } from '@coppice/protocol'
+import type { DiskFile } from '@coppice/runtime/server'
 import { FRAME_BYTES, frameHeadAt, HEADER_BYTES, readTrailer, TRAILER_BYTES, type FrameHead } from './segment-format.ts'
 
 /** The minimum distance between two file offsets in the segment's sparse index, in bytes. */
@@ -9,12 +9,6 @@ const MARK_EVERY_BYTES = 64 * 1024
 const WINDOW_BYTES = 512 * 1024
 const NO_BYTES = new Uint8Array(0)
 const ZEROS = new Uint8Array(WINDOW_BYTES)
-
-/**
- * The flag that makes a write durable by the time it returns, or 0 on platforms where the writer must call `fdatasync`.
- * On macOS, O_DSYNC leaves the data in the drive's cache, whereas Node's `fdatasync` (F_FULLFSYNC) flushes that cache.
- */
-export const O_DSYNC = process.platform === 'linux' ? constants.O_DSYNC : 0
 
 export interface StoredFrame {
   /** The file offset of the header that precedes the record. */
@@ -30,7 +24,8 @@ export class Segment {
   readonly number: number
   readonly path: string
   readonly tag: number
-  readonly fd: number
+  /** Its writes are durable. */
+  readonly file: DiskFile
   readonly inode: bigint
   /** The file's size. A record that is larger than a segment extends its file. */
   capacity: number
@@ -50,13 +45,14 @@ export class Segment {
   /** A sparse index of records: index, offset, index, offset … */
   readonly #marks: number[] = []
 
-  constructor(path: string, number: number, tag: number, isReadOnly = false) {
+  constructor(path: string, number: number, tag: number, file: DiskFile) {
     this.path = path
     this.number = number
     this.tag = tag
-    this.fd = openSync(path, isReadOnly ? constants.O_RDONLY : constants.O_RDWR | O_DSYNC)
-    this.inode = statSync(path, { bigint: true }).ino
-    this.capacity = fstatSync(this.fd).size
+    this.file = file
+    const { inode, size } = file.stat()
+    this.inode = inode
+    this.capacity = size
   }
 
   get empty(): boolean {
@@ -139,10 +135,8 @@ export class Segment {
    * written here later.
    */
   cutTorn(): void {
-    for (let at = this.at; at < this.tornTo; at += ZEROS.length) {
-      writeSync(this.fd, ZEROS, 0, Math.min(ZEROS.length, this.tornTo - at), at)
-    }
-    if (this.tornTo > 0 && O_DSYNC === 0) fdatasyncSync(this.fd)
+    for (let at = this.at; at < this.tornTo; at += ZEROS.length)
+      this.file.writeSync([ZEROS.subarray(0, this.tornTo - at)], at)
     this.tornTo = 0
   }
 
@@ -152,19 +146,18 @@ export class Segment {
    */
   writeLastAgain(): void {
     const bytes = this.#read(this.lastWriteAt, this.at - this.lastWriteAt)
-    const n = writeSync(this.fd, bytes, 0, bytes.length, this.lastWriteAt)
+    const n = this.file.writeSync([bytes], this.lastWriteAt)
     if (n < bytes.length) throw new Error(`only ${n} of ${bytes.length} bytes of ${this.path} could be rewritten`)
-    if (O_DSYNC === 0) fdatasyncSync(this.fd)
   }
 
   /** Reads at most `length` bytes at `at`. */
   #read(at: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length)
-    const n = readSync(this.fd, bytes, 0, length, at)
+    const n = this.file.readSync(bytes, 0, length, at)
     return n === length ? bytes : bytes.subarray(0, n)
   }
 
   close(): void {
-    closeSync(this.fd)
+    this.file.closeSync()
   }
 }

@@ -12,7 +12,7 @@ import {
   type StoreId,
 } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
-import { loadLmdb, STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
+import { loadLmdb, STORE_NAMES, lockDataDir, StartupError, type LmdbOptions } from '@coppice/runtime/server'
 import { formatMeta } from '../../core/storage/meta.ts'
 import { recordsIn, SegmentFiles } from '../log/segment-files.ts'
 import { VALUES_DIR } from '../values/value-files.ts'
@@ -32,8 +32,9 @@ import {
   SWITCHED_STORE_FORMAT,
   VALUES_STORE_FORMAT,
 } from './lmdb/store-metadata.ts'
+import { SYSTEM_PORTS, type StorePorts } from './store-ports.ts'
 import { StoreSpace } from './store-space.ts'
-import { TABLES, tablesOf, type StoreTables } from './lmdb/store-tables.ts'
+import { TABLES, tablesOf, type StoreLmdb, type StoreTables } from './lmdb/store-tables.ts'
 
 /** The lmdb file in a data directory, which holds the metadata and the snapshots. */
 export const STORE_FILE = STORE_NAMES.replica
@@ -63,46 +64,72 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
   await loadLmdb()
   await loadNativeCrc()
   const lock = await lockDataDir(dataDir, `replica ${identity.id}`, isStoreFile)
-  lock.onLost = (reason) => store?.fail(reason)
-  const path = join(dataDir, STORE_FILE)
   let store: DiskStore | undefined
+  lock.onLost = (reason) => store?.fail(reason)
   try {
     refuseOtherStores(dataDir)
-    const { promise: failed, reject } = Promise.withResolvers<never>()
-    const onFailure = (reason: string): void => {
-      store?.fail(`${path}: ${reason}`)
-      reject(new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${reason}`))
-    }
-    // Once the store is open, it reports its own failures.
-    failed.catch(() => undefined)
-    const logDir = join(dataDir, LOG_DIR)
-    const space = new StoreSpace()
-    // The store's own snapshots and their metadata free space. The snapshot of another replica only takes it.
-    const retry = (transact: () => Promise<void>) => space.retry(path, transact, () => store?.unfinished === undefined)
-    const used = () => recordsIn(logDir)
-    const lmdb = new ShrinkableLmdb(path, { tables: TABLES, onFailure, retry, used, remedy: REMEDY })
-    const tables = tablesOf(lmdb, path)
-    try {
-      if (isFresh(tables)) {
-        if (lmdb.wasWritten) throw damaged(path, 'the store is empty, although transactions were written to it')
-        const formatted = new Promise<void>((resolve) => lmdb.commit(() => format(tables, identity), resolve))
-        await Promise.race([formatted, failed])
-      }
-      refuseForeign(tables, dataDir, identity)
-      const files = new SegmentFiles(logDir, needMark(tables, 'meta').storeId, space)
-      store = await Promise.race([DiskStore.open(lmdb, tables, files, () => lock.release()), failed])
-      lock.watchFiles(
-        () => [lmdb.file, ...store!.logFiles],
-        () => void store!.scrub.look(),
-      )
-      return store
-    } catch (error) {
-      await lmdb.close()
-      throw asStartupError(path, error)
-    }
+    const opened = await openStoreOn(SYSTEM_PORTS, dataDir, identity, {
+      openLmdb: (path, options) => new ShrinkableLmdb(path, options),
+      newStoreId: () => newStoreId(identity),
+      release: () => lock.release(),
+    })
+    store = opened
+    lock.watchFiles(
+      () => opened.openFiles,
+      () => void opened.scrub.look(),
+    )
+    return opened
   } catch (error) {
     lock.release()
     throw error
+  }
+}
+
+/** What differs between a directory on a disk and one in memory, beside the files. */
+export interface StoreOpening {
+  openLmdb(path: string, options: LmdbOptions): StoreLmdb
+  newStoreId(): StoreId
+  /** Called when the store has closed its files. */
+  release?(): void
+}
+
+/** Opens the store in an existing directory that nobody else uses. Rejects like `openReplicaStore`. */
+export async function openStoreOn(
+  ports: StorePorts,
+  dataDir: string,
+  identity: StoreIdentity,
+  opening: StoreOpening,
+): Promise<DiskStore> {
+  const path = join(dataDir, STORE_FILE)
+  let store: DiskStore | undefined
+  const { promise: failed, reject } = Promise.withResolvers<never>()
+  const onFailure = (reason: string): void => {
+    store?.fail(`${path}: ${reason}`)
+    reject(new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${reason}`))
+  }
+  // Once the store is open, it reports its own failures.
+  failed.catch(() => undefined)
+  const logDir = join(dataDir, LOG_DIR)
+  const space = new StoreSpace(ports.sleep)
+  // The store's own snapshots and their metadata free space. The snapshot of another replica only takes it.
+  const retry = (transact: () => Promise<void>) => space.retry(path, transact, () => store?.unfinished === undefined)
+  const used = () => recordsIn(ports.fs, logDir)
+  const lmdb = opening.openLmdb(path, { tables: TABLES, onFailure, retry, used, remedy: REMEDY })
+  const tables = tablesOf(lmdb, path)
+  try {
+    if (isFresh(tables)) {
+      if (lmdb.wasWritten) throw damaged(path, 'the store is empty, although transactions were written to it')
+      const storeId = opening.newStoreId()
+      const formatted = new Promise<void>((resolve) => lmdb.commit(() => format(tables, identity, storeId), resolve))
+      await Promise.race([formatted, failed])
+    }
+    refuseForeign(tables, dataDir, identity)
+    const files = new SegmentFiles(ports, logDir, needMark(tables, 'meta').storeId, space)
+    store = await Promise.race([DiskStore.open(lmdb, tables, files, () => opening.release?.()), failed])
+    return store
+  } catch (error) {
+    await lmdb.close()
+    throw asStartupError(path, error)
   }
 }
 
@@ -128,12 +155,14 @@ function isFresh(t: StoreTables): boolean {
   return [t.marks, t.chunks].every((table) => table.keys({ limit: 1 }).length === 0)
 }
 
-function format(t: StoreTables, identity: StoreIdentity): void {
-  putMark(t, 'format', { kind: STORE_KIND, format: STORE_FORMAT })
-  const { id, group, within } = identity
+function newStoreId({ within }: StoreIdentity): StoreId {
   // Half of a random id is enough to distinguish two stores, because it is combined with the store id of the process's
   // first group.
-  const storeId = within === undefined ? randomId() : storeIdWithin(within, randomId().slice(0, 16))
+  return within === undefined ? randomId() : storeIdWithin(within, randomId().slice(0, 16))
+}
+
+function format(t: StoreTables, { id, group }: StoreIdentity, storeId: StoreId): void {
+  putMark(t, 'format', { kind: STORE_KIND, format: STORE_FORMAT })
   putMark(t, 'meta', formatMeta({ id, group, storeId }))
   putMark(t, 'manifest', FRESH_MANIFEST)
   putMark(t, 'log', { end: null, mixed: 0, prepared: 0 })

@@ -18,6 +18,7 @@ import type { HeldStore, RecoverySink } from './storage.ts'
 import { headerOf, readView } from './lmdb/store-image.ts'
 import { needChunk, needMark, REMEDY } from './lmdb/store-metadata.ts'
 import { tablesOf } from './lmdb/store-tables.ts'
+import { SYSTEM_PORTS } from './store-ports.ts'
 
 export interface ReadOnlyStore {
   readonly meta: HeldStore['meta']
@@ -40,18 +41,18 @@ export async function openReadOnlyStore(dir: string): Promise<ReadOnlyStore> {
     for (const each of closers.splice(0).reverse()) await each()
   }
   try {
-    const lmdb = openLmdb(path, { isReadOnly: true, used: () => recordsIn(logDir), remedy: REMEDY })
+    const lmdb = openLmdb(path, { isReadOnly: true, used: () => recordsIn(SYSTEM_PORTS.fs, logDir), remedy: REMEDY })
     closers.push(() => lmdb.close())
     const tables = tablesOf(lmdb, path)
     refuseOtherFormats(tables, dir)
     const view = readView(tables)
     const { meta, manifest } = view
-    const files = new SegmentDirectory(logDir, meta.storeId, true)
+    const files = new SegmentDirectory(SYSTEM_PORTS, logDir, meta.storeId, true)
     const segments = await readSegments(path, files, { manifest, ...needMark(tables, 'log') })
     closers.push(() => segments.forEach((segment) => segment.close()))
     const log: ReadableLog = { path, records: (m, from) => recordsOf(segments, m, from) }
-    const journal = new JournalFiles(join(dir, JOURNAL_DIR))
-    const values = new ValueFiles(join(dir, VALUES_DIR))
+    const journal = new JournalFiles(SYSTEM_PORTS, join(dir, JOURNAL_DIR))
+    const values = new ValueFiles(SYSTEM_PORTS, join(dir, VALUES_DIR))
     closers.push(() => values.close())
     await values.openReadOnly()
     const stored: HeldStore = {
@@ -63,7 +64,7 @@ export async function openReadOnlyStore(dir: string): Promise<ReadOnlyStore> {
     }
     return {
       meta,
-      replay: (sink) => recoverStore(tables, log, view, sink, undefined, () => undefined),
+      replay: (sink) => recoverStore(SYSTEM_PORTS, tables, log, view, sink, undefined, () => undefined),
       hold: () => withHistory(withValues(stored, values, undefined), journal, values, undefined, 0),
       close,
     }

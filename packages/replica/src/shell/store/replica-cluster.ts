@@ -1,7 +1,7 @@
 // Accesses the cluster id in the metadata of a replica that is not running.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { openStoredCluster, type StoredCluster } from '@coppice/runtime/server'
+import { nodeFiles, openStoredCluster, type StoredCluster } from '@coppice/runtime/server'
 import { recordsIn } from '../log/segment-files.ts'
 import { LOG_DIR, STORE_FILE } from './open-store.ts'
 import { needMark, putMark, REMEDY } from './lmdb/store-metadata.ts'
@@ -17,7 +17,7 @@ export async function openReplicaCluster(dir: string): Promise<StoredCluster | u
   return openStoredCluster(
     dir,
     path,
-    { tables: TABLES, used: () => recordsIn(join(dir, LOG_DIR)), remedy: REMEDY },
+    { tables: TABLES, used: () => recordsIn(nodeFiles, join(dir, LOG_DIR)), remedy: REMEDY },
     {
       read: (lmdb) => needMark(tablesOf(lmdb, path), 'meta').clusterId,
       write: (lmdb, clusterId) => {

@@ -9,8 +9,12 @@ type FreesSpace = () => boolean
 export class StoreSpace {
   /** Deletes a file that the log would have reused. Resolves to false if there is none. */
   dropIdleFile: () => Promise<boolean> = async () => false
-  readonly #wait = new SpaceWait()
+  readonly #wait: SpaceWait
   #ballast: SpaceHost['ballast']
+
+  constructor(sleep?: (ms: number) => Promise<void>) {
+    this.#wait = new SpaceWait(sleep)
+  }
 
   /** Until this is called, a refused write fails. */
   serve({ ballast, warn }: SpaceHost): void {

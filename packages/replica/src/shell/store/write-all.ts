@@ -1,12 +1,9 @@
 // Writes buffers to a file, continuing after a short write.
+import type { DiskFile } from '@coppice/runtime/server'
 
-interface Writable {
-  writev(buffers: Uint8Array[], offset: number): Promise<{ bytesWritten: number }>
-}
-
-export async function writeAll(handle: Writable, buffers: readonly Uint8Array[], offset: number): Promise<void> {
+export async function writeAll(handle: DiskFile, buffers: readonly Uint8Array[], offset: number): Promise<void> {
   for (const left = buffers.filter(({ length }) => length > 0); left.length > 0;) {
-    let { bytesWritten: done } = await handle.writev(left, offset)
+    let done = await handle.write(left, offset)
     offset += done
     while (left.length > 0 && left[0]!.length <= done) done -= left.shift()!.length
     if (done > 0) left[0] = left[0]!.subarray(done)
@@ -21,7 +18,7 @@ export interface Piece {
 
 /** Writes what the pieces have of the range that a file holds. */
 export async function writePieces(
-  handle: Writable,
+  handle: DiskFile,
   file: { readonly at: number; readonly length: number },
   pieces: readonly Piece[],
 ): Promise<void> {

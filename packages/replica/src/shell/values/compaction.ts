@@ -21,7 +21,7 @@ export class Compaction {
   constructor(files: ValueFiles, end: number) {
     this.#files = files
     const complete = files.files.filter((file) => file !== files.current)
-    this.#sweep = new Sweep(complete, end, files.fileBytes)
+    this.#sweep = new Sweep(complete, end, files.ports.sizes.values)
   }
 
   /** Marks a value as needed. It may be marked several times. */
@@ -63,13 +63,13 @@ async function copy(
 ): Promise<void> {
   const index = encodeIndex(lists.flat())
   await attempt(() => target.append([index]))
-  const piece = new Uint8Array(PIECE_BYTES)
+  const piece = new Uint8Array(Math.min(PIECE_BYTES, Math.max(...files.map(({ size }) => size))))
   for (const [i, file] of files.entries()) {
     const runs = lists[i]!
     for (let next = 0, from = 0; next < runs.length; from += PIECE_BYTES) {
       from = Math.max(from, runs[next]!.offset)
       const to = Math.min(from + PIECE_BYTES, file.size)
-      const { bytesRead } = await file.handle.read(piece, 0, to - from, from)
+      const bytesRead = await file.handle.read(piece, 0, to - from, from)
       if (bytesRead < to - from) throw new Error(`${file.name} ends at byte ${from + bytesRead}`)
       let kept = 0
       for (; next < runs.length && runs[next]!.offset < to; next++) {

@@ -1,9 +1,6 @@
 // Finds the damage to value files that reads do not show, because the files are open and their indexes are in memory
 // (PROTOCOL 7 V6). For the same reason, a deleted file and a damaged index can be written again without a peer.
-import { fstatSync } from 'node:fs'
-import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { monotonicMs } from '@coppice/runtime'
 import { covering, rangeOf, type AddressRange, type FileDamage } from '../../core/journal/scrub-ports.ts'
 import { gapsOf } from '../../core/journal/values/packing.ts'
 import type { ValueFile } from './value-file.ts'
@@ -30,21 +27,20 @@ export class ValueFileCheck {
   }
 
   async findDamage(report: (damage: FileDamage) => void): Promise<void> {
-    const { dir, files } = this.#files
+    const { dir, files, ports } = this.#files
     if (this.#missing !== undefined) report({ reason: `${dir} lacks values of the snapshot`, values: this.#missing })
     this.#missing = undefined
     if (files.length === 0) return
-    const names = await namesIn(dir)
+    const names = new Set(await ports.fs.list(dir))
     for (const file of files) {
-      if (file.handle.fd < 0) continue
-      // The inode of an open file is in memory.
-      const { size, nlink } = fstatSync(file.handle.fd)
+      if (!file.handle.isOpen) continue
+      const { size, links } = file.handle.stat()
       if (size < file.size || file.wasCut) {
         await this.#unlessRemoved(file, this.#files.extend(file))
         report({ reason: `${this.#pathOf(file)} was truncated`, values: { from: file.from, to: file.to } })
       }
-      const isGone = (nlink === 0 || !names.has(file.name)) && this.#files.files.includes(file)
-      if (isGone && monotonicMs() >= this.#retryAt) await this.#unlessRemoved(file, this.#restore(file, report))
+      const isGone = (links === 0 || !names.has(file.name)) && this.#files.files.includes(file)
+      if (isGone && ports.now() >= this.#retryAt) await this.#unlessRemoved(file, this.#restore(file, report))
     }
   }
 
@@ -59,7 +55,7 @@ export class ValueFileCheck {
   async #restore(file: ValueFile, report: (damage: FileDamage) => void): Promise<void> {
     const reason = `${this.#pathOf(file)} was deleted or replaced`
     await this.#files.restore(file).catch((error: Error) => {
-      this.#retryAt = monotonicMs() + RETRY_MS
+      this.#retryAt = this.#files.ports.now() + RETRY_MS
       const message = `${reason}, and cannot be written again: ${error.message}`
       if (this.#files.files.includes(file) && !this.#unrestored.has(file)) report({ reason: message })
       this.#unrestored.add(file)
@@ -79,13 +75,4 @@ export class ValueFileCheck {
   #pathOf({ name }: ValueFile): string {
     return join(this.#files.dir, name)
   }
-}
-
-/** A deleted directory counts as empty. */
-export async function namesIn(dir: string): Promise<Set<string>> {
-  const names = await readdir(dir).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error
-    return []
-  })
-  return new Set(names)
 }

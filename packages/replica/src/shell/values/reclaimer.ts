@@ -1,7 +1,5 @@
 // Decides when the space of the value files is reclaimed (PROTOCOL 7 V4). It keeps no counts, so nothing can leak or drift.
-import { setTimeout as sleep } from 'node:timers/promises'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
-import { monotonicMs } from '@coppice/runtime'
 import type { SnapshotHeader } from '../../core/stored.ts'
 import { decodeMark, type JournalMark } from '../../core/journal/mark.ts'
 import { JOURNAL } from '../../core/tuning.ts'
@@ -59,7 +57,7 @@ export class Reclaimer {
     if (this.#isStopped) return
     this.#running ??= this.#runIfDue()
       .catch((error: Error) => {
-        this.#retryAt = monotonicMs() + RETRY_MS
+        this.#retryAt = this.#files.ports.now() + RETRY_MS
         if (!this.#isStopped) this.#store.warn(`the space in ${this.#files.dir} cannot be reclaimed: ${error.message}`)
       })
       .finally(() => (this.#running = undefined))
@@ -72,10 +70,10 @@ export class Reclaimer {
 
   async #runIfDue(): Promise<void> {
     const files = this.#files
-    const minBytes = files.fileBytes / 4
+    const minBytes = files.ports.sizes.values / 4
     const garbage = this.#garbageOf(this.#store.snapshot())
     this.#left.bytes = Math.min(this.#left.bytes, garbage)
-    if (garbage < minBytes || monotonicMs() < this.#retryAt) return
+    if (garbage < minBytes || files.ports.now() < this.#retryAt) return
     const { freeBytes, isRefused } = this.#store.space()
     const rule = isRefused || freeBytes < TIGHT_BYTES + this.#store.snapshot()!.values!.bytes ? TIGHT : USUAL
     const grown = rule === TIGHT && this.#left.rule === USUAL ? garbage : garbage - this.#left.bytes
@@ -83,7 +81,7 @@ export class Reclaimer {
     const { end } = this.#store.snapshot()!.values!
     const needed = files.bytesBelow(end) - garbage
     const pause = (): Promise<void> => this.#pause(rule === TIGHT)
-    this.#restedAt = monotonicMs()
+    this.#restedAt = files.ports.now()
     const compaction = await markFiles(files, this.#journal, this.#store, pause)
     if (compaction === undefined) return
     await compaction.sweep(rule.keptPart, pause, this.#store.attempt)
@@ -106,9 +104,10 @@ export class Reclaimer {
   }
 
   async #pause(isUrgent: boolean): Promise<void> {
-    if (monotonicMs() - this.#restedAt >= WORK_MS) {
+    const { now, sleep } = this.#files.ports
+    if (now() - this.#restedAt >= WORK_MS) {
       await sleep(isUrgent ? 0 : WORK_MS)
-      this.#restedAt = monotonicMs()
+      this.#restedAt = now()
     }
     if (this.#isStopped) throw new Error('the store is closed')
   }

@@ -3,19 +3,13 @@
 //   FROM.values       the appended bytes, and nothing else
 //   FROM-TO.values    what compaction has kept: u32 CRC of the index · index · the bytes of the runs
 //   index:            u32 n · n × (u53 address · u32 length), one entry for each run of adjacent values
-import { readSync } from 'node:fs'
-import { mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
 import { readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
-import { syncDirectory } from '@coppice/runtime/server'
+import type { DiskFile } from '@coppice/runtime/server'
 import { correctBit } from '../../core/journal/values/checksum.ts'
 import { bytesIn } from '../../core/journal/values/packing.ts'
 import { writeAll } from '../store/write-all.ts'
 import type { Run } from '../../core/journal/values/sweep.ts'
-
-/** All calls that the value files make. Tests replace them to cut the power. */
-export const NODE_FILES = { mkdir, open, readdir, readSync, rename, rm, syncDirectory }
-export type FileSystem = typeof NODE_FILES
 
 const NAME = /^(\d{16})(?:-(\d{16}))?\.values$/
 const HEAD_BYTES = 8
@@ -42,7 +36,7 @@ export function encodeIndex(runs: readonly Run[]): Uint8Array {
 export class ValueFile {
   readonly name: string
   /** The open file. The handle is replaced when a deleted file is restored. */
-  handle: FileHandle
+  handle: DiskFile
   readonly from: number
   size: number
   /** Whether an append has found the file truncated, which its size no longer shows. */
@@ -52,7 +46,7 @@ export class ValueFile {
   #addresses = new Float64Array(0)
   #offsets = new Uint32Array(1)
 
-  constructor(name: string, handle: FileHandle, size: number) {
+  constructor(name: string, handle: DiskFile, size: number) {
     const [, from, to] = NAME.exec(name)!
     this.name = name
     this.handle = handle
@@ -111,7 +105,7 @@ export class ValueFile {
     if (crc32(stored.subarray(4)) === readU32(stored, 0)) return false
     const runs = Array.from(this.#addresses, (address, i) => ({ address, length: offsets[i + 1]! - offsets[i]! }))
     await writeAll(this.handle, [encodeIndex(runs)], 0)
-    await this.handle.datasync()
+    await this.handle.flush()
     return true
   }
 
@@ -133,7 +127,7 @@ export class ValueFile {
 
   /** Appends to the file. After a failure, `size` is unchanged, and the next call overwrites what was written. */
   async append(parts: readonly Uint8Array[]): Promise<void> {
-    if ((await this.handle.stat()).size < this.size) this.wasCut = true
+    if (this.handle.stat().size < this.size) this.wasCut = true
     await writeAll(this.handle, parts, this.size)
     this.size += bytesIn(parts)
   }

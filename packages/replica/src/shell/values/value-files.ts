@@ -2,18 +2,17 @@
 // cannot fail for lack of file descriptors.
 import { dirname, join } from 'node:path'
 import { assert, firstWhere } from '@coppice/protocol'
-import { retryWhileOutOfFiles } from '@coppice/runtime/server'
+import type { FileSystem } from '@coppice/runtime/server'
 import type { ValueRef } from '../../core/journal/values/packing.ts'
 import type { ValueDisk, ValueRequest } from '../../core/journal/values/ports.ts'
-import { isValueFile, nameOf, NODE_FILES, ValueFile, type FileSystem } from './value-file.ts'
+import type { StorePorts } from '../store/store-ports.ts'
+import { isValueFile, nameOf, ValueFile } from './value-file.ts'
 import { ValueReads } from './value-reads.ts'
 import type { Run } from '../../core/journal/values/sweep.ts'
 
 /** The directory of the value files within a data directory. */
 export const VALUES_DIR = 'values'
 
-/** Compacting a file needs at most this much free space. */
-const FILE_BYTES = 32 * 1024 * 1024
 /** The name of a compacted file until it is durable. */
 const UNFINISHED = 'compaction.tmp'
 /** The name of a deleted file's copy until that copy is durable. */
@@ -24,7 +23,7 @@ const KEPT = /^kept-(\d+)$/
 
 export class ValueFiles implements ValueDisk {
   readonly dir: string
-  readonly fileBytes: number
+  readonly ports: StorePorts
   end = 0
   keptEnd = 0
   /** Invariant: their ranges ascend and do not overlap. */
@@ -40,45 +39,38 @@ export class ValueFiles implements ValueDisk {
   #isDirectoryDurable = true
   #isClosed = false
 
-  constructor(dir: string, fs = NODE_FILES, fileBytes = FILE_BYTES) {
+  constructor(ports: StorePorts, dir: string) {
     this.dir = dir
-    this.fileBytes = fileBytes
-    this.#fs = fs
-    this.#reads = new ValueReads((value) => this.fileAt(value.address), fs)
+    this.ports = ports
+    this.#fs = ports.fs
+    this.#reads = new ValueReads((value) => this.fileAt(value.address), ports)
   }
 
   /** Opens the existing files, and completes a compaction that a crash has interrupted. */
   async open(): Promise<void> {
-    const names = await this.#names()
+    const names = await this.#fs.list(this.dir)
     if (names.length === 0) return
     this.keptEnd = Math.max(0, ...names.map((name) => Number(KEPT.exec(name)?.[1] ?? 0)))
     // The name of a compacted file must be durable before its sources are removed.
     await this.#fs.syncDirectory(this.dir)
-    for (const name of [UNFINISHED, RESTORED]) await this.#fs.rm(join(this.dir, name), { force: true })
-    await this.remove(await this.#load(names, 'r+'))
+    for (const name of [UNFINISHED, RESTORED]) await this.#fs.remove(join(this.dir, name))
+    await this.remove(await this.#load(names, 'write'))
   }
 
   /** Opens the existing files only for reading, and changes nothing. */
   async openReadOnly(): Promise<void> {
-    const replaced = await this.#load(await this.#names(), 'r')
+    const replaced = await this.#load(await this.#fs.list(this.dir), 'read')
     this.files = this.files.filter((file) => !replaced.includes(file))
     for (const { handle } of replaced) await handle.close()
   }
 
-  #names(): Promise<string[]> {
-    return this.#fs.readdir(this.dir).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error
-      return []
-    })
-  }
-
   /** Fills `files`, and returns those of them that a compacted file has replaced. */
-  async #load(names: readonly string[], flags: 'r' | 'r+'): Promise<ValueFile[]> {
+  async #load(names: readonly string[], mode: 'read' | 'write'): Promise<ValueFile[]> {
     const found: ValueFile[] = (this.files = [])
     for (const name of names.filter(isValueFile)) {
-      const file = await this.#openFile(name, name, flags)
+      const file = await this.#openFile(name, name, mode)
       found.push(file)
-      file.size = (await file.handle.stat()).size
+      file.size = file.handle.stat().size
       if (file.isCompacted) await file.loadIndex()
     }
     found.sort((a, b) => a.from - b.from || Number(b.isCompacted) - Number(a.isCompacted) || b.to - a.to)
@@ -167,23 +159,23 @@ export class ValueFiles implements ValueDisk {
   async #keep(end: number): Promise<void> {
     const name = `kept-${end}`
     if (end > 0) {
-      await this.#makeDirectory()
-      await (await retryWhileOutOfFiles(() => this.#fs.open(join(this.dir, name), 'w+', 0o600))).close()
-      await retryWhileOutOfFiles(() => this.#fs.syncDirectory(this.dir))
+      await this.#fs.makeDirectory(this.dir)
+      await (await this.#fs.open(join(this.dir, name), 'create')).close()
+      await this.#fs.syncDirectory(this.dir)
     }
     this.keptEnd = end
     // The highest address counts, so it does no harm if a crash brings an older name back.
-    for (const other of await retryWhileOutOfFiles(() => this.#names()))
-      if (KEPT.test(other) && other !== name) await this.#fs.rm(join(this.dir, other), { force: true })
+    for (const other of await this.#fs.list(this.dir))
+      if (KEPT.test(other) && other !== name) await this.#fs.remove(join(this.dir, other))
   }
 
   /** Replaces adjacent files with a compacted one, which `write` fills. At any moment, one of the two is durable. */
   async replace(sources: readonly ValueFile[], write: (file: ValueFile) => Promise<void>): Promise<void> {
-    const file = await this.#openFile(UNFINISHED, nameOf(sources[0]!.from, sources.at(-1)!.to), 'w+')
+    const file = await this.#openFile(UNFINISHED, nameOf(sources[0]!.from, sources.at(-1)!.to), 'replace')
     const overlaps = ({ from }: ValueFile): boolean => from >= file.from && from < file.to
     try {
       await write(file)
-      await file.handle.datasync()
+      await file.handle.flush()
       if (!(await file.loadIndex())) throw new Error(`the index of ${file.name} cannot be read back`)
       assert(
         this.files.every((each) => !overlaps(each) || (sources.includes(each) && each !== this.current)),
@@ -192,12 +184,12 @@ export class ValueFiles implements ValueDisk {
       await this.#fs.rename(join(this.dir, UNFINISHED), join(this.dir, file.name))
     } catch (error) {
       await file.handle.close()
-      await this.#fs.rm(join(this.dir, UNFINISHED), { force: true })
+      await this.#fs.remove(join(this.dir, UNFINISHED))
       throw error
     }
     this.files = [...this.files.filter((each) => !overlaps(each)), file].sort((a, b) => a.from - b.from)
     for (const { handle } of sources) await handle.close()
-    await retryWhileOutOfFiles(() => this.#fs.syncDirectory(this.dir))
+    await this.#fs.syncDirectory(this.dir)
     await this.remove(sources.filter(({ name }) => name !== file.name))
   }
 
@@ -213,20 +205,20 @@ export class ValueFiles implements ValueDisk {
   restore(file: ValueFile): Promise<void> {
     return this.#queued(async () => {
       const { handle } = file
-      await this.#makeDirectory()
-      const copy = await this.#openFile(RESTORED, file.name, 'w+')
+      await this.#fs.makeDirectory(this.dir)
+      const copy = await this.#openFile(RESTORED, file.name, 'replace')
       try {
         while (copy.size < file.size) {
-          const piece = new Uint8Array(Math.min(this.fileBytes / 16, file.size - copy.size))
+          const piece = new Uint8Array(Math.min(this.ports.sizes.values / 16, file.size - copy.size))
           await handle.read(piece, 0, piece.length, copy.size)
           await copy.append([piece])
         }
-        await copy.handle.datasync()
+        await copy.handle.flush()
         if (this.files.includes(file)) await this.#fs.rename(join(this.dir, RESTORED), join(this.dir, file.name))
         if (!this.files.includes(file)) throw new Error(`${file.name} is obsolete`)
       } catch (error) {
         await copy.handle.close()
-        await this.#fs.rm(join(this.dir, RESTORED), { force: true })
+        await this.#fs.remove(join(this.dir, RESTORED))
         throw error
       }
       file.handle = copy.handle
@@ -242,7 +234,7 @@ export class ValueFiles implements ValueDisk {
     for (const { handle, name } of files) {
       // Closing waits for the reads and the sync that are in flight.
       await handle.close()
-      await this.#fs.rm(join(this.dir, name), { force: true })
+      await this.#fs.remove(join(this.dir, name))
     }
   }
 
@@ -265,41 +257,34 @@ export class ValueFiles implements ValueDisk {
   async #append(address: number, parts: readonly Uint8Array[]): Promise<void> {
     assert(address === this.end, 'values are appended at the end of the files')
     if (this.current === undefined) {
-      await this.#makeDirectory()
-      this.current = await this.#openFile(nameOf(address), nameOf(address), 'w+')
+      await this.#fs.makeDirectory(this.dir)
+      this.current = await this.#openFile(nameOf(address), nameOf(address), 'replace')
       this.files = [...this.files, this.current]
       this.#isDirectoryDurable = false
     }
     const file = this.current
     await file.append(parts)
     this.end = file.to
-    if (file.size < this.fileBytes) return
+    if (file.size < this.ports.sizes.values) return
     // A full file is made durable in the background, so that little is left for the next sync.
     this.current = undefined
-    const synced = file.handle.datasync().catch((error: Error) => error)
+    const synced = file.handle.flush().catch((error: Error) => error)
     this.#retired = this.#retired.then(async (earlier) => earlier ?? (await synced) ?? undefined)
   }
 
   async #sync(): Promise<void> {
     const error = await this.#retired
     if (error !== undefined) throw error
-    await this.current?.handle.datasync()
+    await this.current?.handle.flush()
     if (!this.#isDirectoryDurable) await this.#syncNames()
   }
 
   async #syncNames(): Promise<void> {
-    for (const dir of [this.dir, dirname(this.dir)]) await retryWhileOutOfFiles(() => this.#fs.syncDirectory(dir))
+    for (const dir of [this.dir, dirname(this.dir)]) await this.#fs.syncDirectory(dir)
     this.#isDirectoryDurable = true
   }
 
-  /** The parent is not created, because a data directory that was deleted must not come back. */
-  async #makeDirectory(): Promise<void> {
-    await this.#fs.mkdir(this.dir, 0o700).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EEXIST') throw error
-    })
-  }
-
-  async #openFile(entry: string, name: string, flags: 'r' | 'r+' | 'w+'): Promise<ValueFile> {
-    return new ValueFile(name, await retryWhileOutOfFiles(() => this.#fs.open(join(this.dir, entry), flags, 0o600)), 0)
+  async #openFile(entry: string, name: string, mode: 'read' | 'write' | 'replace'): Promise<ValueFile> {
+    return new ValueFile(name, await this.#fs.open(join(this.dir, entry), mode), 0)
   }
 }

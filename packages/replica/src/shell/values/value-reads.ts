@@ -3,10 +3,10 @@
 // loop, for a limited time in each turn, until the disk turns out to be slow. Only scans read ahead.
 //
 // A read that fails leaves its target as it is. The caller verifies every value, and so treats it as damaged.
-import { monotonicMs, nextTurn, setImmediate } from '@coppice/runtime'
 import type { Gap, ValueRef } from '../../core/journal/values/packing.ts'
 import type { Scan } from '../../core/journal/values/ports.ts'
-import type { FileSystem, ValueFile } from './value-file.ts'
+import type { StorePorts } from '../store/store-ports.ts'
+import type { ValueFile } from './value-file.ts'
 
 /** The time that requests may take of one turn of the event loop. The core's own reads may take as much again. */
 const TURN_MS = 5
@@ -44,7 +44,7 @@ export class ValueReads {
   /** See `ValueDisk.blockedMs`. */
   blockedMs = 0
   readonly #fileOf: (value: ValueRef) => ValueFile | undefined
-  readonly #fs: FileSystem
+  readonly #ports: Pick<StorePorts, 'now' | 'nextTurn'>
   /** The time that reads have taken in this turn. */
   readonly #turnMs = { core: 0, requests: 0 }
   #readsSinceSlow = Infinity
@@ -60,13 +60,13 @@ export class ValueReads {
   /** Buffers of REGION_BYTES that no read is using. */
   readonly #buffers: Uint8Array[] = []
 
-  constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem) {
+  constructor(fileOf: (value: ValueRef) => ValueFile | undefined, ports: Pick<StorePorts, 'now' | 'nextTurn'>) {
     this.#fileOf = fileOf
-    this.#fs = fs
+    this.#ports = ports
   }
 
   get isSlow(): boolean {
-    return monotonicMs() < this.#slowUntil
+    return this.#ports.now() < this.#slowUntil
   }
 
   /** See `ValueDisk.read`. */
@@ -75,7 +75,7 @@ export class ValueReads {
     const file = this.#fileOf(value)
     const offset = file?.offsetOf(value) ?? -1
     if (offset < 0) return true
-    const begunAt = monotonicMs()
+    const begunAt = this.#ports.now()
     this.#readSync(file!, into, at, value.length, offset)
     this.#measure('core', begunAt, value.length)
     return true
@@ -83,10 +83,10 @@ export class ValueReads {
 
   /** See the request `readValues`. */
   async fill(into: Uint8Array, gaps: readonly Gap[], scan?: Scan): Promise<void> {
-    if (monotonicMs() >= this.#forgetRegionsAt) {
+    if (this.#ports.now() >= this.#forgetRegionsAt) {
       this.#waitedMs.clear()
       this.#cached.clear()
-      this.#forgetRegionsAt = monotonicMs() + REGION_KEPT_MS
+      this.#forgetRegionsAt = this.#ports.now() + REGION_KEPT_MS
     }
     const request = { into, left: gaps.toSorted((a, b) => b.address - a.address), scan }
     const readInPool = (): Promise<void> => this.#inPool(() => this.#readNextInPool(request))
@@ -94,7 +94,7 @@ export class ValueReads {
       const region = this.#nextRegion(request)
       if (this.#isDue(region) || (this.isSlow && (region === undefined || !this.#cached.has(region))))
         await Promise.all(Array.from({ length: Math.min(request.left.length, POOL.maxReads) }, readInPool))
-      else if (this.#turnMs.requests >= TURN_MS) await nextTurn()
+      else if (this.#turnMs.requests >= TURN_MS) await this.#ports.nextTurn()
       else this.#readNextInline(request)
     }
   }
@@ -103,7 +103,7 @@ export class ValueReads {
     const span = this.#takeSpan(request, false)
     if (span === undefined) return
     const { file, from, to, gaps } = span
-    const begunAt = monotonicMs()
+    const begunAt = this.#ports.now()
     let unread = gaps
     if (gaps.length > 1) {
       const buffer = this.#buffers.pop() ?? new Uint8Array(REGION_BYTES)
@@ -121,12 +121,12 @@ export class ValueReads {
     if (span === undefined) return
     const { file, from, to, gaps } = span
     if (isWholeRegion) this.#waitedMs.set(file.from + from, -Infinity)
-    const begunAt = monotonicMs()
+    const begunAt = this.#ports.now()
     let unread = gaps
     if (gaps.length > 1 || isWholeRegion) {
       const buffer = this.#buffers.pop() ?? new Uint8Array(REGION_BYTES)
       const read = await file.handle.read(buffer, 0, to - from, from).catch(expectSystemError)
-      unread = this.#copyOut(span, buffer, read?.bytesRead ?? 0, request.into)
+      unread = this.#copyOut(span, buffer, read ?? 0, request.into)
     }
     for (const gap of unread) {
       // A compaction may have replaced the file meanwhile.
@@ -135,7 +135,7 @@ export class ValueReads {
       if (offset >= 0) await current!.handle.read(request.into, gap.at, gap.length, offset).catch(expectSystemError)
     }
     if (isWholeRegion) this.#cached.add(file.from + from)
-    else this.#addWait(request, span, monotonicMs() - begunAt)
+    else this.#addWait(request, span, this.#ports.now() - begunAt)
   }
 
   /** Removes the gaps of the next read from the request. Returns undefined if the files lack the first of them. */
@@ -196,7 +196,7 @@ export class ValueReads {
   /** Returns the number of bytes that were read. */
   #readSync({ handle }: ValueFile, into: Uint8Array, at: number, length: number, offset: number): number {
     try {
-      return this.#fs.readSync(handle.fd, into, at, length, offset)
+      return handle.readSync(into, at, length, offset)
     } catch (error) {
       expectSystemError(error)
       return 0
@@ -205,8 +205,8 @@ export class ValueReads {
 
   /** Accounts for a read on the event loop, and returns how much longer it took than copying its bytes. */
   #measure(reader: 'core' | 'requests', begunAt: number, bytes: number): number {
-    const now = monotonicMs()
-    if (this.#turnMs[reader] === 0) setImmediate(() => (this.#turnMs[reader] = 0))
+    const now = this.#ports.now()
+    if (this.#turnMs[reader] === 0) void this.#ports.nextTurn().then(() => (this.#turnMs[reader] = 0))
     this.#turnMs[reader] += now - begunAt
     const delayMs = now - begunAt - bytes / COPIED_BYTES_PER_MS
     this.#readsSinceSlow++

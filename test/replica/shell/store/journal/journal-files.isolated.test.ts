@@ -6,6 +6,7 @@ import { JournalContent } from '@coppice/replica'
 import type { BlockRequest } from '../../../../../packages/replica/src/core/journal/requests.ts'
 import { expect, test } from 'vitest'
 import { JournalFiles } from '../../../../../packages/replica/src/shell/store/journal/journal-files.ts'
+import { SYSTEM_PORTS } from '../../../../../packages/replica/src/shell/store/store-ports.ts'
 import { rounds } from '../../../../kit/index.mjs'
 import fc from '../../../../kit/seeded-fast-check.ts'
 import { chunkOf, freshDir, headerOf, onCleanup, openStore, reopen } from '../../support/stores.ts'
@@ -13,7 +14,7 @@ import { chunkOf, freshDir, headerOf, onCleanup, openStore, reopen } from '../..
 const MiB = 1024 * 1024
 
 function filesIn(dir: string): JournalFiles {
-  const files = new JournalFiles(dir)
+  const files = new JournalFiles(SYSTEM_PORTS, dir)
   onCleanup(() => files.close())
   return files
 }

@@ -2,7 +2,7 @@
 // and dropping blocks makes values obsolete.
 import { join } from 'node:path'
 import { CHANGE_LOG_BYTES, type Index } from '@coppice/protocol'
-import { explainNoSpace, Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
+import { explainNoSpace, noSpaceCodeOf } from '@coppice/runtime/server'
 import { decodeMark, storedEnd } from '../../../core/journal/mark.ts'
 import type { Position } from '../../../core/journal/record.ts'
 import type { JournalRequest } from '../../../core/journal/requests.ts'
@@ -15,6 +15,7 @@ import { Reclaimer } from '../../values/reclaimer.ts'
 import { ValueFiles, VALUES_DIR } from '../../values/value-files.ts'
 import { JOURNAL_DIR, JournalFiles } from './journal-files.ts'
 import type { CommittedSnapshot, HeldStore, JournalStorage, ScrubStorage, ValueHost, ValueStorage } from '../storage.ts'
+import type { StorePorts } from '../store-ports.ts'
 import type { StoreSpace } from '../store-space.ts'
 
 const UPKEEP_MS = 1_000
@@ -45,21 +46,23 @@ interface ValueCheck {
 export class DiskJournal implements JournalStorage {
   readonly scrub: ScrubStorage
   readonly valueCheck: ValueCheck
+  readonly #ports: StorePorts
   readonly #store: Store
   readonly #blocks: JournalFiles
   readonly #values: ValueFiles
   /** Only a running replica reclaims space. */
   #reclaimer: Reclaimer | undefined
   #host: ValueHost | undefined
-  #timer: Housekeeping | undefined
+  #timer: { cancel(): void } | undefined
   #upkeep: Promise<void> | undefined
   #isClosed = false
 
-  constructor(dataDir: string, store: Store) {
+  constructor(ports: StorePorts, dataDir: string, store: Store) {
+    this.#ports = ports
     this.#store = store
     const dir = join(dataDir, JOURNAL_DIR)
-    this.#blocks = new JournalFiles(dir, (append) => store.space.attempt(dir, append, store.writesSnapshot))
-    this.#values = new ValueFiles(join(dataDir, VALUES_DIR))
+    this.#blocks = new JournalFiles(ports, dir, (append) => store.space.attempt(dir, append, store.writesSnapshot))
+    this.#values = new ValueFiles(ports, join(dataDir, VALUES_DIR))
     this.valueCheck = new ValueFileCheck(this.#values)
     this.scrub = store.scrub
   }
@@ -120,7 +123,7 @@ export class DiskJournal implements JournalStorage {
   #scheduleUpkeep(): void {
     const host = this.#host
     if (this.#timer !== undefined || host === undefined || this.#isClosed) return
-    this.#timer = new Housekeeping(() => {
+    this.#timer = this.#ports.housekeeping(() => {
       this.#timer = undefined
       this.#scheduleUpkeep()
       this.#reclaimer!.look()

@@ -2,29 +2,24 @@
 // part can be removed. A file's name gives the journal's id and the position of its first byte. The files have no
 // structure of their own, because the snapshot holds the boundaries and the checksums of the blocks. A packed
 // block (V1) is followed by a hole up to its original length, so the files may be sparse.
-import { closeSync, existsSync, openSync, read, readdirSync, statSync } from 'node:fs'
-import { link, mkdir, open, rename, rm, stat, type FileHandle } from 'node:fs/promises'
-import { basename, join } from 'node:path'
-import { promisify } from 'node:util'
-import { retryWhileOutOfFiles } from '@coppice/runtime/server'
+import { basename, dirname, join } from 'node:path'
+import type { DiskFile, FileSystem } from '@coppice/runtime/server'
 import { contiguousStart } from '../../../core/storage/journal-content.ts'
 import type { Position } from '../../../core/journal/record.ts'
 import type { BlockRequest, FillRequest } from '../../../core/journal/requests.ts'
-import { namesIn } from '../../values/file-check.ts'
 import { gather, readBlocks } from './journal-reads.ts'
+import type { StorePorts } from '../store-ports.ts'
 import { writeAll, writePieces, type Piece } from '../write-all.ts'
 
 /** The directory of the journal's files within a data directory. */
 export const JOURNAL_DIR = 'journal'
 
-const FILE_BYTES = 16 * 1024 * 1024
 /** One search for truncated files measures this many, in turn. */
 const MEASURED_FILES = 16
 const PAGE_BYTES = 4_096
 const NAME = /^([0-9a-f]{8})-(\d{16})\.journal$/
 /** The name of a file that fills a gap, until it is complete. */
 const UNFINISHED = 'fill.tmp'
-const readAt = promisify(read)
 
 interface JournalFile {
   readonly id: number
@@ -62,12 +57,14 @@ export interface HeldJournal {
 }
 
 export class JournalFiles {
+  readonly #fs: FileSystem
+  readonly #fileBytes: number
   readonly #dir: string
   readonly #attempt: (append: () => Promise<void>) => Promise<void>
   /** The files of all journals. Those of one journal are in ascending order. */
   #files: JournalFile[]
   /** The file that was written last. */
-  #current: { readonly file: JournalFile; readonly handle: FileHandle } | undefined
+  #current: { readonly file: JournalFile; readonly handle: DiskFile } | undefined
   /** Settles when all requests so far, except reads, have ended. */
   #queue: Promise<unknown> = Promise.resolve()
   /** Resolves when the files before the current one are durable and closed, to the first error if there was one. */
@@ -79,15 +76,20 @@ export class JournalFiles {
   #nextMeasured = 0
 
   /** `attempt` runs every append, and may repeat it after making room. */
-  constructor(dir: string, attempt = (append: () => Promise<void>) => append()) {
+  constructor({ fs, sizes }: StorePorts, dir: string, attempt = (append: () => Promise<void>) => append()) {
+    this.#fs = fs
+    this.#fileBytes = sizes.journal
     this.#dir = dir
     this.#attempt = attempt
-    this.#files = (existsSync(dir) ? readdirSync(dir).sort() : []).flatMap((name) => {
-      const [, id, at] = NAME.exec(name) ?? []
-      if (id === undefined) return []
-      const { size, blocks } = statSync(join(dir, name))
-      return { id: parseInt(id, 16), at: Number(at), length: size, holeBytes: Math.max(0, size - 512 * blocks) }
-    })
+    this.#files = fs
+      .listSync(dir)
+      .sort()
+      .flatMap((name) => {
+        const [, id, at] = NAME.exec(name) ?? []
+        if (id === undefined) return []
+        const { size, usedBytes } = fs.statSync(join(dir, name))
+        return { id: parseInt(id, 16), at: Number(at), length: size, holeBytes: Math.max(0, size - usedBytes) }
+      })
   }
 
   /** The size of all files. */
@@ -125,13 +127,13 @@ export class JournalFiles {
     return this.#queued(async () => {
       const files = this.#files
       if (files.length === 0) return []
-      const names = await namesIn(this.#dir)
+      const names = new Set(await this.#fs.list(this.#dir))
       const damaged = files.filter((file) => !names.has(basename(this.#pathOf(file))))
       await this.#remove((file) => damaged.includes(file))
       const first = this.#nextMeasured < this.#files.length ? this.#nextMeasured : 0
       this.#nextMeasured = first + MEASURED_FILES
       const measured = this.#files.slice(first, this.#nextMeasured)
-      const stats = await Promise.all(measured.map((file) => stat(this.#pathOf(file))))
+      const stats = await Promise.all(measured.map((file) => this.#fs.stat(this.#pathOf(file))))
       for (const [i, file] of measured.entries()) {
         const { size } = stats[i]!
         if (size >= (file.endsInHole === true ? file.writtenBytes! : file.length)) continue
@@ -158,16 +160,17 @@ export class JournalFiles {
 
   /** Opens the files that hold [from, to). A file that is open can be read even after it has been removed. */
   hold(id: number, from: Position, to: Position): HeldJournal {
-    const held: (JournalFile & { readonly fd: number })[] = []
-    const release = (): void => held.splice(0).forEach(({ fd }) => closeSync(fd))
+    const held: (JournalFile & { readonly handle: DiskFile })[] = []
+    const release = (): void => held.splice(0).forEach(({ handle }) => handle.closeSync())
     try {
-      for (const file of this.#filesWith(id, from, to)) held.push({ ...file, fd: openSync(this.#pathOf(file), 'r') })
+      for (const file of this.#filesWith(id, from, to))
+        held.push({ ...file, handle: this.#fs.openSync(this.#pathOf(file), 'read') })
     } catch (error) {
       release()
       throw error
     }
-    const readPart = async ({ fd }: (typeof held)[number], into: Uint8Array, offset: number): Promise<number> =>
-      (await readAt(fd, into, 0, into.length, offset)).bytesRead
+    const readPart = ({ handle }: (typeof held)[number], into: Uint8Array, offset: number): Promise<number> =>
+      handle.read(into, 0, into.length, offset)
     return {
       read: (at, length, lengths) =>
         readBlocks(at, length, lengths, (from, into) => gather(held, from, into, readPart)),
@@ -194,7 +197,7 @@ export class JournalFiles {
   /** A write takes a turn of the event loop, and a busy turn produces many blocks, so the waiting ones are joined. */
   #queueAppend({ id, at, bytes, holeBytes = 0 }: Extract<BlockRequest, { op: 'append' }>): Promise<undefined> {
     let batch = this.#batch
-    if (batch?.id !== id || batch.end !== at || at - batch.at >= FILE_BYTES) {
+    if (batch?.id !== id || batch.end !== at || at - batch.at >= this.#fileBytes) {
       const written = this.#queued(async () => {
         if (this.#batch === batch) this.#batch = undefined
         await this.#attempt(() => this.#append(batch!))
@@ -212,11 +215,11 @@ export class JournalFiles {
 
   async #read({ id, at, length, lengths }: Extract<BlockRequest, { op: 'read' }>): Promise<Uint8Array> {
     const files = this.#filesWith(id, at, at + length)
-    const handles = new Map<JournalFile, FileHandle>()
+    const handles = new Map<JournalFile, DiskFile>()
     const readPart = async (file: JournalFile, into: Uint8Array, offset: number): Promise<number> => {
       const { endsInHole } = file
-      if (!handles.has(file)) handles.set(file, await retryWhileOutOfFiles(() => open(this.#pathOf(file), 'r')))
-      const { bytesRead } = await handles.get(file)!.read(into, 0, into.length, offset)
+      if (!handles.has(file)) handles.set(file, await this.#fs.open(this.#pathOf(file), 'read'))
+      const bytesRead = await handles.get(file)!.read(into, 0, into.length, offset)
       return endsInHole === true ? into.fill(0, bytesRead).length : bytesRead
     }
     const bytes = await readBlocks(at, length, lengths, (from, into) => gather(files, from, into, readPart)).finally(
@@ -230,16 +233,16 @@ export class JournalFiles {
     await this.#remove((file) => file.id === id && file.at >= at)
     let file = this.#files.findLast((each) => each.id === id)
     if (file !== undefined && file.at + file.length > at) {
-      await (await this.#handleOf(file, 'r+')).truncate(at - file.at)
+      await (await this.#handleOf(file, 'write')).truncate(at - file.at)
       file.length = at - file.at
     }
-    if (file === undefined || file.at + file.length < at || file.length >= FILE_BYTES) {
-      await this.#makeDirectory()
-      await this.#handleOf((file = { id, at, length: 0 }), 'w')
+    if (file === undefined || file.at + file.length < at || file.length >= this.#fileBytes) {
+      await this.#fs.makeDirectory(this.#dir)
+      await this.#handleOf((file = { id, at, length: 0 }), 'replace')
       this.#files.push(file)
       this.#isDirectoryDurable = false
     }
-    const handle = await this.#handleOf(file, 'r+')
+    const handle = await this.#handleOf(file, 'write')
     const calls = writes.map((write) => writeAll(handle, write.buffers, write.at - file.at))
     for (const result of await Promise.allSettled(calls)) if (result.status === 'rejected') throw result.reason
     file.length = end - file.at
@@ -264,18 +267,16 @@ export class JournalFiles {
         next = file?.at ?? end
         continue
       }
-      const handle = await retryWhileOutOfFiles(() => open(this.#pathOf(file), 'r+')).catch(
-        (error: NodeJS.ErrnoException) => {
-          if (error.code !== 'ENOENT') throw error
-          // Somebody has deleted the file, so it is a gap now.
-          return this.#remove((each) => each === file)
-        },
-      )
+      const handle = await this.#fs.open(this.#pathOf(file), 'write').catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT') throw error
+        // Somebody has deleted the file, so it is a gap now.
+        return this.#remove((each) => each === file)
+      })
       if (!handle) continue
       try {
         await writePieces(handle, file, pieces)
         next = file.at + file.length
-        await handle.datasync()
+        await handle.flush()
       } finally {
         await handle.close()
       }
@@ -296,7 +297,7 @@ export class JournalFiles {
           { at, bytes: await this.#read({ op: 'read', id: source, at, length }) },
         ])
       else {
-        await link(this.#pathOf(file), this.#pathOf({ id, at, length }))
+        await this.#fs.link(this.#pathOf(file), this.#pathOf({ id, at, length }))
         this.#add({ ...file, id })
       }
     }
@@ -306,18 +307,18 @@ export class JournalFiles {
   async #insert(file: JournalFile, pieces: readonly Piece[]): Promise<void> {
     const { id, at, length } = file
     const unfinished = join(this.#dir, UNFINISHED)
-    await this.#makeDirectory()
-    const handle = await retryWhileOutOfFiles(() => open(unfinished, 'w', 0o600))
+    await this.#fs.makeDirectory(this.#dir)
+    const handle = await this.#fs.open(unfinished, 'replace')
     try {
       await writePieces(handle, file, pieces)
       await handle.truncate(length)
-      await handle.sync()
-      file.holeBytes = Math.max(0, length - 512 * (await handle.stat()).blocks)
+      await handle.flush()
+      file.holeBytes = Math.max(0, length - handle.stat().usedBytes)
     } finally {
       await handle.close()
     }
     await this.#remove((each) => each.id === id && each.at === at)
-    await rename(unfinished, this.#pathOf(file))
+    await this.#fs.rename(unfinished, this.#pathOf(file))
     this.#add(file)
   }
 
@@ -326,16 +327,11 @@ export class JournalFiles {
     this.#isDirectoryDurable = false
   }
 
-  /** The parent is not created, because a data directory that was deleted must not come back. */
-  async #makeDirectory(): Promise<void> {
-    if (!existsSync(this.#dir)) await mkdir(this.#dir, 0o700)
-  }
-
-  async #handleOf(file: JournalFile, flags: 'r+' | 'w'): Promise<FileHandle> {
+  async #handleOf(file: JournalFile, mode: 'write' | 'replace'): Promise<DiskFile> {
     if (this.#current?.file === file) return this.#current.handle
     await this.#extend()
     this.#retire()
-    const handle = await retryWhileOutOfFiles(() => open(this.#pathOf(file), flags, 0o600))
+    const handle = await this.#fs.open(this.#pathOf(file), mode)
     this.#current = { file, handle }
     return handle
   }
@@ -347,7 +343,7 @@ export class JournalFiles {
     if (handle === undefined) return
     this.#retired = this.#retired.then((earlier) =>
       handle
-        .datasync()
+        .flush()
         .finally(() => handle.close())
         .then(
           () => earlier,
@@ -367,14 +363,8 @@ export class JournalFiles {
     await this.#extend()
     const error = await this.#retired
     this.#retired = Promise.resolve(undefined)
-    await this.#current?.handle.datasync()
-    // Windows cannot open a directory, and makes a file's name durable with the file.
-    if (!this.#isDirectoryDurable && process.platform !== 'win32') {
-      for (const dir of [this.#dir, join(this.#dir, '..')]) {
-        const handle = await retryWhileOutOfFiles(() => open(dir, 'r'))
-        await handle.sync().finally(() => handle.close())
-      }
-    }
+    await this.#current?.handle.flush()
+    if (!this.#isDirectoryDurable) for (const dir of [this.#dir, dirname(this.#dir)]) await this.#fs.syncDirectory(dir)
     this.#isDirectoryDurable = true
     if (error !== undefined) throw error
   }
@@ -388,7 +378,7 @@ export class JournalFiles {
       this.#current = undefined
       await current.handle.close()
     }
-    for (const file of obsolete) await rm(this.#pathOf(file), { force: true })
+    for (const file of obsolete) await this.#fs.remove(this.#pathOf(file))
   }
 
   #filesWith(id: number, from: Position, to: Position): JournalFile[] {

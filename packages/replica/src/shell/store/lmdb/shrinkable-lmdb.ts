@@ -5,15 +5,14 @@ import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { openLmdb, retryWhileOutOfFiles, syncDirectory } from '@coppice/runtime/server'
 import type { Lmdb, LmdbKey, LmdbTable } from '@coppice/runtime/server'
-import { TABLES } from './store-tables.ts'
+import { TABLES, type StoreLmdb } from './store-tables.ts'
 
 const COMMIT_BYTES = 2 * 1024 * 1024
 const COPY_SUFFIXES = ['.copy', '.copy-lock', '.copy-written']
 
 type Options = Parameters<typeof openLmdb>[1]
 
-export class ShrinkableLmdb implements Lmdb {
-  /** Set while the file is being replaced, during which no table may be read. It never rejects. */
+export class ShrinkableLmdb implements StoreLmdb {
   replacing: Promise<void> | undefined
   readonly #path: string
   readonly #options: Options

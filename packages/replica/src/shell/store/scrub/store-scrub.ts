@@ -2,6 +2,7 @@
 // notices deleted and truncated files. Unlike other reads, these do not stop the replica, which can still replace the data.
 // None of them uses a memory map, in which a bad sector would kill the process.
 import { writeU53 } from '@coppice/protocol'
+import type { FileSystem } from '@coppice/runtime/server'
 import type { FileDamage, ScrubProgress, ScrubRequest } from '../../../core/journal/scrub-ports.ts'
 import { SCRUB } from '../../../core/tuning.ts'
 import type { SegmentLog } from '../../log/segment-log.ts'
@@ -30,9 +31,9 @@ export class StoreScrub implements ScrubStorage {
   #looking: Promise<void> | undefined
   #lastWarning: string | undefined
 
-  constructor(store: Store) {
+  constructor(fs: FileSystem, store: Store) {
     this.#store = store
-    this.#file = new ScrubFile(store.tables.path)
+    this.#file = new ScrubFile(fs, store.tables.path)
   }
 
   attach(host: ScrubHost): Promise<ScrubProgress> {
