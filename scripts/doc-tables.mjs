@@ -1,5 +1,5 @@
 // Writes the tables of the manual that the source defines: the server settings, the alerts and the audit log's actions.
-// The schema of the Helm chart also gets the names of the settings.
+// The schema of the Helm chart also gets the names of the settings, and the command's reference is written whole.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,6 +8,7 @@ import { alertRules } from '../packages/cli/src/alerts/rules.ts'
 import { SERVER_SETTINGS } from '../packages/cli/src/settings/table.ts'
 import { AUDIT_ACTIONS } from '../packages/protocol/src/monitoring/audit-actions.ts'
 import { DEFAULT_PARAMS } from '../packages/protocol/src/index.ts'
+import { commandReference } from './command-docs.mjs'
 
 /** Replaces the first table below a heading. */
 function withTable(page, heading, columns, rows) {
@@ -59,6 +60,7 @@ const FILES = {
   'docs/reference/settings.md': withSettings,
   'deploy/helm/coppice/values.schema.json': withSettingNames,
   'docs/reference/telemetry.md': (page) => withAuditActions(withAlerts(page)),
+  'docs/reference/command.md': commandReference,
 }
 
 /** Returns the path of each file with such a table, and the text that it should have. */

@@ -6,7 +6,7 @@ import { buildProgram } from '../../packages/cli/src/program.ts'
 import { rootCommand } from '../../packages/cli/src/root-command.ts'
 
 test('every command has a loader that adds the same command', async () => {
-  for (const command of buildProgram().commands.filter((each) => each.name() !== 'completion')) {
+  for (const command of buildProgram().commands.filter((each) => !['completion', 'help'].includes(each.name()))) {
     const load = COMMAND_LOADERS.get(command.name())
     expect(load, `${command.name()} is missing in lazy-commands.ts`).toBeDefined()
     const program = rootCommand()

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 
 type AddCommand = (program: Command) => void
 
-/** The loader of each command. `completion` is absent, because it describes all commands. */
+/** The loader of each command. `completion` and `help` are absent, because they describe all commands. */
 export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['affinity', async () => (await import('./commands/members/affinity.ts')).addAffinity],
   ['alerts', async () => (await import('./commands/inspect/alerts.ts')).addAlerts],

@@ -17,6 +17,7 @@ import { addEpochs } from './commands/inspect/epochs.ts'
 import { addEvents } from './commands/inspect/events.ts'
 import { addGroup } from './commands/members/group.ts'
 import { addHandover } from './commands/members/handover.ts'
+import { addHelp } from './commands/shell/help.ts'
 import { addHost } from './commands/members/host.ts'
 import { addIds } from './commands/shell/ids.ts'
 import { addInit } from './commands/hosts/init.ts'
@@ -53,16 +54,16 @@ import { rootCommand } from './root-command.ts'
 
 /** The sections of the help, with the everyday tasks first. */
 const SECTIONS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
-  'Everyday commands:': [addDev, addKv, addLock, addStatus, addDoctor, addBackup],
-  'Transactions, queues, locks and sessions:': [addTxn, addQueue, addLocks, addUnlock, addElect, addSession],
-  'Set up and run hosts:': [addInit, addInvite, addJoin, addRun, addRestart, addHost, addServer, addImport],
-  'Inspect a cluster:': [addEvents, addEpochs, addVerify, addAlerts],
-  'Restore and recover:': [addRestore, addRecover, addRestored],
-  'Control access:': [addToken, addQuota, addCerts, addSecure, addAudit],
-  'Change members:': [addSize, addHandover, addReplica, addReconfigure, addConfigsvc, addAffinity, addTimeouts],
-  'Groups and custom state machines:': [addGroup, addWork, addSkip],
-  'Test and measure:': [addBench, addChaos, addSim, addCheckHistory],
-  'This program:': [addVersion, addCompletion, addIds],
+  'Everyday commands': [addDev, addKv, addLock, addStatus, addDoctor, addBackup],
+  'Coordinate processes': [addTxn, addQueue, addLocks, addUnlock, addElect, addSession],
+  'Set up and run hosts': [addInit, addInvite, addJoin, addRun, addRestart, addHost, addServer, addImport],
+  'Inspect a cluster': [addEvents, addEpochs, addVerify, addAlerts],
+  'Restore and recover': [addRestore, addRecover, addRestored],
+  'Control access': [addToken, addQuota, addCerts, addSecure, addAudit],
+  'Change members': [addSize, addHandover, addReplica, addReconfigure, addConfigsvc, addAffinity, addTimeouts],
+  'Groups and machines': [addGroup, addWork, addSkip],
+  'Test and measure': [addBench, addChaos, addSim, addCheckHistory],
+  'This program': [addVersion, addCompletion, addIds, addHelp],
 }
 
 /** Builds the command with all its subcommands, for example to print its help elsewhere. */

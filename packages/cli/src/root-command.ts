@@ -1,10 +1,11 @@
-// The coppice command without its subcommands: the global options and the general help.
+// The coppice command without its subcommands: the global options and the handling of usage errors.
 import { readFileSync } from 'node:fs'
 import { withoutSecrets } from '@coppice/protocol'
 import { forTerminal } from '@coppice/server/internal/base'
-import { Command, Help, type Option } from 'commander'
+import type { Command } from 'commander'
 import { withArgumentsOnOneLine } from './base/arguments.ts'
 import { paint } from './base/output.ts'
+import { HELP_COLUMNS, HelpedCommand } from './help/layout.ts'
 
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as { version: string }
 
@@ -16,26 +17,10 @@ function writeUsageError(text: string, write: (text: string) => void): void {
   write(forTerminal(paint('red', withArgumentsOnOneLine(shown, process.argv), process.stderr)))
 }
 
-const UNITS = [
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1_000],
-] as const
-
-/** Shows the default of a duration as a user would type it. */
-function optionDescription(option: Option): string {
-  const ms: unknown = option.defaultValue
-  if (option.flags.endsWith('<duration>') && typeof ms === 'number') {
-    const [unit, size] = UNITS.find(([, each]) => ms >= each && ms % each === 0) ?? ['ms', 1]
-    option.defaultValueDescription ??= `${ms / size}${unit}`
-  }
-  return new Help().optionDescription(option)
-}
-
 /** Creates the root command. Subcommands inherit its help, output and exit settings. */
 export function rootCommand(): Command {
   return (
-    new Command('coppice')
+    new HelpedCommand('coppice')
       .description('A linearizable, exactly-once, self-healing key-value store and the tools around it')
       .version(version)
       .option('-o, --output <format>', 'table or json')
@@ -55,27 +40,12 @@ export function rootCommand(): Command {
         'access token; prefer --token-file or COPPICE_TOKEN, because other users can see arguments',
       )
       .option('--token-file <file>', 'read the access token from the first line of this file; - reads stdin')
-      .addHelpText(
-        'after',
-        `
-Settings come from flags, then COPPICE_OUTPUT, COPPICE_TIMEOUT, COPPICE_CONFIG (or COPPICE_URL), COPPICE_DATA, COPPICE_GROUP,
-COPPICE_ZONE, COPPICE_TOKEN and COPPICE_TOKEN_FILE, then ./coppice.json, then defaults. --config and --data each name the cluster,
-so either flag overrules the cluster and the token of the environment. Data goes to stdout, everything else to stderr.
-
-Exit codes: 0 ok, 1 error, 2 usage, 3 not found, 4 condition not met, 5 no quorum, 6 outcome unknown, 7 auth,
-8 incomplete (something was left out), 130 interrupted.
-
-Examples:
-  coppice dev                                        a cluster on this host, until Ctrl-C
-  coppice kv put greeting hello && coppice kv get greeting
-  coppice status -o json
-  coppice lock nightly -- ./backup.sh
-  coppice elect scheduler -- ./scheduler`,
-      )
       .showHelpAfterError('(see --help)')
-      // Global options may come before or after the subcommand.
-      .configureHelp({ showGlobalOptions: true, optionDescription })
-      .configureOutput({ outputError: writeUsageError })
+      .configureOutput({
+        outputError: writeUsageError,
+        getOutHelpWidth: () => process.stdout.columns ?? HELP_COLUMNS,
+        getErrHelpWidth: () => process.stderr.columns ?? HELP_COLUMNS,
+      })
       // Commander would otherwise exit the process, with code 1 for a usage error.
       .exitOverride()
   )

@@ -7,7 +7,7 @@ import { holdWarnings, takeWarnings, warn } from './base/warnings.ts'
 import { refuseDoubts } from './convention/doubts.ts'
 import { hintsFor } from './convention/hints.ts'
 import { applyConvention } from './convention/index.ts'
-import { readLine } from './convention/line.ts'
+import { pathOf, readLine } from './convention/line.ts'
 import { withPrefixAsOption } from './convention/prefix.ts'
 import { COMMAND_LOADERS, commandNameIn } from './lazy-commands.ts'
 import { rootCommand } from './root-command.ts'
@@ -22,6 +22,9 @@ export async function run(argv: readonly string[]): Promise<number> {
   const program = await programFor(argv.slice(2))
   const args = withPrefixAsOption(program, argv.slice(2))
   const line = readLine(program, args)
+  // A hint knows better than a similar name, such as `restart` for `start`.
+  if (line.command.commands.length > 0 && line.operands.length > 0)
+    line.command.showSuggestionAfterError(hintsFor([...pathOf(line.command), line.operands[0]!.text]).length === 0)
   // A line may be refused before commander has read its flags.
   const flags = { output: line.options.findLast(({ option }) => option.long === '--output')?.value }
   program.hook('preAction', (_program, command) => {

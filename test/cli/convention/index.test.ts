@@ -223,13 +223,6 @@ test.each(['--user=ann:hunter2', '--password=hunter2', '-uann:hunter2', '-token=
   },
 )
 
-test('the help has a section for every command, and begins with the everyday ones', () => {
-  const help = program.helpInformation()
-  expect(help).not.toMatch(/^Commands:/m)
-  const names = [...help.slice(help.indexOf('Everyday commands:')).matchAll(/^ {2}([a-z]\S+)/gm)].map((m) => m[1])
-  expect(names.slice(0, 4)).toEqual(['dev', 'kv', 'lock', 'status'])
-})
-
 test.each([
   ['get a', 'coppice kv get KEY'],
   ['put a b', 'coppice kv put KEY VALUE'],
@@ -268,7 +261,7 @@ test.each(['frobnicate', 'kv get a b c', 'kv put a b --ttl soon', 'kv', 'settle 
 )
 
 test('every hint names a command and flags that exist', () => {
-  for (const [, meant] of COMMAND_HINTS) {
+  for (const meant of COMMAND_HINTS.flatMap(([, ...each]) => each)) {
     const { command, unknownOptions } = readLine(program, meant.split(' '))
     expect([command === program, unknownOptions], meant).toEqual([false, []])
   }

@@ -12,7 +12,6 @@ import { readClusterFile, writeClusterFile } from '../../../packages/server/src/
 import { layoutConflict, newLayout, refuseTakenPorts } from '../../../packages/cli/src/dev/layout.ts'
 import { cpuMsOf, isPaused, isRunning, startTimeOf } from '../../../packages/server/src/process/processes.ts'
 import { settingsOf } from '../../../packages/cli/src/base/settings.ts'
-import { buildProgram } from '../../../packages/cli/src/program.ts'
 import { restartByDev } from '../../../packages/cli/src/restart/restart-methods.ts'
 
 const OPTIONS = { configServers: 3, replicas: 3, spares: 1, port: 7100, group: 'main' }
@@ -111,10 +110,6 @@ test('a restart through dev checks that the address in the environment belongs t
   expect(() => restart('coppice://127.0.0.1:7201')).toThrow(
     `the cluster at 127.0.0.1:7201 is not the "coppice dev" cluster in ${data}`,
   )
-})
-
-test('the help of every command lists the global options', () => {
-  for (const verb of buildProgram().commands) expect(verb.helpInformation(), verb.name()).toMatch(/--data <dir>/)
 })
 
 test('a child that cannot start is reported with its reason', async () => {

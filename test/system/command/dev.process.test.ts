@@ -117,6 +117,12 @@ test('a server that chaos kills is restarted, unless --no-restart is given', asy
   await until('restart', () => ![0, again].includes(dev.clusterJson.replicas.at(-1)!.pid))
 })
 
+test('a cluster that never ran an older release says nothing about a downgrade', async () => {
+  const { code, out } = await dev.coppice(['status'])
+  expect([code, out]).toEqual([0, expect.stringContaining('failure tolerance')])
+  expect(out + dev.output).not.toContain('downgrade')
+})
+
 test('status names a config server that is down, and exits with 0', async () => {
   // Whoever was killed before may still be starting.
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)

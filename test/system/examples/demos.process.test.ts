@@ -21,13 +21,15 @@ test.each([
   })
   expect(code, out + err).toBe(0)
   expect(out).toMatch(/\| killed by SIGKILL\n[^]*== Killing the primary (r\d)[^]*\1 died \(SIGKILL\)/)
+  expect(out).not.toMatch(/restore/i)
   expect(out.trimEnd().split('\n').at(-1)).toBe(`audit passed: ${summary}`)
 })
 
-test("the counts of the bank in a dev cluster end with the dashboard's address", async () => {
+test("a dev cluster says that it runs the bank, whose counts end with the dashboard's address", async () => {
   const dev = Host.dev()
   onTestFinished(() => dev.remove())
   await dev.start(['--demo', '--config-servers', '1', '--replicas', '1', '--spares', '0'])
   const counts = await until('counts of the bank', () => /^.* transfers .*(?=\n)/m.exec(dev.output)?.[0])
+  expect(dev.output).toContain('running the bank demo')
   expect(counts).toContain(`right │ look: http://${dev.clusterJson.configServers[0]!.address}/`)
 })

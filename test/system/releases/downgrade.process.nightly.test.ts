@@ -99,7 +99,9 @@ test('a hold admits what the previous release can do, and that release opens the
 test('without the hold, the group switches, and the previous release refuses its data and leaves it whole', async () => {
   await serving('current', [], async (db) => {
     await db.kv.put('late', 'after the switch')
-    await until('the switch', async () => (await status()).includes('downgrade: not possible'))
+    await until('the switch', async () => (await status()).includes('machine vkv/14'))
+    const { out } = await runCommand(['status', '-o', 'json', '--config', config])
+    expect(JSON.parse(out).downgrade.possibleTo).toEqual([])
   })
   await expect(serving(PREVIOUS, [], async () => undefined)).rejects.toThrow(/vkv\/14/)
   await serving('current', [], async (db) => expect(await db.kv.get('late')).toBe('after the switch'))

@@ -1,8 +1,12 @@
-// Hints for the commands and flags of etcdctl and consul that this program spells differently. Commander itself
-// suggests the names that are only misspelt. A hint repeats nothing that was typed, which may be a password.
+// Hints for the commands and flags of etcdctl and consul that this program spells differently, and for the
+// usual guesses at how a server starts. Commander itself suggests the names that are only misspelt. A hint repeats
+// nothing that was typed, which may be a password.
 
-/** The start of a command line, and the command that does the same. A capital word is for the user to fill in. */
-export const COMMAND_HINTS: readonly (readonly [typed: RegExp, meant: string])[] = [
+const START_CONFIG_SERVER = 'server configsvc --id ID --listen HOST:PORT --peers ID=HOST:PORT,… --data DIR'
+const START_REPLICA = 'server replica --id ID --listen HOST:PORT --config HOST:PORT,… --data DIR'
+
+/** The start of a command line, and the commands that may be meant. A capital word is for the user to fill in. */
+export const COMMAND_HINTS: readonly (readonly [typed: RegExp, ...meant: string[]])[] = [
   [/^(kv )?get .*--?count-only/, 'kv count PREFIX'],
   [/^((kv )?get .*--?keys(-only)?|(kv )?keys|ls|list)\b/, 'kv ls PREFIX'],
   [/^(kv )?get (.*--from-key|[^- ]\S* [^- ]\S*$)/, 'kv ls --start KEY --end KEY'],
@@ -40,6 +44,10 @@ export const COMMAND_HINTS: readonly (readonly [typed: RegExp, meant: string])[]
   [/^(monitor|logs?)\b/, 'events --follow'],
   [/^check perf\b/, 'bench put'],
   [/^agent\b/, 'dev'],
+  [/^(start|up|serve)\b/, 'dev    # a whole cluster on this host', 'run    # a host that "init" or "join" has set up'],
+  [/^configsvc (start|run|--(?!help))/, START_CONFIG_SERVER],
+  [/^replica (start|run|--(?!help))/, START_REPLICA],
+  [/^server (start|run|--(?!help))/, START_CONFIG_SERVER, START_REPLICA],
 ]
 
 /** The commands that only etcdctl has. It can send them to any replica. */
@@ -62,11 +70,11 @@ export const FLAG_HINTS: readonly (readonly [typed: RegExp, meant: string])[] = 
 export function hintsFor(words: readonly string[]): string[] {
   const own = words.slice(0, words.includes('--') ? words.indexOf('--') : undefined)
   const line = own.join(' ').replace(/^(--?(endpoints|http-addr)[= ]\S+ )/, '')
-  const command = COMMAND_HINTS.find(([typed]) => typed.test(line))?.[1]
+  const [, ...commands] = COMMAND_HINTS.find(([typed]) => typed.test(line)) ?? []
   const flags = own.flatMap((word) => {
     const name = word.split('=')[0]!
     return FLAG_HINTS.filter(([typed]) => typed.test(name)).map(([, meant]) => `in place of ${name}, write ${meant}`)
   })
-  if (command !== undefined) return [`try: coppice ${command}`, ...flags]
+  if (commands.length > 0) return [...commands.map((command) => `try: coppice ${command}`), ...flags]
   return ETCDCTL_ONLY.test(line) ? [`try: ${ETCDCTL}`] : flags
 }

@@ -24,6 +24,7 @@ export function startDemo(configAddresses: readonly string[]): Demo | undefined 
     note('no demo: scripts/bank.mjs is only in the source checkout')
     return undefined
   }
+  note('running the bank demo on this cluster; "npx coppice dev" runs the cluster alone')
   const child = spawn(process.execPath, [ATTACHED, script, '--config', configAddresses.join(',')], {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],

@@ -5,6 +5,7 @@ import { whenAborted, type EpochSummary } from '@coppice/protocol'
 import { FileChanges } from '@coppice/runtime/server'
 import { poll } from '@coppice/server/internal/base'
 import { note, paint } from '../base/output.ts'
+import { causeText } from '../inspection/epoch-cause.ts'
 
 const FORM_TIMEOUT_MS = 60_000
 /** The interval of polls until the group has formed. */
@@ -55,7 +56,6 @@ export async function watchEpochs(
 }
 
 function epochLine({ epoch, members, cause, detail, writePauseMs }: EpochSummary): string {
-  const why = detail === '' ? cause : `${cause}: ${detail}`
   const pause = writePauseMs === null ? '' : `, write pause ${Math.round(writePauseMs)} ms`
-  return `epoch ${epoch}: ${members.join(', ')} (${why})${pause}`
+  return `epoch ${epoch}: ${members.join(', ')} (${causeText({ cause, detail })})${pause}`
 }

@@ -1,6 +1,7 @@
 // Server settings as flags: adds them to a command, reads them, and passes them on to a child process.
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
+import { SETTINGS_GROUP } from '../help/layout.ts'
 import { SERVER_SETTINGS, type Role, type SettingName } from './table.ts'
 
 /** Settings as they were typed. */
@@ -8,9 +9,14 @@ export type SettingFlags = { [Name in SettingName]?: string | boolean | undefine
 
 /** Adds the flags of one kind of server, or by default of both. */
 export function addServerSettings(command: Command, role?: Role): Command {
-  for (const { name, flag, value, help, default: byDefault } of rowsOf(role)) {
+  for (const option of settingOptions(role)) command.addOption(option)
+  return command
+}
+
+export function settingOptions(role?: Role): Option[] {
+  return rowsOf(role).flatMap(({ name, flag, value, help, default: byDefault }) => {
     // Clients have a zone too, so --zone is a global option.
-    if (name === 'zone') continue
+    if (name === 'zone') return []
     const option =
       value === undefined
         ? new Option(flag, help)
@@ -19,9 +25,8 @@ export function addServerSettings(command: Command, role?: Role): Command {
       option.argParser((text, before?: string) => (before === undefined ? text : `${before},${text}`))
     // Commander gives a negation the default true, which would override the environment and the stored settings.
     if (option.negate) Object.assign(option.preset(false), { negate: false, attributeName: () => name })
-    command.addOption(option.helpGroup('Server settings (also COPPICE_NAME in the environment):'))
-  }
-  return command
+    return option.helpGroup(SETTINGS_GROUP)
+  })
 }
 
 /** The settings on the command line. Paths are made absolute, so that they also hold in another working directory. */

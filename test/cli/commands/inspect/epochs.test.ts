@@ -27,3 +27,7 @@ test('the table of epochs shows how each member caught up, and what that cost', 
 test('the table of epochs does not guess unknown values', () => {
   expect(epochsTable([epoch({ writePauseMs: null, readPauseMs: null })])).toMatch(/ \? +\? +operator$/m)
 })
+
+test('an epoch in which a member joins is not called a restore', () => {
+  expect(epochsTable([epoch({ cause: 'restore', detail: 'r4 joins' })])).toMatch(/ repair: r4 joins$/m)
+})

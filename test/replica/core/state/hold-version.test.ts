@@ -4,7 +4,11 @@ import { holdProblem, PREVIOUS, previousReads, THIS_RELEASE, type Release } from
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { describeDowngrade, downgradeOf } from '../../../../packages/cli/src/inspection/downgrade.ts'
+import {
+  describeDowngrade,
+  downgradeOf,
+  isDowngradeOfInterest,
+} from '../../../../packages/cli/src/inspection/downgrade.ts'
 import { Versions } from '../../../../packages/replica/src/core/state/versions.ts'
 
 const versionsOf = (hold?: Release) => new Versions(new KvMachine(nodeBytes), undefined, hold)
@@ -57,4 +61,14 @@ test('the upgrade page names the newest format and the release to hold', () => {
   const page = readFileSync(new URL('../../../../docs/operating/upgrade.md', import.meta.url), 'utf8')
   expect(page).toContain(new KvMachine(nodeBytes).versions.at(-1))
   expect(page).toContain(`COPPICE_HOLD_VERSION=${PREVIOUS.release}`)
+})
+
+test('status mentions a downgrade only while a server runs the previous release or is held at it', () => {
+  const heldAt = (hold: '0.11.0' | '0.12.0') => downgradeOf([{ id: 'r1', hold, groups: [] }], [])
+  // The previous release could read a new cluster that has only a user's machine.
+  for (const format of ['vkv/14 log/4', 'seats/1 log/8'])
+    expect(isDowngradeOfInterest(downgradeAt(format), ['0.12.0', '0.12.0'])).toBe(false)
+  expect(isDowngradeOfInterest(heldAt('0.12.0'), ['0.12.0'])).toBe(false)
+  expect(isDowngradeOfInterest(heldAt('0.11.0'), ['0.12.0'])).toBe(true)
+  expect(isDowngradeOfInterest(downgradeAt('vkv/14 log/4'), ['0.12.0', '0.11.0'])).toBe(true)
 })

@@ -62,8 +62,20 @@ export function addBackup(program: Command): void {
       `
 The file holds every group with its keys, locks, sessions, tokens, settings and state machine code; with --group, that group alone. Every
 write that was acknowledged before the command started is in it. "coppice init --restore" starts a new cluster from it. Without the key of
-the CA, that cluster has another URL. An existing file is replaced only if it is a backup of this cluster that holds no more
-than the new one, so replacing an encrypted file needs --identity. S3 is configured by the standard AWS_* variables, and by HTTPS_PROXY.
+the CA, that cluster has another URL. S3 is configured by the standard AWS_* variables, and by HTTPS_PROXY.
+
+An existing file is replaced only if it is a backup of this cluster, and the new backup holds all that it does. The
+command keeps the file, and exits with code 4, in these cases:
+  - It cannot read the file as a backup. An encrypted file needs --identity for that.
+  - The file is a backup of another cluster.
+  - The file has a group, newer data or the CA's key that the new backup lacks.
+  - The new backup is incomplete, because values are damaged or recent writes are missing.
+  - The file is encrypted, and the new backup is not.
+On a host that must not have the private key, take encrypted backups with --every, or use a new name each time.
+
+S3 credentials that may only write cannot see an existing object. With those, the command writes only a complete backup,
+and asks the server to refuse it if the object exists. A server without conditional writes (If-None-Match) replaces the
+object.
 
 Examples:
   coppice backup monday.backup

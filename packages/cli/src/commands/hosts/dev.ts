@@ -58,7 +58,7 @@ export function addDev(program: Command): void {
     )
     .option('--zones <name,…>', 'zones, assigned to the replicas round-robin', zonesOption)
     .option('--restart-after <duration>', 'delay before a process that died is restarted', delayOption, 2_000)
-    .option('--demo', 'also run the bank demo')
+    .option('--demo', 'also run a bank, whose clients move money between accounts (only in a clone)')
     .option('--restore <file>', 'start a new cluster from a backup file; - reads stdin')
     .option(...KEEP_EXPIRED)
     .option('--identity <file>', 'the private key of an encrypted backup file')

@@ -2,6 +2,7 @@
 import type { CatchUp, EpochSummary } from '@coppice/protocol'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.ts'
+import { causeText } from '../../inspection/epoch-cause.ts'
 import { bytesText, print, printJson, table } from '../../base/output.ts'
 
 const DEFAULT_TIMEOUT_MS = 10_000
@@ -13,13 +14,17 @@ export function addEpochs(program: Command): void {
     .addHelpText(
       'after',
       `
-caught up    none: the member had everything; delta: log entries; full: a snapshot and the log after it. The size and
-             duration of the transfer follow; "ahead" is the part that was transferred before writes paused
-cause        bootstrap, failover, restore (members return), operator, leave (a member shuts down), affinity (the
-             primary follows its writers)
-write pause  from when the previous epoch could no longer commit (in a failover: from the failed member's last
-             message) until the new primary admits writes
-read pause   the part of the write pause in which no member held a lease: from the last release to the first new grant
+  caught up    none: the member had everything; delta: log entries; full: a snapshot and the log
+               after it. The size and duration of the transfer follow; "ahead" is the part that was
+               transferred before writes paused
+  cause        bootstrap, failover, repair (members join, move or are replaced; "restore" in JSON
+               and metrics), operator, leave (a member shuts down), affinity (the primary follows
+               its writers)
+  write pause  from when the previous epoch could no longer commit (in a failover: from the failed
+               member's last message) until the new primary admits writes
+  read pause   the part of the write pause in which no member held a lease: from the last release
+               to the first new grant
+
 Times are on the config leader's clock. "?" means not known yet, or never measured because the leader or the epoch
 changed first.
 
@@ -49,7 +54,7 @@ export function epochsTable(epochs: readonly EpochSummary[]): string {
     catchUp.map(caughtUp).join(', '),
     pauseText(writePauseMs),
     pauseText(readPauseMs),
-    detail === '' ? cause : `${cause}: ${detail}`,
+    causeText({ cause, detail }),
   ])
   return table(['epoch', 'primary', 'backups', 'start', 'caught up', 'write pause', 'read pause', 'cause'], rows)
 }

@@ -43,7 +43,9 @@ export function addGet(kv: Command): void {
     .addHelpText(
       'after',
       `
-With --prefix, tabs, line ends and other control characters are printed as escapes; -o json gives the exact values.
+A value is written byte for byte into a file or a pipe. On a terminal, control characters other than line feeds and tabs
+are printed as escapes. With --prefix, each line has a key, a tab and the value, with all control characters as escapes.
+-o json gives the exact values.
 
 Examples:
   coppice kv get logo.png > logo.png

@@ -32,11 +32,23 @@ export function addImport(kv: Command): void {
     .addHelpText(
       'after',
       `
-A file is checked to its end before anything is written, and an export that was cut off is refused. Keys expire when
-they would have; those that have expired are counted and skipped. Whatever is left out is listed, and the exit code is 8: the
-keys of sessions, symbolic links, files above 16 MiB, and paths longer than 1 KiB. A mounted ConfigMap or Secret gives the
-names that ls shows. The import continues through failovers (--timeout, default 60s, applies to each write) and can be
-repeated. The digest of a directory covers paths and contents; an export of the same files prints the same digest.
+Keys that exist are replaced, and the imported keys get new versions. The import is not atomic, but it continues through
+failovers (--timeout, default 60s, applies to each write) and can be repeated. Whatever is left out is listed, and the
+exit code is 8.
+
+A file is checked to its end before anything is written. An export that lacks its last line, or has another number of
+keys, is refused. If you edit or filter a file, remove its two lines with "coppiceExport"; a file without them is taken
+as it is. Each line has the whole key, so --prefix selects keys, and does not rename them.
+
+A key expires at its "expiresAt", by the clock of this host. If that has passed, the key is counted as expired and
+skipped. With --keep-expired, or without "expiresAt", it lives for its "ttlMs". A key of a session or an etcd lease is
+left out, because it would never expire. A mergeable value overwrites only a value of the same type. It keeps its rule,
+which the servers must have, and is left out if the rule refuses it. Of a file of "consul kv export", the keys whose
+flags are dropped are listed.
+
+Of a directory, symbolic links, files above 16 MiB, and paths longer than 1 KiB are left out. A mounted ConfigMap or
+Secret gives the names that ls shows. The digest of a directory covers paths and contents; an export of the same files
+prints the same digest.
 
 Examples:
   coppice kv import ./photos --prefix photos/
@@ -71,9 +83,23 @@ export function addExport(kv: Command): void {
     .addHelpText(
       'after',
       `
-JSON lines hold any key and value, with its ttl, or its mergeable type and rule. A directory holds none of those, nor a key that is no
-path or lies below another key. Such keys are left out and listed, and the exit code is 8. So are the queues with the
-prefix, in both forms. Only you can read the files.
+The export overwrites nothing, and only you can read its files. It leaves out the queues whose names have the prefix.
+Whatever is left out is listed, and the exit code is 8. --from-backup needs no cluster, and is also the way to export from
+a busy cluster that keeps no key history.
+
+A name that ends in .jsonl, .ndjson or .json, or - for stdout, gets one line of JSON for each key:
+  {"coppiceExport":"begin"}
+  {"key":"orders/7","value":"paid"}
+  {"key":"code/7","valueBase64":"/wA=","ttlMs":3599000,"expiresAt":"2030-01-31T12:59:59.000Z"}
+  {"key":"orders/total","value":"5","type":"counter","typeVersion":1,"accept":"budget"}
+  {"coppiceExport":"end","keys":3}
+This form holds any key and value. Bytes that are not UTF-8 are in "keyBase64" or "valueBase64". "ttlMs" is the time that
+a key had left, and "accept" is the rule of a mergeable value. A key of a session or an etcd lease has the field
+"session".
+
+Any other name is a directory, with one file for each key. It cannot hold keys with a ttl, a session or a mergeable type,
+keys that are not valid paths, or a/b if there is also a key a. Until the export has finished, the directory has the file
+.coppice-export-unfinished, and an import refuses it.
 
 Examples:
   coppice kv export ./restored --prefix photos/

@@ -25,7 +25,8 @@ The file has three lists: "if" (conditions), "then" (runs if all of them hold) a
 
   {
     "if":   [{ "key": "stock/7", "version": 12 }, { "key": "order/1", "exists": false }],
-    "then": [{ "put": "stock/7", "value": "3" }, { "put": "order/1", "value": "7" }, { "get": "price/7" }],
+    "then": [{ "put": "stock/7", "value": "3" }, { "put": "order/1", "value": "7" },
+             { "get": "price/7" }],
     "else": [{ "get": "stock/7" }, { "get": "order/1" }]
   }
 

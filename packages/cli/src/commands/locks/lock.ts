@@ -22,11 +22,31 @@ export function graceOption(command: Command): Command {
 }
 
 /** The help paragraph about the child command, shared by `lock` and `elect`. */
-export const UNDER_HELP = `The lock or leadership is held until the command and all its descendants have exited.
-Signals are forwarded to all of them; after SIGTERM, SIGINT or SIGQUIT they have --grace to exit. If coppice itself
-dies, even by kill -9, a guard process stops the command. A process that leaves the command's session (a daemon, setsid)
-is not tracked, so keep it in the foreground. After a host wakes from sleep, the command may run for a moment without
-the lock; use the fencing token to have such writes rejected.`
+export const UNDER_HELP = `The wait continues through any outage. Only a signal, a permanent error or the --wait of "coppice lock" ends it.
+Without --wait, --timeout limits only the time to connect at the start.
+
+The lock or leadership is held until the command and all its descendants have exited, so the children of a shell never
+overlap with the next holder. When it cannot be renewed, they receive SIGTERM shortly before it expires, and are killed
+when it expires. The next holder then finds it expired.
+
+Every signal that would terminate coppice is forwarded to all of these processes. After SIGTERM, SIGINT or SIGQUIT they
+have --grace to exit. SIGHUP, SIGUSR1 and SIGUSR2 do not start that period. While no command is running, SIGUSR1 is
+ignored. Node undoes the effect of nohup, so make nohup a part of the command that you run.
+
+If coppice itself stalls or dies, even by kill -9, a guard process stops the command. If that happens while the command
+is starting, the guard has to search for it. It can do so only on Linux, and only if the command keeps COPPICE_FAMILY in
+its environment.
+
+On a terminal, the command stays in the foreground: it can read the terminal, and receives Ctrl-C once. That key does not
+start the grace period. Ctrl-Z suspends the command, but the ttl keeps running. coppice may lose track of a background
+process that outlives its parent, so make the shell wait, or run coppice with </dev/null.
+
+A process that leaves the command's session (a daemon, setsid) is not tracked, so keep it in the foreground. After a host
+wakes from sleep, the command may run for a moment without the lock. In both cases, write with the fencing token, so that
+the store rejects late writes.
+
+Windows has no signals. The command and its descendants are killed immediately, and coppice waits only for the command
+itself.`
 
 interface LockFlags {
   readonly ttl: number

@@ -12,8 +12,8 @@ export function addCompletion(program: Command): void {
       'after',
       `
 Examples:
-  eval "$(coppice completion bash)"                                              this shell; in ~/.bashrc: every one
-  eval "$(coppice completion zsh)"                                               in ~/.zshrc
+  eval "$(coppice completion bash)"       this shell; in ~/.bashrc: every one
+  eval "$(coppice completion zsh)"        in ~/.zshrc
   coppice completion fish > ~/.config/fish/completions/coppice.fish`,
     )
     .action((shell: Shell) => {

@@ -15,7 +15,9 @@ export function addCheckHistory(program: Command): void {
     .addHelpText(
       'after',
       `
-One event a line: {"process":3,"type":"invoke"|"ok"|"fail"|"info","f":"read"|"write"|"cas"|"append","key":"x","value":…}
+One event a line:
+  {"process":3,"type":"invoke"|"ok"|"fail"|"info","f":"read"|"write"|"cas"|"append",
+   "key":"x","value":…}
 A cas has "value":[old,new]. A read has its value in the ok event, or null if the key is absent. For a cas, fail means
 that the comparison failed; for other operations, that they never took effect. After info, or without a response, an
 operation may take effect at any later time or never.

@@ -72,7 +72,9 @@ function factsOf(
     ['Epoch', epoch === null ? 'unknown' : `${epoch}${since}`],
     [
       'Last write pause',
-      pause === undefined ? 'unknown' : `${duration(pause.writePauseMs!)} (${pause.cause}, epoch ${pause.epoch})`,
+      pause === undefined
+        ? 'unknown'
+        : `${duration(pause.writePauseMs!)} (${pause.cause === 'restore' ? 'repair' : pause.cause}, epoch ${pause.epoch})`,
     ],
     ['Writes', writesPerSecond === undefined ? '…' : `${figure(writesPerSecond)}/s`],
     ['Watchers', watchersOf(servers)],
