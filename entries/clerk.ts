@@ -1,4 +1,4 @@
-// @coppice/clerk: an exactly-once clerk for any replicated state machine, over real sockets.
+// An exactly-once clerk for any replicated state machine, over real sockets.
 export { AdminClient, Clerk, connectAdmin, connectClerk } from '@coppice/clerk'
 export type {
   AdminCallOptions,

@@ -1,5 +1,4 @@
-// @coppice/embedded: a whole cluster inside a test's process. The reference directive below declares
-// `Symbol.asyncDispose` for users whose TypeScript settings do not include it.
+// A whole cluster inside a test's process.
 export {
   CoppiceError,
   EMBEDDED_ELECTION,

@@ -1,5 +1,4 @@
-// @coppice/vkv: the client of the key-value store for Node. It loads no server code and no lmdb. The `reference`
-// directive below declares `Symbol.asyncDispose` for users whose own TypeScript settings do not include it.
+// The client of the key-value store for Node. It loads no server code and no lmdb.
 export {
   CompactedError,
   connect,

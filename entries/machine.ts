@@ -1,4 +1,4 @@
-// @coppice/machine: define a replicated state machine as commands and queries, and call it through a typed client.
+// Define a replicated state machine as commands and queries, and call it through a typed client.
 export {
   command,
   defineMachine,

@@ -1,3 +1,3 @@
-// @coppice/simulate: tests a user-defined machine under crashes, partitions, pauses and upgrades, in simulated time.
+// Tests a user-defined machine under crashes, partitions, pauses and upgrades, in simulated time.
 export { FAULTS, simulate, SimulationError } from '@coppice/simulate'
 export type { ClientContext, Fault, MachineToSimulate, Simulated, SimulateOptions } from '@coppice/simulate'

@@ -19,6 +19,16 @@ import { manifestOf, root } from './package/files.mjs'
 const OUT = join(root, 'docs', 'api')
 /** The packages that applications use, in the order of the overview. They document what they export from the others. */
 const MAIN_PACKAGES = ['vkv', 'machine', 'mergeable', 'embedded', 'simulate', 'server']
+/**
+ * The reference of `coppice` begins with these exports. Those that only adapt a portable class to Node's signals are
+ * shown below that class, which has most of their members.
+ */
+const FIRST = new Map([
+  ['Db', 'PortableDb'],
+  ['Kv', undefined],
+  ['Lock', 'HeldLock'],
+  ['Queue', 'PortableQueue'],
+])
 const GENERATED = '<!-- Written by scripts/api-docs.mjs from the docstrings: npm run docs:api -->'
 const KINDS = [
   ['function', 'Functions'],
@@ -69,11 +79,12 @@ function placesOfAll() {
   // Headings that differ only in case get numbered anchors, in their order on the page.
   for (const { entries } of packages) {
     const taken = new Map()
-    for (const [name, found] of entries.flatMap((entry) => sectionsOf(entry, places))) {
+    for (const [name, found, base] of entries.flatMap((entry) => sectionsOf(entry, places).flat())) {
       const slug = name.toLowerCase()
       const count = taken.get(slug) ?? 0
       taken.set(slug, count + 1)
       places.get(keyOf(found)).anchor ??= count === 0 ? slug : `${slug}-${count}`
+      if (base !== undefined) places.get(keyOf(base)).anchor = places.get(keyOf(found)).anchor
     }
   }
   return { places, problems }
@@ -85,10 +96,14 @@ function exportsByKind({ file }) {
   return KINDS.map(([kind, title]) => [title, all.filter(([, found]) => kindOf(found) === kind)])
 }
 
-/** The exports that have their section below this entry point. */
+/** The exports that have their section below this entry point: the first ones with their base classes, and the others. */
 function sectionsOf(entry, places) {
   const isHere = ([, found]) => places.get(keyOf(found)).specifier === entry.specifier
-  return exportsByKind(entry).flatMap(([, some]) => some.filter(isHere))
+  const all = exportsByKind(entry).flatMap(([, some]) => some.filter(isHere))
+  if (entry.specifier !== 'coppice') return [[], all]
+  const byName = new Map(all)
+  const first = [...FIRST].map(([name, base]) => [name, byName.get(name), byName.get(base)])
+  return [first, all.filter(([name]) => ![...FIRST].flat().includes(name))]
 }
 
 /** The package on whose page an entry point is: the one that its path names, or else the one that has its module. */
@@ -108,16 +123,28 @@ function pageOf({ description, page, entries }) {
   const parts = [`# ${entries[0].specifier}`, GENERATED, description]
   for (const entry of entries) {
     parts.push(`## ${entry.specifier}`, headOf(entry.source))
+    const [first, others] = sectionsOf(entry, places).map((some) =>
+      some.map((each) => sectionOf(entry.specifier, page, ...each)),
+    )
+    if (first.length > 0) parts.push(...first, '### All exports')
     for (const [title, some] of exportsByKind(entry)) {
       if (some.length > 0)
         parts.push(`${title}: ${some.map(([shown, found]) => linkTo(found, page, shown)).join(', ')}`)
     }
-    for (const [shown, found] of sectionsOf(entry, places)) parts.push(sectionOf(entry.specifier, shown, found, page))
+    parts.push(...others)
   }
   return parts.join('\n\n')
 }
 
-function sectionOf(specifier, shown, found, page) {
+function sectionOf(specifier, page, shown, found, base) {
+  const own = descriptionOf(specifier, shown, found, page)
+  if (base === undefined) return `### ${shown}\n\n${own}`
+  const baseName = FIRST.get(shown)
+  const link = `That class is exported as \`${baseName}\`. On Node, it has the following form.`
+  return [`### ${shown}`, descriptionOf(specifier, baseName, base, page), link, own].join('\n\n')
+}
+
+function descriptionOf(specifier, shown, found, page) {
   const module = declarations.textOf(found.file)
   const doc = docOf(found, module) ?? docOfPair(found, module)
   if (doc === undefined) problems.push(`${specifier}: ${shown} has no docstring (${sourceOf(found.file)})`)
@@ -139,7 +166,7 @@ function sectionOf(specifier, shown, found, page) {
     }
   }
   show(found)
-  const parts = [`### ${shown}`, doc ?? '', '```ts\n' + code.join('\n\n') + '\n```']
+  const parts = [doc ?? '', '```ts\n' + code.join('\n\n') + '\n```']
   if (mentioned.size > 0) parts.push(`Mentions ${[...mentioned.values()].join(', ')}.`)
   return parts.join('\n\n')
 }
@@ -176,6 +203,7 @@ function overview() {
   return [
     '# API reference',
     GENERATED,
+    `Most programs use ${[...FIRST.keys()].map((name) => `[\`${name}\`](vkv.md#${name.toLowerCase()})`).join(', ')}.`,
     tableOf(mainPackages),
     'Each [adapter](../guide/adapters/README.md) has a page of its own.',
     '## Lower layers',

@@ -39,18 +39,20 @@ export interface EmbeddedOptions {
    */
   readonly election?: Partial<ElectionParams> | undefined
   /**
-   * A function that creates an empty instance of your own state machine. The function is called whenever a replica
-   * starts. Default: the key-value store.
+   * Your own state machine: one from `defineMachine`, or a function that creates an empty low-level machine whenever a
+   * replica starts, such as `() => new MyMachine()`. Call the latter through `cluster.clerk()`. Default: the key-value
+   * store.
    */
   readonly machine?: MakeMachine | undefined
   /**
    * Additional groups by name, each with its state machine. Each group has as many members as the first group; for
-   * example, the members of `bank` are bank-1, bank-2, …. Connect a client with `{ group: 'bank' }`.
+   * example, the members of `bank` are bank-1, bank-2, …. Connect a client with `{ group: 'bank' }`. `status()`,
+   * `reconfigure` and `handover` are for the first group.
    */
   readonly groups?: Readonly<Record<string, MakeMachine>> | undefined
   /** If true, other processes can reach the cluster over TCP at `cluster.url`, on 127.0.0.1. Default false. */
   readonly listen?: boolean | undefined
-  /** Receives the events and lines that the servers log. */
+  /** Receives the events and lines that the servers log. Default: they are discarded. */
   readonly onLog?: ((line: EmbeddedLogLine) => void) | undefined
   /** @internal The highest wire protocol version of a server, called at each of its starts. Default: the newest. */
   readonly speaks?: ((id: NodeId) => number) | undefined

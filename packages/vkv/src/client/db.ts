@@ -49,7 +49,7 @@ export interface ClosableClerk extends ClerkLike {
   close(): Promise<void>
 }
 
-/** The store, its locks, caches and bank over any clerk. */
+/** A client of the store, with its keys, locks, sessions, queues and caches. */
 export class Db {
   /**
    * The store with strings for keys and values; `kv.bytes` and `kv.json()` are other views of it.
