@@ -1,5 +1,6 @@
-// Writes the tables of the manual that the source defines: the server settings, the alerts and the audit log's actions.
-// The schema of the Helm chart also gets the names of the settings, and the command's reference is written whole.
+// Writes the tables of the manual that the source defines: the limits and defaults, the server settings, the alerts and
+// the audit log's actions. The schema of the Helm chart also gets the names of the settings, and the command's reference
+// is written whole.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -9,6 +10,7 @@ import { SERVER_SETTINGS } from '../packages/cli/src/settings/table.ts'
 import { AUDIT_ACTIONS } from '../packages/protocol/src/monitoring/audit-actions.ts'
 import { DEFAULT_PARAMS } from '../packages/protocol/src/index.ts'
 import { commandReference } from './command-docs.mjs'
+import { LIMIT_TABLES, QUEUE_OPTIONS } from './doc-limits.mjs'
 
 /** Replaces the first table below a heading. */
 function withTable(page, heading, columns, rows) {
@@ -56,7 +58,16 @@ function withAuditActions(page) {
   return withTable(page, 'Actions', ['action', 'recorded when'], rows)
 }
 
+function withTables(page, tables) {
+  return Object.entries(tables).reduce(
+    (text, [heading, [columns, ...rows]]) => withTable(text, heading, columns, rows),
+    page,
+  )
+}
+
 const FILES = {
+  'docs/reference/limits.md': (page) => withTables(page, LIMIT_TABLES),
+  'docs/guide/queues.md': (page) => withTables(page, { Options: QUEUE_OPTIONS }),
   'docs/reference/settings.md': withSettings,
   'deploy/helm/coppice/values.schema.json': withSettingNames,
   'docs/reference/telemetry.md': (page) => withAuditActions(withAlerts(page)),

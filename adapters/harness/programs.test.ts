@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
-import { adapterPage, examplesOf, relocated, type Example } from '../../test/system/support/readme.ts'
+import { adapterPage, examplesOf, isSameProgram, relocated, type Example } from '../../test/system/support/readme.ts'
 import { upgradedPrograms, usesAdapter } from '../../test/system/support/released-manual.ts'
 import { copyPackageInto } from './versions.ts'
 
@@ -24,7 +24,7 @@ const pages = [
 ]
 const current = pages.flatMap(([file, name]) => examplesOf(file, name))
 const released = upgradedPrograms().filter(
-  (program) => usesAdapter(program) && !current.some(({ code }) => code === program.code),
+  (program) => usesAdapter(program) && !current.some((each) => isSameProgram(each, program)),
 )
 const examples = [...current, ...released]
 

@@ -78,7 +78,7 @@ test('the manual and the chart list the settings of the table', async () => {
   }
 })
 
-test('the command’s reference and the generated tables of settings, alerts and audit actions are up to date', async () => {
+test('the command’s reference and the generated tables of the manual are up to date', async () => {
   for (const { path, text } of await filesWithTables()) {
     expect(readFileSync(path, 'utf8'), 'run "npm run docs:tables"').toBe(text)
     expect(text).not.toContain('{{ ')

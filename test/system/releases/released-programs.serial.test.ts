@@ -8,7 +8,7 @@ import { runNode } from '../../kit/command.mjs'
 import { Host } from '../../kit/host.ts'
 import { unpackPackages } from '../../released/archive.mjs'
 import { UPGRADE_STEPS } from '../../released/upgrade-steps.ts'
-import { todaysExamples, wrongExamples, type Example } from '../support/readme.ts'
+import { isSameProgram, todaysExamples, wrongExamples, type Example } from '../support/readme.ts'
 import { releasedPrograms, upgradedPrograms, usesAdapter } from '../support/released-manual.ts'
 import { PREVIOUS } from '../support/released-packages.ts'
 import { INSTALL_MS } from '../support/tarball.ts'
@@ -36,11 +36,11 @@ async function expectStatedOutput(programs: readonly Example[], project: string)
 
 test("the programs in the manual of the previous release run on today's package", SLOW, async () => {
   // test/system/packaging/one-package.process.test.ts runs these.
-  const todays = new Set(todaysExamples().map(({ code }) => code))
+  const todays = todaysExamples()
   const programs = upgradedPrograms().filter((program) => !usesAdapter(program))
   expect(programs.length).toBeGreaterThan(10)
   await expectStatedOutput(
-    programs.filter(({ code }) => !todays.has(code)),
+    programs.filter((program) => !todays.some((each) => isSameProgram(each, program))),
     projects.today,
   )
 })

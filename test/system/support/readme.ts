@@ -49,6 +49,12 @@ export function todaysExamples(): Example[] {
 /** Where examples say a cluster of `coppice dev` is. */
 const DEV_CLUSTER = '127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103'
 
+/** Whether two programs differ at most in how many addresses of that cluster they list. */
+export function isSameProgram(a: Example, b: Example): boolean {
+  const shortened = ({ code }: Example) => code.replaceAll(DEV_CLUSTER, DEV_CLUSTER.split(',')[0]!)
+  return shortened(a) === shortened(b)
+}
+
 /**
  * The same program for a cluster that is elsewhere, and with free ports for the servers it starts
  * itself.

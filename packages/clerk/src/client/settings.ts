@@ -3,8 +3,8 @@ import { CLERK_WINDOW, DEFAULT_GROUP } from '@coppice/protocol'
 import type { GroupName } from '@coppice/protocol'
 import type { ClerkOptions } from './api.ts'
 
-const DEFAULT_TIMEOUT_MS = 10_000
-const DEFAULT_IN_FLIGHT = 1_024
+export const DEFAULT_TIMEOUT_MS = 10_000
+export const DEFAULT_IN_FLIGHT = 1_024
 const DEFAULT_IN_FLIGHT_BYTES = 16 * 1024 * 1024
 const DEFAULT_SILENCE_MS = 1_000
 

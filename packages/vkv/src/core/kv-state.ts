@@ -44,7 +44,7 @@ import {
 } from './wire/since.ts'
 
 /** Metrics cover this many queues, in the order of their names. */
-const MAX_MEASURED_QUEUES = 1_000
+export const MAX_MEASURED_QUEUES = 1_000
 
 export abstract class KvState extends KvRules {
   protected readonly bytes: BytesPort

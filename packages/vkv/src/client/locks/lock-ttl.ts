@@ -3,13 +3,13 @@ import type { Duration, Millis } from '@coppice/protocol'
 import { durationMs } from '../calls/duration.ts'
 import { invalid } from '../values/codecs.ts'
 
-const DEFAULT_TTL_MS = 10_000
+export const DEFAULT_TTL_MS = 10_000
 /**
  * The minimum ttl of a lock. A lock's signal is aborted some time before the ttl expires, and a shorter ttl would leave
  * no time to renew the lock before the abort.
  */
-const MIN_TTL_MS = 200
-const MAX_TTL_MS = 24 * 3_600_000
+export const MIN_TTL_MS = 200
+export const MAX_TTL_MS = 24 * 3_600_000
 
 /** Throws INVALID_ARGUMENT. */
 export function lockTtlMs(ttl: Duration | undefined): Millis {

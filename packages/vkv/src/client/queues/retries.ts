@@ -9,10 +9,10 @@ import { isIntegerFrom } from '../values/integers.ts'
 /** The pause after a failed attempt, or a function that returns it. False makes the job dead at once. */
 export type Backoff = Duration | ((attempt: number, error: unknown) => Duration | false)
 
-const DEFAULT_ATTEMPTS = 12
+export const DEFAULT_ATTEMPTS = 12
 const MAX_ATTEMPTS = 1_000_000_000
-const FIRST_PAUSE_MS = 1_000
-const MAX_PAUSE_MS = 3_600_000
+export const FIRST_PAUSE_MS = 1_000
+export const MAX_PAUSE_MS = 3_600_000
 
 /** An exponential backoff soon exceeds any limit. */
 const toMs = (pause: Duration): Millis => Math.min(Math.ceil(durationMs(pause, 'backoff')), MAX_TTL_MS)

@@ -44,12 +44,12 @@ export interface Workplace {
 
 const WORK_OPTIONS = new Set(['concurrency', 'timeout', 'ttl', 'onError'])
 /** The default ttl outlasts a handler that blocks the event loop for 25 s, just before a renewal is due. */
-const DEFAULT_TTL_MS = 35_000
+export const DEFAULT_TTL_MS = 35_000
 /** A closing worker with nothing to report waits this long for its last request, and again for the end of its session. */
 const IDLE_CLOSE_MS = 3_000
 /** The connection's state already tells of these. */
 const OUTAGE_CODES = ['TIMEOUT', 'UNAVAILABLE', 'ABORTED']
-const DEFAULT_TIMEOUT_MS = 15 * 60_000
+export const DEFAULT_TIMEOUT_MS = 15 * 60_000
 /** No timer lasts much longer. */
 const MAX_TIMEOUT_MS = 24 * 24 * 3_600_000
 

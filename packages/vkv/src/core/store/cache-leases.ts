@@ -43,8 +43,8 @@ import { WRITE_BLOCKED } from '../wire/replies/replies.ts'
 import type { Owners } from './lifetimes/owners.ts'
 
 /** Limits for the caches of one token. */
-const MAX_HOLDERS = 10_000
-const MAX_LEASES = 1_000_000
+export const MAX_HOLDERS = 10_000
+export const MAX_LEASES = 1_000_000
 /**
  * The largest value that can be leased. Returning a larger value through the log would cost more than caching saves.
  */

@@ -25,7 +25,7 @@ import { isIntegerFrom } from '../../values/integers.ts'
 import type { LifetimeOptions, OnceOptions, WriteOptions } from '../kv-types.ts'
 
 /** The default time for which the reply to a write is kept under its idempotency key. */
-const DEFAULT_KEEP_MS = 24 * 3_600_000
+export const DEFAULT_KEEP_MS = 24 * 3_600_000
 const IDEMPOTENCY_ADVICE =
   ', 1,000,000 or 256 MiB for each token. With the default idempotencyTtl of 24 hours, that allows 11 such writes per second; for more, set a shorter idempotencyTtl'
 
