@@ -50,8 +50,9 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> implements Elemen
   }
 
   element(index: number): unknown {
-    const content = this.#contentAt(index)
     const at = this.#start + index
+    if (at < this.#end && this.#updated === undefined) return this.revealCommitted(this.#items[at], at)
+    const content = this.#contentAt(index)
     // If a string that the command has assigned counted as a read, the patch would search the whole array for it.
     if (typeof content === 'string' && !this.#isCopied && content !== this.#items[at]) return content
     return this.reveal(content, at)

@@ -101,9 +101,14 @@ export abstract class Draft<Base extends object = object> {
    * object, and otherwise `content` itself.
    */
   reveal(content: unknown, key: unknown): unknown {
+    return isObject(content) && !Mark.has(content) ? content : this.revealCommitted(content, key)
+  }
+
+  /** Like `reveal`, and faster, for content that the command cannot have assigned. */
+  revealCommitted(content: unknown, key: unknown): unknown {
+    if (isObject(content)) return this.transaction.viewOf(content, this, key)
     if (typeof content === 'string') this.transaction.reads?.addSequence(content, this, key)
-    if (typeof content !== 'object' || content === null || !Mark.has(content)) return content
-    return this.transaction.viewOf(content, this, key)
+    return content
   }
 
   /** Must be called before every write. */

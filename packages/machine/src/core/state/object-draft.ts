@@ -7,7 +7,7 @@ import { Overlay } from './overlay.ts'
 import { dataProperty, inPropertyOrder, keyOf } from './properties.ts'
 import { fieldsOf, MAX_SMALL_OBJECT, ObjectBuilder } from './stored.ts'
 
-type Properties = Record<string, unknown>
+export type Properties = Record<string, unknown>
 
 /**
  * The empty target that all proxies share. With the frozen object as its target, JavaScript would require a proxy to

@@ -97,7 +97,7 @@ export class Overlay {
         if (this.#deleted?.has(key) === true) continue
         if (typeof key === 'string' && hasPositions) reads?.addSequence(key, owner, position, true)
         if (kind === 'keys') return { value: key, done: false }
-        const value = this.#updated?.has(key) === true ? this.#updated.get(key) : owner.reveal(stored, key)
+        const value = this.#updated?.has(key) === true ? this.#updated.get(key) : owner.revealCommitted(stored, key)
         return { value: kind === 'values' ? value : [key, value], done: false }
       }
       return appended.next()

@@ -38,28 +38,39 @@ class Adopt {
 
 /**
  * Marks every object of the committed state with a private field, which is invisible to user code and stays writable
- * after `Object.freeze`. The field holds the index of the object's draft in the current transaction's list of drafts. A
- * WeakMap would be ten times slower.
+ * after `Object.freeze`. A WeakMap would be ten times slower. The field holds the object's slot, which is the index of
+ * its draft in the current transaction's list of drafts. Its lowest bit says whether the object is a record: a small
+ * object that holds its own fields. One access thus tells a scan all that it needs to know about an object.
  */
 export class Mark extends Adopt {
-  #slot = 0
+  #mark: number
 
-  static add<T extends object>(object: T): T {
-    return new Mark(object) as unknown as T
+  constructor(object: object, isRecord: boolean) {
+    super(object)
+    this.#mark = isRecord ? 1 : 0
   }
 
-  static slotOf(stored: object): number {
-    return (stored as Mark).#slot
+  static add<T extends object>(object: T, isRecord = false): T {
+    return new Mark(object, isRecord) as unknown as T
   }
 
-  static setSlot(stored: object, slot: number): void {
-    ;(stored as Mark).#slot = slot
+  static of(stored: object): number {
+    return (stored as Mark).#mark
+  }
+
+  /** `mark` is the object's current mark. */
+  static setSlot(stored: object, slot: number, mark = Mark.of(stored)): void {
+    ;(stored as Mark).#mark = (slot << 1) | (mark & 1)
   }
 
   static has(object: object): boolean {
-    return #slot in object
+    return #mark in object
   }
 }
+
+export const slotIn = (mark: number): number => mark >> 1
+
+export const isRecord = (mark: number): boolean => (mark & 1) === 1
 
 export const isStored = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && Mark.has(value)
@@ -251,7 +262,7 @@ export class ObjectBuilder {
 
   finish(): object {
     if (this.#large !== undefined) return largeObject(this.#object, this.#large)
-    return Object.freeze(this.#hasBytes ? lendingObject(this.#object) : Mark.add(this.#object))
+    return Object.freeze(this.#hasBytes ? lendingObject(this.#object) : Mark.add(this.#object, true))
   }
 }
 

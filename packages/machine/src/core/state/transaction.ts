@@ -6,9 +6,9 @@ import { ArrayDraft } from './array-draft.ts'
 import { CollectionDraft } from './collection-drafts.ts'
 import { draftOf, type Draft } from './draft.ts'
 import { LeafDraft } from './leaf-draft.ts'
-import { LargeObjectDraft, SmallObjectDraft } from './object-draft.ts'
+import { LargeObjectDraft, SmallObjectDraft, type Properties } from './object-draft.ts'
 import { Reads } from './reads.ts'
-import { contentsOfObject, Mark } from './stored.ts'
+import { contentsOfObject, isRecord, Mark, slotIn } from './stored.ts'
 
 /**
  * A counter that gives each transaction its own marker for the drafts that it drops. If the counter wraps around and
@@ -17,6 +17,10 @@ import { contentsOfObject, Mark } from './stored.ts'
 let lastStamp = 0
 /** The number of dropped drafts that can still be recalled. The body of a loop often reads an object several times. */
 const RECENT_DRAFTS = 32
+
+/** Whether a draft holds nothing but references until it is written to, so that it may be dropped. */
+const isCheap = (draft: Draft): boolean =>
+  draft instanceof SmallObjectDraft || (draft instanceof ArrayDraft && draft.isTiny)
 
 export class Transaction {
   /**
@@ -68,21 +72,25 @@ export class Transaction {
   constructor(root: object, reader?: string) {
     this.#reader = reader
     this.reads = reader === undefined ? new Reads() : undefined
-    this.root = this.#open(root, undefined, undefined)
+    this.root = this.#open(root, Mark.of(root), undefined, undefined)
   }
 
   /** Returns the same view for the same stored object throughout the transaction. */
   viewOf(stored: object, parent: Draft, key: unknown): object {
-    return (this.recall(stored) ?? this.#open(stored, parent, key)).view
+    const mark = Mark.of(stored)
+    return (this.recall(stored, mark) ?? this.#open(stored, mark, parent, key)).view
   }
 
   /**
    * Returns the existing draft of the committed object `stored`, if any. Throws to restart the command if that draft
    * was dropped and cannot be recovered.
    */
-  recall(stored: object): Draft | undefined {
-    const slot = Mark.slotOf(stored)
-    if (slot !== this.#stamp) return this.#keptAt(slot, stored)
+  recall(stored: object, mark = Mark.of(stored)): Draft | undefined {
+    const slot = slotIn(mark)
+    return slot === this.#stamp ? this.#recallDropped(stored) : this.#keptAt(slot, stored)
+  }
+
+  #recallDropped(stored: object): Draft {
     for (let age = 1; age <= this.#recent.length; age++) {
       const draft = this.#recent[(this.#recentCount - age) % RECENT_DRAFTS]!
       if (draft.base !== stored) continue
@@ -106,7 +114,7 @@ export class Transaction {
    * object is always kept.
    */
   find(stored: object): Draft | undefined {
-    return this.#keptAt(Mark.slotOf(stored), stored)
+    return this.#keptAt(slotIn(Mark.of(stored)), stored)
   }
 
   /** Returns the Draft that backs `value` if `value` is one of this transaction's views, and otherwise undefined. */
@@ -167,20 +175,19 @@ export class Transaction {
     this.#recent[this.#recentCount++ % RECENT_DRAFTS] = draft
   }
 
-  #open(stored: object, parent: Draft | undefined, key: unknown): Draft {
+  #open(stored: object, mark: number, parent: Draft | undefined, key: unknown): Draft {
     if (this.#drafts.length >= this.draftLimit) {
       this.isTooWide = true
       this.close()
       throw new StateError('the command is restarted')
     }
-    const draft = this.#create(stored, parent, key)
-    if (
-      this.#drafts.length < this.maxDrafts ||
-      !(draft instanceof SmallObjectDraft || (draft instanceof ArrayDraft && draft.isTiny))
-    )
-      Mark.setSlot(stored, this.#drafts.push(draft) - 1)
+    const draft = isRecord(mark)
+      ? new SmallObjectDraft(this, stored as Properties, parent, key, stored as Properties)
+      : this.#create(stored, parent, key)
+    if (this.#drafts.length < this.maxDrafts || !(isRecord(mark) || isCheap(draft)))
+      Mark.setSlot(stored, this.#drafts.push(draft) - 1, mark)
     else {
-      Mark.setSlot(stored, (this.#stamp ??= -(lastStamp = (lastStamp % 2 ** 29) + 1)))
+      Mark.setSlot(stored, (this.#stamp ??= -(lastStamp = (lastStamp % 2 ** 29) + 1)), mark)
       this.#addRecent(draft)
     }
     return draft
@@ -198,7 +205,7 @@ export class Transaction {
         return this.#watch(new CollectionDraft(this, stored, parent, key))
       return this.#watch(new LeafDraft(this, stored as Date | Uint8Array, parent, key))
     }
-    const object = stored as Record<string, unknown>
+    const object = stored as Properties
     const contents = contentsOfObject(object)
     return contents !== object && contents instanceof Map
       ? new LargeObjectDraft(this, object, parent, key, contents)
