@@ -135,10 +135,35 @@ test('a full cache drops the least recently used key', async () => {
   const cache = db.cached({ lease: '60s', max: 2 })
   for (const key of ['a', 'b']) await world.run(cache.get(key))
   await world.run(cache.get('a'))
-  await world.run(cache.get('c'))
+  for (const key of ['c', 'c']) await world.run(cache.get(key))
   expect(cache.size).toBe(2)
   clerk.crash()
-  expect(await world.run(cache.get('a'))).toBeUndefined()
+  for (const key of ['a', 'c']) expect(await world.run(cache.get(key))).toBeUndefined()
+})
+
+test.each([6, 8, 40])('a cache of 5 entries that reads %i keys in a cycle leases 5, and keeps them', async (keys) => {
+  const world = new World(4)
+  const { clerk, db } = open(world)
+  const cache = db.cached({ lease: '60s', max: 5 })
+  const read = (n: number) => world.run(cache.get(`k${n % keys}`))
+  for (let n = 0; n < 5; n++) await read(n)
+  const { submitted } = clerk
+  for (let n = 5; n < 3 * keys; n++) await read(n)
+  expect(clerk.submitted).toBe(submitted)
+  expect(cache).toMatchObject({ hits: 10, misses: 3 * keys - 10, size: 5 })
+})
+
+test('a key that a full cache has read without a lease shows each write', async () => {
+  const world = new World(4)
+  const cache = open(world).db.cached({ lease: '60s', max: 1 })
+  const { kv } = open(world).db
+  await world.run(cache.get('other'))
+  for (const value of ['a', 'b', 'c', 'd']) {
+    await world.run(kv.put('k', value))
+    expect(await world.run(cache.get('k'))).toBe(value)
+  }
+  expect(await world.run(cache.get('k'))).toBe('d')
+  expect(cache.hits).toBe(1)
 })
 
 test('a deleted key is missing from all caches', async () => {

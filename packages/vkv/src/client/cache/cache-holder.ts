@@ -145,7 +145,7 @@ export class CacheHolder {
     return id
   }
 
-  /** Records that a read was answered under the holder's leases. */
+  /** Records that the cache was used, so that the holder stays open. */
   used(latest: Millis): void {
     this.#usedAt = latest
   }
