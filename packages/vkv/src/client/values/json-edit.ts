@@ -72,9 +72,9 @@ class Edit {
   }
 
   #value(json: string, before: unknown, after: unknown, path: ValuePath): string {
+    if (this.#isUntouched(before, after)) return json
     if (this.#inherited.has(after) || this.#origins?.isOrigin(before) === true) return this.#fresh(after, path)
     if (json[0] === '{' && isRecord(before) && isRecord(after)) return this.#object(json, before, after, path)
-    if (this.#isKeptList(before, after)) return json
     const parts = json[0] === '[' ? this.#partsOf(json) : undefined
     if (parts !== undefined && Array.isArray(before) && Array.isArray(after) && parts.length === before.length)
       return joined(json, parts, this.#elements(parts, before, after, path))
@@ -85,13 +85,23 @@ class Edit {
     return this.#fresh(after, path)
   }
 
-  /** Whether a list has only objects with hidden content, and all are as and where they were. */
-  #isKeptList(before: unknown, after: unknown): boolean {
-    if (!Array.isArray(before) || !Array.isArray(after) || before.length !== after.length) return false
-    return after.every((each: object, i) => {
-      const origin = this.#inherited.get(each)
-      return origin !== undefined && origin.before === before[i] && isUntouched(origin.before, each)
-    })
+  /** Whether both are equal, with their fields in the same order, and each object with hidden content is where it was. */
+  #isUntouched(before: unknown, after: unknown): boolean {
+    if (!isObject(before) || !isObject(after)) return before === after
+    if (Array.isArray(before) || Array.isArray(after))
+      return (
+        Array.isArray(before) &&
+        Array.isArray(after) &&
+        before.length === after.length &&
+        after.every((each, i) => this.#isUntouched(before[i], each))
+      )
+    if (this.#inherited.get(after)?.before !== (this.#origins?.isOrigin(before) === true ? before : undefined))
+      return false
+    const [old, names] = [Object.keys(before), Object.keys(after)]
+    return (
+      old.length === names.length &&
+      names.every((name, i) => name === old[i] && this.#isUntouched(before[name], after[name]))
+    )
   }
 
   #object(json: string, before: object, after: object, path: ValuePath): string {
@@ -131,9 +141,7 @@ class Edit {
     const origin = this.#inherited.get(value)
     if (origin !== undefined) {
       const json = this.#textAt(origin.path)
-      return isUntouched(origin.before, value as object)
-        ? json
-        : this.#object(json, origin.before, value as object, path)
+      return this.#isUntouched(origin.before, value) ? json : this.#object(json, origin.before, value as object, path)
     }
     if (this.#inherited.size > 0 && isObject(value)) {
       if (Array.isArray(value)) return `[${value.map((element, i) => this.#fresh(element, [...path, i])).join()}]`
@@ -212,15 +220,6 @@ function placesBefore(
 }
 
 const nameOf = (quoted: string): string => (quoted.includes('\\') ? (readJson(quoted) as string) : quoted.slice(1, -1))
-
-/** Whether both objects have the same fields in the same order, with equal values that are not objects. */
-function isUntouched(before: object, after: object): boolean {
-  const [old, names] = [Object.keys(before), Object.keys(after)]
-  return (
-    old.length === names.length &&
-    names.every((name, i) => name === old[i] && fieldOf(before, name) === fieldOf(after, name))
-  )
-}
 
 /** Returns the positions of the elements by their JSON. */
 function placesOf(elements: readonly unknown[]): Map<string, number[]> {

@@ -77,6 +77,22 @@ test('a function that throws or only reads sends no write', async () => {
   expect(submit).not.toHaveBeenCalled()
 })
 
+test('100 reads that start together take one round trip, and the commit takes the second', async () => {
+  const { world, db, kv } = setUp()
+  const events: string[] = []
+  const readAnswer = db.clerk.readAnswer.bind(db.clerk)
+  vi.spyOn(db.clerk, 'readAnswer').mockImplementation((...args) => {
+    events.push('query')
+    return readAnswer(...args).finally(() => events.push('answer'))
+  })
+  const submit = vi.spyOn(db.clerk, 'submit')
+  const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
+  await world.run(kv.transact(async (t) => t.put('n', `${(await Promise.all(keys.map((key) => t.get(key)))).length}`)))
+  // The second query asks for the index of the snapshot.
+  expect(events).toEqual(['query', 'query', 'answer', 'answer'])
+  expect(submit).toHaveBeenCalledTimes(1)
+})
+
 test('transact takes as many keys as a transaction, and refuses more', async () => {
   const { world, kv } = setUp()
   const touch = (count: number) =>

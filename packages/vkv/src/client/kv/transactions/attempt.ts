@@ -78,10 +78,12 @@ export class Attempt {
 
   async run<T>(f: () => T | Promise<T>): Promise<{ readonly result: T } | Conflict> {
     const { clerk } = this.#part
+    const { signal, failFast, deadline } = this.#budget
     let result: T
     try {
-      // An aborted call must not start the function.
-      await this.#budget.within(Promise.resolve(), WHAT)
+      // A call that has already failed must not start the function.
+      if (signal !== undefined || failFast || deadline.leftMs === 0) await this.#budget.within(Promise.resolve(), WHAT)
+      else await undefined
       result = await this.#budget.within(this.#calls.run(f, clerk.clock), WHAT)
     } catch (error) {
       if (this.#reads.outdated === undefined || this.#calls.isOutlived) throw error
@@ -136,6 +138,7 @@ export class Attempt {
 
   join(clerk: ClerkLike, guards: readonly Guard[]): void {
     this.#calls.admit('in')
+    if (clerk === this.#part.clerk && guards.length === 0) return
     this.#txn.in({ part: { ...this.#part, clerk, guards } })
     this.#checkSize()
   }
