@@ -213,12 +213,17 @@ export class Cluster {
     await Promise.all(this.processes.map((process) => process.kill()))
     for (const { dataDir } of this.processes) rmSync(dataDir, { recursive: true, force: true })
     await fill()
-    this.#adminClient?.close()
-    this.#adminClient = undefined
+    this.forgetClusterId()
     await Promise.all([...this.configServers, first].map((process) => process.start()))
     await Promise.all(this.replicas.filter((each) => each !== first).map((process) => process.start()))
     await this.#registered()
     await this.whole()
+  }
+
+  /** Lets `admin` reach the servers after they have got another cluster id. */
+  forgetClusterId() {
+    this.#adminClient?.close()
+    this.#adminClient = undefined
   }
 
   /** Stops a server with SIGTERM, and starts it again with another coppice command. */

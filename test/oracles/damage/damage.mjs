@@ -83,6 +83,12 @@ export class Damage {
     this.#damageVictim(paths.filter(existsSync))
   }
 
+  /** The files only help to date the past, so no member needs an intact copy. */
+  timeline() {
+    const paths = this.#members.flatMap(({ dataDir }) => ['timeline', 'time'].map((name) => join(dataDir, name)))
+    for (const path of paths) this.#damage(path)
+  }
+
   /** Leaves no copy of the keys lost/*, which have the last file to themselves. */
   lost() {
     const values = keysOf('lost').map((key) => this.#fixture.model.current.get(key))

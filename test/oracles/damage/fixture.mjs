@@ -1,9 +1,11 @@
 // Three members with intact data, from whose saved directories each trial starts. All values are in committed snapshots,
 // so the log cannot stand in for them. A replica begins a new value file at each start, which divides them among files.
+import assert from 'node:assert/strict'
 import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Cluster } from '../../kit/cluster.ts'
+import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
 import { FixtureReplicas } from './fixture-replicas.mjs'
@@ -18,6 +20,8 @@ const BLOCK_BYTES = 300_000
 /** The history to keep, and the megabytes of overwritten values after each of the three sets of keys. */
 const LAYOUTS = {
   small: { historyMib: 64, garbage: [0, 0, 0] },
+  /** The second of these rollbacks skips few indexes, because it soon follows the first. */
+  rolledBack: { historyMib: 64, garbage: [0, 0, 0], rollbacks: 2 },
   /** A file of the journal covers 16 MiB, and an overwrite counts twice. */
   longHistory: { historyMib: 64, garbage: [9, 9, 0] },
   /** Values are reclaimed only when the newest 40 MiB of changes no longer include them. */
@@ -86,6 +90,7 @@ export class Fixture {
 
   async #write(replicas, layout, random) {
     await replicas.restart()
+    for (let n = 0; n < (LAYOUTS[layout].rollbacks ?? 0); n++) await this.#rollBack(replicas, n)
     const { cluster, model } = this
     const db = await cluster.connect()
     // The reply of the range delete is too large to be stored.
@@ -131,6 +136,21 @@ export class Fixture {
     await Promise.all(Array.from({ length: BLOCK_BYTES / 500 }, () => db.kv.put('small', 'x'.repeat(500))))
     await this.#snapshot(db)
     await db.close()
+  }
+
+  /** Declares that the directories are older copies. The versions after the newest one then count as lost writes. */
+  async #rollBack(replicas, n) {
+    const db = await this.cluster.connect()
+    const { version } = await db.kv.put('small', 'value')
+    await db.close()
+    this.model.skipped.push(version + 1_000)
+    await replicas.stop()
+    const id = `again-${Math.floor(Date.now() / 1_000) + n}`
+    const dirs = this.cluster.processes.map(({ dataDir }) => dataDir)
+    const { code, err } = await runCommand(['reset-cluster-id', '--as', id, ...dirs])
+    assert.equal(code, 0, err)
+    this.cluster.forgetClusterId()
+    await replicas.restart()
   }
 
   /** Writes whose condition fails fill the log, and nothing else. */

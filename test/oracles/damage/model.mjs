@@ -30,6 +30,9 @@ export class Model {
   /** At this version, every key still had its first value. */
   beforeOverwrites = 0
 
+  /** @type {number[]} Versions that a rollback has skipped. A client that names one has seen writes that are lost. */
+  skipped = []
+
   clone() {
     return Object.assign(new Model(), this, { current: new Map(this.current) })
   }

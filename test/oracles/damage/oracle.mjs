@@ -13,6 +13,7 @@ const FILES = {
   rewritten: { layout: 'rewritten', operations: NAMES.all },
   journal: { layout: 'longHistory', operations: [...NAMES.history, ...NAMES.copies] },
   lost: { layout: 'small', operations: [...NAMES.reads, ...NAMES.comparisons, 'newMember'] },
+  timeline: { layout: 'rolledBack', operations: NAMES.history },
   // No call of a client reads these files, so one operation stands for all.
   ...Object.fromEntries(FATAL_FILES.map((file) => [file, { layout: 'small', operations: ['txnCompare'] }])),
 }
@@ -34,7 +35,7 @@ export function combinations(...words) {
 }
 
 function usualOperations(file, restart) {
-  if (FATAL_FILES.includes(file)) return ['drawn']
+  if (FATAL_FILES.includes(file) || file === 'timeline') return ['drawn']
   return ['each', ...(file === 'lost' ? [] : ['drawn']), ...loneOperations(file, restart)]
 }
 

@@ -90,6 +90,16 @@ export class Trial {
       const job = await db.queue(queue).get(id)
       assertSame([id, JSON.stringify(job?.data)], [id, value])
     }
+    for (const at of this.model.skipped) await assert.rejects(kv.get('small', { at }), { code: 'COMPACTED' })
+  }
+
+  /** An etcd client that has seen lost writes is told to list again, by every member. */
+  async #checkResumes() {
+    for (const replica of this.replicas)
+      for (const revision of this.model.skipped) {
+        await assert.rejects(callEtcd(replica, 'range', { key: btoa('small'), revision }), /compacted/)
+        assertSame(await resumeEtcdWatch(replica, 'small', revision), 'compact_revision')
+      }
   }
 
   async replaceIfStopped() {
@@ -225,6 +235,7 @@ export class Trial {
     const names = NAMES.all.filter((name) => !NAMES.copies.includes(name) && isDue(name))
     await this.#step('run the other operations', () => this.#operateAtOnce(names))
     await this.#step('compare all keys', () => this.checkState())
+    await this.#step('resume after lost writes', () => this.#checkResumes())
   }
 
   async #operateAtOnce(names, operate = (name) => this.#operate(name)) {
@@ -290,6 +301,7 @@ export class Trial {
       await last.start()
       await cluster.whole([last.id])
       await this.checkState()
+      await this.#checkResumes()
       for (const name of NAMES.history) await this.#operate(name)
     })
   }
@@ -343,8 +355,22 @@ function namesLostKey({ code, message }, key) {
   return code !== 'ERR_ASSERTION' && code !== 'TIMEOUT' && message.includes(key)
 }
 
-async function callEtcd({ address }, path, body) {
-  const response = await fetch(`http://${address}/v3/kv/${path}`, {
+const callEtcd = async (replica, path, body) => (await postEtcd(replica, `kv/${path}`, body)).json()
+
+/** Returns whether the watch gets events, or is canceled. */
+async function resumeEtcdWatch(replica, key, revision) {
+  const { body } = await postEtcd(replica, 'watch', { create_request: { key: btoa(key), start_revision: revision } })
+  let text = ''
+  for await (const part of body.pipeThrough(new TextDecoderStream())) {
+    text += part
+    const [outcome] = /events|compact_revision/.exec(text) ?? []
+    if (outcome !== undefined) return outcome
+  }
+  return undefined
+}
+
+async function postEtcd({ address }, path, body) {
+  const response = await fetch(`http://${address}/v3/${path}`, {
     method: 'POST',
     // A kept connection would outlive its server.
     headers: { connection: 'close' },
@@ -352,7 +378,7 @@ async function callEtcd({ address }, path, body) {
     signal: AbortSignal.timeout(CALL_MS),
   })
   if (!response.ok) throw new Error(`etcd's ${path} gave ${response.status}: ${await response.text()}`)
-  return response.json()
+  return response
 }
 
 function describe({ id, isRunning, events, err }) {

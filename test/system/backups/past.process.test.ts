@@ -232,6 +232,11 @@ test('after reset-cluster-id, versions are new, and a client of either API that 
     return succeed('reset-cluster-id', '--as', name, ...cluster.processes.map((each) => each.dataDir))
   })
   await Promise.all(Array.from({ length: 100 }, () => db.kv.put('passing', '')))
+  // One member has copied the state of the other, and neither may depend on this file.
+  cluster.forgetClusterId()
+  await cluster.whole()
+  await restartAll(() => remove('timeline', 'r1', 'r2'))
+  await expect(db.kv.get('orders/1', { at: lost.version })).rejects.toMatchObject({ code: 'COMPACTED' })
   const { version } = await db.kv.put('orders/1', 'again')
   for (const from of [lost.version + 1, version + 2 ** 32]) {
     expect(await resumed(from)).toBe('compact_revision')

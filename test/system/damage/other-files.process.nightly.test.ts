@@ -1,4 +1,4 @@
-// One member's log, snapshot or metadata is damaged, and the values of the other two.
+// One member's log, snapshot or metadata is damaged, and the values of the other two. Or the timelines of all are.
 import { testDamageOf } from './plan.ts'
 
-testDamageOf('log', 'snapshot', 'metadata')
+testDamageOf('log', 'snapshot', 'metadata', 'timeline')

@@ -20,6 +20,8 @@ const CORE = [
   'lost truncate killed each',
   'lost delete stopped each',
   'lost flip replay etcdCompare',
+  'timeline flip stopped drawn',
+  'timeline delete killed drawn',
   'log flip stopped drawn',
   'snapshot truncate killed drawn',
   'metadata delete running drawn',

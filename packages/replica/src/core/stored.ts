@@ -10,6 +10,7 @@ import type {
   Millis,
   NodeId,
   StoreId,
+  TimelineSpan,
 } from '@coppice/protocol'
 import type { Journal } from './journal/journal.ts'
 import type { ValueMark } from './journal/values/ports.ts'
@@ -73,6 +74,11 @@ export interface ReplicaMeta {
   readonly isRolledBack?: true
   /** The epoch of the copy, until the log has skipped those indexes (storage/rollback.ts). */
   readonly rolledBackIn?: Epoch
+  /**
+   * The index ranges that restores and rollbacks have skipped. A client that names such an index has seen lost writes, so
+   * the ranges are durable no later than the snapshot that follows them.
+   */
+  readonly skips?: readonly TimelineSpan[]
   /**
    * Present from the time that a standby has caught up until it is no standby any more. The store has every write that
    * was acknowledged before `currentAtMs`, by this host's wall clock (F4, F5).

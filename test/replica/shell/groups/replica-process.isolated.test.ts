@@ -1,7 +1,7 @@
 // A process that hosts several groups: each answers for itself.
 import { createServer } from 'node:http'
 import { once } from 'node:events'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
 import type { RunningReplica, StartReplicaOptions } from '@coppice/replica/server'
@@ -93,6 +93,18 @@ test('a hosted group answers, and a request for another group is refused', async
     (await ask(`/metrics?group=${group}`))[1].includes('coppice_backup_age_seconds')
   // The process keeps backups of its first group alone.
   expect([await ages('main'), await ages('orders')]).toEqual([true, false])
+})
+
+test('the store of a group whose group.json is lost is moved aside, and not deleted', async () => {
+  const [config, dataDir] = [await startCluster(), freshDir()]
+  const replica = await start(config, dataDir)
+  await host(replica.address, 'orders')
+  await untilFormed(config, 'orders')
+  await replica.stop()
+  rmSync(join(dataDir, 'groups/orders/group.json'))
+  await host((await start(config, dataDir, { listen: replica.address })).address, 'orders')
+  const [moved] = readdirSync(join(dataDir, 'removed-groups'))
+  expect(readdirSync(join(dataDir, 'removed-groups', moved!))).toContain('replica.lmdb')
 })
 
 test('a backup is of the named group, and an unknown group is refused', async () => {

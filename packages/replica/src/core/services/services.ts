@@ -111,7 +111,7 @@ export function createServices(
   const due = new DueEntries(applier, options.sliceWork)
   for (const each of recovered.unapplied.splice(0)) due.record(each.header, each.bytes, each.job)
   const state = new ReplicatedState(machine, recovered, due, role)
-  const time = new ReplicaTime({ activity, log, options, recovered, role, state, step })
+  const time = new ReplicaTime({ activity, disk, log, options, recovered, role, state, step })
   supervision?.attach?.({ originMs: () => time.originMs, random })
   return {
     options,

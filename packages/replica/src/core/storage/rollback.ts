@@ -9,7 +9,7 @@ import { firstIndexAbove } from './restored.ts'
 export const SKIPPED = 'skipped.'
 
 /** No epoch has this many entries, unless it ends with an earlier skip. */
-const MAX_EPOCH_ENTRIES = 2 ** 36
+export const MAX_EPOCH_ENTRIES = 2 ** 36
 
 /** A watch may start this far in the future of a log that has skipped. One that is further ahead is from another rollback. */
 export const MAX_FUTURE_ENTRIES = 2 ** 20

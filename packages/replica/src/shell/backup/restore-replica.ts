@@ -5,7 +5,7 @@ import { makeDirectory, monotonicMs, randomSeed, wallMs } from '@coppice/runtime
 import { explainNoSpace } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../../core/stored.ts'
 import { BulkProgress } from '../../core/services/bulk-progress.ts'
-import { restoredTimeline } from '../../core/services/time/timeline.ts'
+import { restoredTimeline, skipsOf } from '../../core/services/time/timeline.ts'
 import { firstIndexAbove, foundingMeta, foundingTime, restoredSnapshot } from '../../core/storage/restored.ts'
 import type { StoredState } from '../../core/storage/stored-state.ts'
 import { storeBytes } from '../store/checksums.ts'
@@ -108,7 +108,12 @@ async function createStore(
   beginRestore(dataDir)
   const marks = await files.install(index, loss === undefined)
   const store = await openReplicaStore(dataDir, { id, group: as ?? backup.group, within })
-  const restored = { ...store.meta, restored: { cluster: backup.cluster, index: backup.index } }
+  const timeline = restoredTimeline(backup, index)
+  const restored = {
+    ...store.meta,
+    restored: { cluster: backup.cluster, index: backup.index },
+    skips: skipsOf(timeline),
+  }
   const meta =
     founds === undefined
       ? restored
@@ -117,7 +122,7 @@ async function createStore(
     const { journalUser } = state.machine
     journalUser?.onRestored?.(index - 1)
     state.machine.supervision?.onRestored?.({ index, end: backup.index, isLossless: lossless === true })
-    if (journalUser !== undefined) await writeTimeline(dataDir, meta.storeId, restoredTimeline(backup, index))
+    if (journalUser !== undefined) await writeTimeline(dataDir, meta.storeId, timeline)
     await write(store, state, index, marks, meta, (phrase) =>
       options.onProgress?.(`writing group ${meta.group}: ${phrase}`),
     )

@@ -61,7 +61,7 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
           takenAt,
           index: end,
           committed: false,
-          timeline: readTimeline(dir, meta.storeId),
+          timeline: readTimeline(dir, meta),
           version: version ?? UNKNOWN_VERSION,
         },
         true,

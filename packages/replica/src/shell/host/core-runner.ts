@@ -50,8 +50,7 @@ export class CoreRunner {
     this.#options = options
     this.#host = host
     this.#times = new TimeKeeper(options.times ?? timesIn(options))
-    if (dataDir !== undefined)
-      this.timeline = new TimelineFile(dataDir, store.meta.storeId, (message) => logger.warn(message))
+    if (dataDir !== undefined) this.timeline = new TimelineFile(dataDir, store.meta, (message) => logger.warn(message))
     store.onWritten = (token) => this.#onWritten(token)
     const { life, process } = host
     this.driver = new ReplicaDriver({

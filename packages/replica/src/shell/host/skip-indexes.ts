@@ -4,7 +4,7 @@ import { nodeBytes, randomSeed } from '@coppice/runtime'
 import { StartupError } from '@coppice/runtime/server'
 import type { SnapshotHeader } from '../../core/stored.ts'
 import { encodeSummaries } from '../../core/journal/summary.ts'
-import { withSkip } from '../../core/services/time/timeline.ts'
+import { skipsOf, withSkip } from '../../core/services/time/timeline.ts'
 import { restoredSnapshot } from '../../core/storage/restored.ts'
 import { indexAfterRollback, SKIPPED } from '../../core/storage/rollback.ts'
 import type { ReplicaLoader } from '../../index.ts'
@@ -57,15 +57,18 @@ export async function skipIndexes(
     })
     await flush()
     if (marks === undefined) return giveUp('a value is damaged, or the disk is full')
-    timeline?.keep(withSkip(timeline.spans, log.nextIndex, index))
-    await timeline?.written
   }
+  const spans = withSkip(timeline?.spans ?? [], log.nextIndex, index)
+  timeline?.keep(spans)
+  const skipped = { ...meta, skips: skipsOf(spans) }
   const identity = { snapshotId: `${SKIPPED}${index}.${randomSeed().toString(36)}`, lineage: meta.lineage }
   for (const write of restoredSnapshot(state, index, nodeBytes, marks, identity).writes) {
     if (write.kind !== 'snapshotChunk' || write.chunk % MAX_QUEUED_CHUNKS === 0) await store.drained()
     store.write(
       NO_TOKEN,
-      write.kind === 'snapshotChunk' ? [write] : [write, { kind: 'cutSuffix', from: 0 }, { kind: 'meta', meta }],
+      write.kind === 'snapshotChunk'
+        ? [write]
+        : [write, { kind: 'cutSuffix', from: 0 }, { kind: 'meta', meta: skipped }],
     )
   }
   return undefined

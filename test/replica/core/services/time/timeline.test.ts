@@ -74,6 +74,10 @@ test('after a rollback, only the skip of the log that was continued counts, even
   expect([399, 400, 1_402].map((index) => timeline.isSkipped(index))).toEqual([false, true, false])
 })
 
+test('the lineage alone shows a long skip, of which an older release has lost the record', () => {
+  expect(timelineOf([], lineageOf(1, 9, 2 ** 50, 2 ** 50 + 7), 0).restoredIndex).toBe(2 ** 50 - 1)
+})
+
 test('a skip is still known after more later epochs than a timeline keeps', () => {
   const epochs = Array.from({ length: 300 }, (_, i) => ({ epoch: i + 2, from: 1_400 + i, originMs: 0 }))
   const timeline = timelineOf(withSkip([], 400, 1_400), lineageOf(1, ...epochs.map(({ from }) => from)), 0)
@@ -99,4 +103,5 @@ test('a new member gets the skipped indexes with its snapshot, before any health
   s.c.cut.clear()
   expect(s.c.run(900, () => s.c.server('d').disk.snapshot !== undefined)).toBe(true)
   expect(s.c.server('d').timeline).toEqual(expect.arrayContaining(skip))
+  for (const server of s.c.servers.values()) expect(server.disk.meta.skips).toEqual(skip)
 })

@@ -4,11 +4,11 @@ import type { Epoch, Millis, NodeId, TimelineSpan } from '@coppice/protocol'
 import type { Services } from '../services.ts'
 import { LogClock } from './log-clock.ts'
 import type { LogEnd, LogTimes } from './log-clock.ts'
-import { Timeline } from './timeline.ts'
+import { skipsOf, Timeline } from './timeline.ts'
 import { TrueTime } from './true-time.ts'
 import { UPKEEP } from '../../tuning.ts'
 
-type Needs = Pick<Services, 'activity' | 'log' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
+type Needs = Pick<Services, 'activity' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
 
 /** Within a transfer, the timeline is sent again at most this often. */
 const SHARE_EVERY_MS = 1_000
@@ -69,8 +69,13 @@ export class ReplicaTime {
   }
 
   #saveTimeline(): void {
-    if (this.#timeline !== undefined)
-      this.#s.step.effects.push({ kind: 'keepTimeline', spans: this.#timeline.update() })
+    if (this.#timeline === undefined) return
+    const { disk, role, step } = this.#s
+    const spans = this.#timeline.update()
+    step.effects.push({ kind: 'keepTimeline', spans })
+    const skips = skipsOf(spans)
+    const isStored = ({ from, to }: TimelineSpan) => role.meta.skips?.some((s) => s.from === from && s.to === to)
+    if (!skips.every(isStored)) disk.writeMeta({ skips })
   }
 
   /** The epoch and the time of the newest record. */

@@ -3,11 +3,19 @@
 import { GENESIS_NEXT, MAX_TIMELINE_SPANS } from '@coppice/protocol'
 import type { BackupHead, Index, Lineage, Millis, TimelineSpan } from '@coppice/protocol'
 import type { Chronology, Uncounted } from '../../journal/chronology.ts'
+import { MAX_EPOCH_ENTRIES } from '../../storage/rollback.ts'
 
 /** Offsets that differ by less are taken as equal, because messages and clock readings are delayed. */
 export const TIMELINE_TOLERANCE_MS = 500
 
 type EndedSpan = TimelineSpan & { readonly to: Index }
+
+/** The skipped ranges of the log with this lineage. */
+interface Skips {
+  readonly lineage: Lineage
+  readonly spans: readonly EndedSpan[]
+  readonly restoredIndex: Index
+}
 
 export interface TimelineSource {
   lineage(): Lineage
@@ -25,8 +33,8 @@ export class Timeline implements Chronology {
   readonly #saved: readonly TimelineSpan[]
   /** The spans that this core has learned, by its own clock, so that setting the wall clock does not falsify them. */
   #learned: TimelineSpan[] = []
-  /** The skipped ranges of the log with this lineage. Every etcd read asks for them. */
-  #skips: { readonly lineage: Lineage; readonly spans: readonly EndedSpan[] } | undefined
+  /** Cached, because every etcd read asks for them. */
+  #skips: Skips | undefined
 
   constructor(saved: readonly TimelineSpan[], source: TimelineSource) {
     this.#saved = saved
@@ -55,20 +63,20 @@ export class Timeline implements Chronology {
   }
 
   get restoredIndex(): Index {
-    return Math.max(firstIndexOf(this.#source.lineage()) - 1, this.#skipped.at(-1)?.to ?? 0)
+    return this.#skipped.restoredIndex
   }
 
   isSkipped(index: Index): boolean {
-    return this.#skipped.some(({ from, to }) => from <= index && index < to)
+    return this.#skipped.spans.some(({ from, to }) => from <= index && index < to)
   }
 
-  get #skipped(): readonly EndedSpan[] {
+  get #skipped(): Skips {
     const lineage = this.#source.lineage()
     if (this.#skips?.lineage !== lineage) {
-      const all = withEnds(merged(this.#saved, this.#learned), lineage)
-      this.#skips = { lineage, spans: all.filter(({ originMs }) => originMs === undefined) }
+      const spans = skipsOf(withEnds(merged(this.#saved, this.#learned), lineage))
+      this.#skips = { lineage, spans, restoredIndex: Math.max(indexAfterGap(lineage) - 1, spans.at(-1)?.to ?? 0) }
     }
-    return this.#skips.spans
+    return this.#skips
   }
 
   uncounted(): (index: Index) => Uncounted {
@@ -122,7 +130,17 @@ export function withSkip(spans: readonly TimelineSpan[], end: Index, start: Inde
   return merged(spans, [{ epoch: 0, from: end, to: start - 1 }])
 }
 
+export function skipsOf<Span extends TimelineSpan>(spans: readonly Span[]): Span[] {
+  return spans.filter(({ originMs }) => originMs === undefined)
+}
+
 const firstIndexOf = (lineage: Lineage): Index => lineage[1]?.[1] ?? GENESIS_NEXT
+
+/** Returns the index after the newest skip that the lineage shows by itself. A short skip looks like a busy epoch. */
+function indexAfterGap(lineage: Lineage): Index {
+  const after = lineage.findLast(([, start], i) => i > 0 && start - lineage[i - 1]![1] >= MAX_EPOCH_ENTRIES)
+  return after?.[1] ?? firstIndexOf(lineage)
+}
 
 /** Returns the spans that belong to this log, each with its end. */
 function withEnds(spans: readonly TimelineSpan[], lineage: Lineage): EndedSpan[] {
@@ -137,7 +155,7 @@ function withEnds(spans: readonly TimelineSpan[], lineage: Lineage): EndedSpan[]
 }
 
 /** A span of `newer` replaces the same span of `older`. Old offsets make room before any skip does. */
-function merged(older: readonly TimelineSpan[], newer: readonly TimelineSpan[]): TimelineSpan[] {
+export function merged(older: readonly TimelineSpan[], newer: readonly TimelineSpan[]): TimelineSpan[] {
   const byId = new Map([...older, ...newer].map((span) => [idOf(span), span]))
   const all = [...byId.values()].sort((a, b) => a.from - b.from || a.epoch - b.epoch)
   let excess = all.length - MAX_TIMELINE_SPANS

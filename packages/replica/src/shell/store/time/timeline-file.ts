@@ -1,11 +1,13 @@
 // Keeps a replica's timeline across restarts (docs/internals/design/time.md). The file is overwritten in place, and only its first line
-// counts. If it is damaged or missing, the replica knows less exactly when its older entries were written, and does not know
-// which indexes a reset of the cluster id has skipped.
+// counts. If it is damaged or missing, the replica knows less exactly when its older entries were written. The skipped
+// indexes, on which correct answers depend, are also in the store's metadata.
 import { constants, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { timelineSchema, type StoreId, type TimelineSpan } from '@coppice/protocol'
 import { nodeBytes, nodeText } from '@coppice/runtime'
+import { merged } from '../../../core/services/time/timeline.ts'
+import type { ReplicaMeta } from '../../../core/stored.ts'
 
 /** The file's name in a data directory. */
 export const TIMELINE_FILE = 'timeline'
@@ -13,13 +15,20 @@ export const TIMELINE_FILE = 'timeline'
 const JITTER_MS = 100
 const CHECKSUM_DIGITS = 8
 
+type Owner = Pick<ReplicaMeta, 'storeId' | 'skips'>
+
+export function readTimeline(dataDir: string, meta: Owner, warn?: (message: string) => void): TimelineSpan[] {
+  return merged(readSpans(dataDir, meta.storeId, warn), meta.skips ?? [])
+}
+
 /** Returns no spans if the file is missing, damaged or from another store. */
-export function readTimeline(dataDir: string, storeId: StoreId, warn?: (message: string) => void): TimelineSpan[] {
+function readSpans(dataDir: string, storeId: StoreId, warn?: (message: string) => void): TimelineSpan[] {
   const path = join(dataDir, TIMELINE_FILE)
   try {
     const line = readFileSync(path, 'utf8').split('\n')[0]!
     const json = line.slice(CHECKSUM_DIGITS + 1)
-    return line === lineOf(storeId, json) ? timelineSchema.parse(JSON.parse(json)) : []
+    if (line !== lineOf(storeId, json)) throw new Error('it is damaged, or from another store')
+    return timelineSchema.parse(JSON.parse(json))
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') warn?.(problemOf(error))
     return []
@@ -28,10 +37,8 @@ export function readTimeline(dataDir: string, storeId: StoreId, warn?: (message:
 
 export function writeTimeline(dataDir: string, storeId: StoreId, spans: readonly TimelineSpan[]): Promise<void> {
   const flag = constants.O_WRONLY | constants.O_CREAT
-  // Offsets only make dates more exact, but a skip must outlast a power loss, as the snapshot after it does.
-  const flush = spans.some(({ originMs }) => originMs === undefined)
   const line = `${lineOf(storeId, JSON.stringify(spans))}\n`
-  return writeFile(join(dataDir, TIMELINE_FILE), line, { flag, flush, mode: 0o600 })
+  return writeFile(join(dataDir, TIMELINE_FILE), line, { flag, mode: 0o600 })
 }
 
 function lineOf(storeId: StoreId, json: string): string {
@@ -54,12 +61,12 @@ export class TimelineFile {
   /** Only the first failure in a row is reported. */
   #isFailing = false
 
-  constructor(dataDir: string, storeId: StoreId, warn: (message: string) => void) {
-    this.spans = readTimeline(dataDir, storeId, warn)
+  constructor(dataDir: string, meta: Owner, warn: (message: string) => void) {
+    this.spans = readTimeline(dataDir, meta, warn)
     this.#saved = this.spans
     this.#write = async () => {
       try {
-        await writeTimeline(dataDir, storeId, this.spans)
+        await writeTimeline(dataDir, meta.storeId, this.spans)
         this.#isFailing = false
       } catch (error) {
         if (!this.#isFailing) warn(problemOf(error))
