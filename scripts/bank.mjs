@@ -7,7 +7,7 @@
 // --crash-at 'after debit' kills this process with SIGKILL at that step of its first transfer. Start it again to see
 // the audit recover.
 import { parseArgs } from 'node:util'
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 const { values: flags } = parseArgs({
   options: {

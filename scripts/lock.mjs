@@ -6,7 +6,7 @@
 //
 // --name NAME runs only one worker. --crash kills this process with SIGKILL as soon as it holds the lock.
 import { parseArgs } from 'node:util'
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 const { values: flags } = parseArgs({
   options: {

@@ -1,6 +1,6 @@
 // The bank demo: money moves between accounts while a client and the primary are killed. The total must not change.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 /** bank.mjs opens ten accounts with 1,000 each. */
 const TOTAL = 10_000

@@ -1,6 +1,6 @@
 // The lock demo: processes take turns at one lock while a holder and the primary are killed. Each turn reads a list and
 // writes it back with one more token, so two holders at the same time would lose a turn.
-import { connect } from '@coppice/vkv'
+import { connect } from 'coppice'
 
 const WORKERS = ['alice', 'bob', 'carol']
 const TURNS = 8

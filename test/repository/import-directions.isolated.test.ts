@@ -187,6 +187,23 @@ test('the scripts that install load no package beforehand', () => {
   expect(early).toEqual([])
 })
 
+test('the examples and the demos import only what users can install', () => {
+  const examples = readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => /\.(m?js|ts)$/.test(file))
+    .map((file) => join('examples', file))
+  expect(examples.length).toBeGreaterThan(20)
+  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { exports: object }
+  const isInternal = (name: string): boolean =>
+    /^(@coppice\/|\.\.\/|#)/.test(name) || (/^coppice(\/|$)/.test(name) && !(name.replace('coppice', '.') in exports))
+  const demos = ['scripts/bank.mjs', 'scripts/lock.mjs', 'scripts/demo/bank.mjs', 'scripts/demo/lock.mjs']
+  const internal = [...examples, ...demos].flatMap((file) =>
+    (readFileSync(join(root, file), 'utf8').match(/(?<=(?:from |import |import\()')[^']+/g) ?? [])
+      .filter(isInternal)
+      .map((name) => `${file}: ${name}`),
+  )
+  expect(internal).toEqual([])
+})
+
 test('all property tests use one seed', () => {
   const tests = join(root, 'test')
   const direct = readdirSync(tests, { recursive: true, encoding: 'utf8' }).filter(

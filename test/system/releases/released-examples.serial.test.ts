@@ -82,6 +82,11 @@ async function serve(file: string): Promise<(path: string) => Promise<string>> {
 
 /** How to run the examples that need more than a start and a comparison with EXAMPLE_OUTPUT. */
 const DRIVERS: Readonly<Record<string, (file: string) => Promise<void>>> = {
+  async 'bank.mjs'(file) {
+    const out = 'money moved: true; every audit found 1000: true\n'
+    expect(await runNode([file], { env: settingsOf(await sharedCluster()) })).toEqual({ code: 0, out, err: '' })
+  },
+
   async 'exactly-once-counter.mjs'(file) {
     await expectExampleOutput(file, await ownCluster(['--config-servers', '1']))
   },

@@ -1,4 +1,4 @@
-// What the programs directly in examples/ print. Every release's version of an example prints the same.
+// What the programs directly in examples/ print.
 import { basename } from 'node:path'
 import { expect } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
@@ -57,8 +57,12 @@ too late: clock is not for sale
 `,
   'state-machine.mjs': 'apply 40: 40\napply 2: 42\nread: 42\n',
   'cache.mjs': 'cached: blue\nafter the write: green\n',
-  'bank.mjs': `money moved: true; every audit found 1000: true
+  'bank.mjs': `total at the start: 1000
+total during the transfers: 1000
+a teller with two locks was killed by SIGKILL
+total after the crash: 1000
 `,
+  'clerk.mjs': 'read 0\nwrite 1: ok\n',
   // This one runs last, because the cluster is still recovering from its kills when it ends.
   'exactly-once-counter.mjs': /^400 increments, 3 primaries killed: the counter says 400$/m,
 }
