@@ -1,5 +1,5 @@
 // The packed package contains its public names and no others, in few files and few bytes.
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -52,6 +52,18 @@ function loadedBy(specifier: string, ending: keyof typeof LOADS): { own: string[
 
 test('the tarball is small', async () => {
   expect(statSync((await packed()).tarball).size).toBeLessThan(MAX_TARBALL_BYTES)
+})
+
+test('the links of the packed README and manual lead to packed files, unless they name sources or tests', () => {
+  const pages = [join(installed, 'README.md'), ...filesIn(join(installed, 'docs'))].filter((file) =>
+    file.endsWith('.md'),
+  )
+  const targets = pages.flatMap((page) =>
+    [...read(page).matchAll(/\]\((?!https?:)([^)#\s]+)/g)].map(([, path]) => join(dirname(page), path!)),
+  )
+  expect(targets).toContain(join(installed, 'docs/guide/queues.md'))
+  const missing = targets.filter((path) => !existsSync(path)).map((path) => relative(installed, path))
+  expect(missing.filter((path) => !/^(packages|test|bench|scripts)\//.test(path))).toEqual([])
 })
 
 test('no entry point loads more than 30 of our files', async () => {
