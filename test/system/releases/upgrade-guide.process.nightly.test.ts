@@ -1,5 +1,6 @@
 // Runs the commands of docs/operating/upgrade.md on three hosts: an upgrade with a hold, and then the downgrade. Each
 // host is a directory with a loopback address, and small scripts stand in for sudo, ssh, npm and systemctl.
+// They keep the permissions of an installed host: the operator has the keys for ssh, and needs sudo for everything else.
 import { execFile } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,17 +18,18 @@ import { unpackPackages } from '../../released/archive.mjs'
 
 const GUIDE = readFileSync(new URL('../../../docs/operating/upgrade.md', import.meta.url), 'utf8')
 
+const NEEDS_SUDO = '[ -n "$IS_SUDO" ] || { echo "$0: permission denied" >&2; exit 1; }'
 const SCRIPTS = {
-  sudo: 'exec "$@"',
-  ssh: 'export ROOT="$HOSTS/$1"; shift; exec "$@"',
+  sudo: 'unset COPPICE_URL COPPICE_TOKEN; IS_SUDO=1 exec "$@"',
+  ssh: '[ -z "$IS_SUDO" ] || exit 255; export ROOT="$HOSTS/$1"; shift; exec "$@"',
   // The last argument is the tarball, which here holds the path of that release's command.
-  npm: 'for tarball; do :; done; cp "$tarball" "$ROOT/installed"',
-  coppice: 'exec "$NODE" "$(cat "$ROOT/installed")" "$@"',
+  npm: `${NEEDS_SUDO}; for tarball; do :; done; cp "$tarball" "$ROOT/installed"`,
+  coppice: `case "$*" in *--data*) ${NEEDS_SUDO} ;; esac; exec "$NODE" "$(cat "$ROOT/installed")" "$@"`,
   // Starts a host in the background, with the environment file of its unit.
   serve: `set -a; [ ! -f "$ROOT/etc/coppice/environment" ] || . "$ROOT/etc/coppice/environment"
     coppice "$@" --data "$ROOT/var/lib/coppice" -o json >"$ROOT/out" 2>>"$ROOT/err" </dev/null &
     echo $! >"$ROOT/pid"`,
-  systemctl: `pid=$(cat "$ROOT/pid"); kill "$pid"
+  systemctl: `${NEEDS_SUDO}; pid=$(cat "$ROOT/pid"); kill "$pid"
     while ps -o stat= -p "$pid" | grep -qv Z; do sleep 0.1; done
     serve run`,
 }
@@ -56,16 +58,18 @@ test('the guide upgrades three hosts of the previous release and downgrades them
     writeFileSync(join(dir, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
   const released = join(unpackPackages(join(dir, 'released'), PREVIOUS), '@coppice/cli/bin/coppice.js')
 
-  async function run(host: string, script: string): Promise<string> {
+  async function run(host: string, script: string, variables = {}): Promise<string> {
     const PATH = `${join(dir, 'bin')}:${process.env['PATH']}`
-    const env = { ...withoutSettings(), PATH, NODE: process.execPath, HOSTS: dir, ROOT: join(dir, host) }
+    const env = { ...withoutSettings(), ...variables, PATH, NODE: process.execPath, HOSTS: dir, ROOT: join(dir, host) }
     return (await promisify(execFile)('sh', ['-ec', script], { env })).stdout
   }
   async function follow(heading: string): Promise<void> {
+    const variables = { COPPICE_URL: first!.url, COPPICE_TOKEN: first!.token }
     for (const block of blocksOf(heading))
-      for (const host of block.includes('coppice restart') ? hosts.slice(0, 1) : hosts) await run(host, block)
+      for (const host of block.includes('coppice restart') ? hosts.slice(0, 1) : hosts)
+        await run(host, block, variables)
   }
-  const status = (flags = '') => run(hosts[0]!, `coppice status --data "$ROOT/var/lib/coppice" ${flags}`)
+  const status = (flags = '') => run(hosts[0]!, `sudo coppice status --data "$ROOT/var/lib/coppice" ${flags}`)
   /** The release of each voter and member, by the program that its process runs. */
   async function versions(): Promise<string[]> {
     let serving: { role: string; pid: number }[] = []
@@ -86,7 +90,7 @@ test('the guide upgrades three hosts of the previous release and downgrades them
     writeFileSync(join(dir, host, `opt/coppice/coppice-${PREVIOUS}.tgz`), released)
     writeFileSync(join(dir, host, `opt/coppice/coppice-${THIS_RELEASE}.tgz`), COMMAND)
     writeFileSync(join(dir, host, 'installed'), released)
-    await run(host, `${first ? `COPPICE_JOIN='${first.join}' serve join` : 'serve init'} --listen ${host}`)
+    await run(host, `${first ? `COPPICE_JOIN='${first.join}' sudo serve join` : 'sudo serve init'} --listen ${host}`)
     started.push(host)
     await until(`the output of ${host}`, () => read(host, 'out').trim().endsWith('}'), 120_000)
     first ??= JSON.parse(read(host, 'out'))
