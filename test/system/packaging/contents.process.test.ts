@@ -9,7 +9,8 @@ import { ForeignProject, REPOSITORY } from '../support/foreign-project.ts'
 import { INSTALL_MS, packed } from '../support/tarball.ts'
 import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 
-const MAX_TARBALL_BYTES = 4_800_000
+/** The manual, the examples and deploy/ take about 600 KB of this. */
+const MAX_TARBALL_BYTES = 5_450_000
 const MAX_FILES_OF_ENTRY = 30
 const MAX_BROWSER_BYTES = 385_000
 
