@@ -68,6 +68,40 @@ export const LOAD_SCENARIOS: readonly Scenario[] = [
     for (const member of s.members) repeat(s, 170, () => member.waitForMachine(10))
     return slowLink(s, host)
   }),
+  // Under a light load a backup reports rarely. That silence is not time that its machine has taken.
+  untilDone(
+    'backup-that-reports-rarely-has-a-slow-link-and-short-calls',
+    async (s) => {
+      steady(s)
+      const writer = new SteadyWriter(s, 250)
+      const sick = s.members[1]!
+      repeat(s, 70, () => sick.waitForMachine(1))
+      await s.sleep(5_000)
+      slowLink(s, sick)
+      await writer.checkRecovers(8_000)
+      writer.checkEpochs(sick.id)
+    },
+    { zoned: false, idles: true },
+  ),
+  // Records queue on the way to one backup. That does not show that they fill the primary's own link.
+  untilDone(
+    'primary-loses-packets-beside-a-backup-on-a-thin-link',
+    async (s) => {
+      steady(s)
+      // Each record needs 200 ms on the thin link, so the primary sees it progress, and no backlog grows.
+      const writer = new SteadyWriter(s, 250, 2_000)
+      const [lossy, thin] = s.members.map(({ id }) => id) as [string, string]
+      repeat(s, 430, () => s.members.forEach((member) => member.waitForMachine(1)))
+      s.c.network.packetLossByHost.set(lossy, 0.25)
+      s.c.network.delayByHost.set(thin, 130)
+      s.c.network.bytesPerMsByHost.set(thin, 10)
+      const hasLeft = await s.until(() => s.members.every(({ id }) => id !== lossy), 10_000)
+      check(hasLeft, 'I18', () => `${lossy} loses packets, and stays a member`)
+      await writer.checkRecovers(12_000)
+      writer.checkEpochs(lossy, thin)
+    },
+    { wanted: 5, zoned: false, idles: true },
+  ),
   untilDone('machine-of-a-backup-blocks-again-and-again', async (s) => {
     const writer = new SteadyWriter(s, 100)
     const busy = s.members[1]!

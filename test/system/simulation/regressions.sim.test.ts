@@ -89,6 +89,16 @@ test('latency recovers when a primary on a thin link pauses', async () => {
   await expectSituation(randomSickness(2_015, phases), 2_015, [THIN_PRIMARY, /machineBlocks primary/])
 })
 
+test.each([
+  'primary-loses-packets-beside-a-backup-on-a-thin-link',
+  'backup-that-reports-rarely-has-a-slow-link-and-short-calls',
+])('load does not excuse a sick member in the scenario %s', async (name) => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find((each) => each.name === name)!,
+    1,
+  )
+})
+
 test('latency recovers when a member is replaced while a spare has a thin link', async () => {
   await expectSituation(THIN_SPARE, 1, [JOIN])
 })

@@ -128,7 +128,7 @@ function withoutSlow(at: Situation): Planned | undefined {
   const others = membersWithout(chosen, detector, now, [...everyone.keys()])
   if (isFelt && others !== undefined) {
     const reasons = all.map(({ id, why }) => `${id} ${why}`).join('; ')
-    return cure(at, { next: others, detail: `${reasons}: the group goes on without` }, everyone)
+    return cure(at, { next: ledByFastest(at, others), detail: `${reasons}: the group goes on without` }, everyone)
   }
   const who = `${slow.id} ${slow.why}`
   const removes = new Map([[slow.id, 'slow'] as const])
@@ -138,7 +138,7 @@ function withoutSlow(at: Situation): Planned | undefined {
   )
   const stay = chosen.members.filter((id) => id !== slow.id)
   if (spare !== undefined)
-    return cure(at, { next: [...stay, spare], detail: `${who}: ${spare} takes its place` }, removes)
+    return cure(at, { next: ledByFastest(at, [...stay, spare]), detail: `${who}: ${spare} takes its place` }, removes)
   // As a backup it still delays commits, but no longer the clients' messages too.
   const handover = isFelt && slow.id === chosen.members[0] ? handOver(at, who) : undefined
   return (
@@ -153,6 +153,12 @@ function withoutSlow(at: Situation): Planned | undefined {
 export function heirsOf(at: Situation): NodeId[] {
   const backups = dialable(at.detector, backupsBySpeed(at.detector))
   return trusted(at, backups).filter((id) => unwell(at.detector, at.now, id) === undefined)
+}
+
+/** S4: a slow primary hides the lag of its backups, so the next one in the list may be slow too. */
+function ledByFastest(at: Situation, next: readonly NodeId[]): readonly NodeId[] {
+  const heir = next.includes(at.chosen.members[0]!) ? undefined : heirsOf(at).find((id) => next.includes(id))
+  return heir === undefined ? next : [heir, ...next.filter((id) => id !== heir)]
 }
 
 function handOver(at: Situation, why: string): Planned | undefined {

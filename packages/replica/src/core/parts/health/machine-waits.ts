@@ -12,6 +12,8 @@ export class MachineWaits {
   #group: GroupName = ''
   /** Infinity while the core is quiescent and owes nobody an answer. */
   #reportedAt: Millis = Infinity
+  /** The first call that found the current series of waits under way, or Infinity if the last series has ended. */
+  #heldSince: Millis = Infinity
 
   /** Called when another server has sent the core a message that wakes it. */
   onWoken(now: Millis): void {
@@ -31,7 +33,9 @@ export class MachineWaits {
    */
   onWaited(now: Millis, isBusy: boolean, heldMs: Millis): ReplicaEffect[] {
     const silentMs = now - this.#reportedAt
-    this.#held.add(now, Math.max(heldMs, silentMs < HEALTH.silentMs ? 0 : silentMs))
+    this.#heldSince = heldMs > 0 ? Infinity : Math.min(this.#heldSince, now)
+    // Silence alone is no measure of a wait, because a core under a light load reports rarely.
+    this.#held.add(now, Math.max(heldMs, Math.min(silentMs, now - this.#heldSince)))
     if (silentMs < (isBusy ? 0 : HEALTH.silentMs)) return []
     const ms = Math.ceil(this.#held.over(now, CURRENT_MS).max)
     return [...this.#configServers].map((to) => ({
