@@ -1,4 +1,4 @@
-// The rules of one queue (PROTOCOL 9, rules Q1 to Q11), on plain lists that are searched for each question.
+// The rules of one queue (PROTOCOL 9, rules Q1 to Q11, and Q13), on plain lists that are searched for each question.
 import type { Index, Millis } from '@coppice/protocol'
 import * as wire from '@coppice/vkv/internal'
 
@@ -9,7 +9,7 @@ interface Held {
 }
 
 export interface Job extends Held {
-  state: 'pending' | 'offered' | 'running' | 'dead'
+  state: 'pending' | 'offered' | 'reserved' | 'running' | 'dead'
   attempt: number
   readyAt: Millis
   /** Orders the jobs with the same `readyAt`. */
@@ -34,7 +34,7 @@ interface Worker {
   waitsSince: Index
 }
 
-const isClaimed = (job: Job): boolean => job.state === 'offered' || job.state === 'running'
+const isClaimed = (job: Job): boolean => job.state !== 'pending' && job.state !== 'dead'
 const isApart = (job: Job): boolean => job.losses >= 2
 
 export class PlainQueue {
@@ -60,7 +60,7 @@ export class PlainQueue {
     const fresh = { id, attempt: 0, session: 0, token: 0, attempts, returns: 0, losses: old?.losses ?? 0, ...place }
     this.jobs.set(id, keepsPlace ? { ...fresh, readyAt: old.readyAt, order: old.order } : fresh)
     if (old !== undefined && isClaimed(old))
-      this.#formers.set(id, { ...old, isAccepted: old.state === 'running', isCancelled: false })
+      this.#formers.set(id, { ...old, isAccepted: old.state !== 'offered', isCancelled: false })
   }
 
   /** Returns the claim of whose end a worker must be told. */
@@ -68,7 +68,7 @@ export class PlainQueue {
     const old = this.jobs.get(id)
     this.jobs.delete(id)
     if (old !== undefined && isClaimed(old))
-      this.#formers.set(id, { ...old, isAccepted: old.state === 'running', isCancelled: false })
+      this.#formers.set(id, { ...old, isAccepted: old.state !== 'offered', isCancelled: false })
     const former = this.#formers.get(id)
     if (former === undefined || former.isCancelled) return undefined
     former.isCancelled = true
@@ -138,7 +138,7 @@ export class PlainQueue {
   endWorker(session: Index, isClosed: boolean): void {
     const { backoffsMs } = this.workers.get(session)!.policy
     for (const job of this.#claimsOf(session).sort((a, b) => (a.id < b.id ? -1 : 1))) {
-      if (job.state === 'offered') this.#release(job)
+      if (job.state !== 'running') this.#release(Object.assign(job, { losses: job.losses || (isClosed ? 0 : 1) }))
       else if (isClosed) this.#giveBack(job)
       else {
         job.losses += job.attempt + 1 === this.#attemptsOf(job) ? 2 : 1
@@ -188,6 +188,12 @@ export class PlainQueue {
       .sort(([, a], [, b]) => a.waitsSince - b.waitsSince)[0]?.[0]
   }
 
+  /** Whether the pending job may start before its worker has accepted it. */
+  mayBeTentative(job: Job, session: Index): boolean {
+    const isLimited = this.#isPaused || this.#limit.running !== undefined || this.#limit.rate !== undefined
+    return !isLimited && job.losses === 0 && job.attempt + 1 < this.#attemptsOf({ ...job, session })
+  }
+
   handOut(job: Job, session: Index, state: Job['state']): Job {
     if (this.#limit.rate !== undefined) this.#starts.push({ session, until: Infinity })
     return Object.assign(job, { state, session, token: this.#entry.index, attempt: job.attempt + 1 })
@@ -195,7 +201,9 @@ export class PlainQueue {
 
   /** Returns the fields of a claim that its worker gets. */
   shown(job: Job, session: Index): unknown[] {
-    return [job.id, job.attempt, this.workers.get(session)!.extension && this.#attemptsOf(job)]
+    const isTentative = job.state !== 'running' && this.mayBeTentative({ ...job, attempt: job.attempt - 1 }, session)
+    const { extension } = this.workers.get(session)!
+    return [job.id, job.attempt, extension && this.#attemptsOf(job), extension && isTentative]
   }
 
   #ready(time: Millis): Job[] {
@@ -221,7 +229,7 @@ export class PlainQueue {
   /** The job's place in the rate is free again. */
   #takeUnstarted(job: Job): void {
     const at = this.#starts.findIndex(({ session, until }) => session === job.session && until === Infinity)
-    if (at >= 0) this.#starts.splice(at, 1)
+    if (at >= 0 && job.state !== 'reserved') this.#starts.splice(at, 1)
     this.#release(job)
   }
 

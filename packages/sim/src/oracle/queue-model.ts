@@ -1,4 +1,4 @@
-// Checks a state machine that has seen every entry against a plain model of the queues (PROTOCOL 9, rules Q1 to Q11). It
+// Checks a state machine that has seen every entry against a plain model of the queues (PROTOCOL 9, rules Q1 to Q11, and Q13). It
 // predicts each reply, and checks each change that a worker is sent.
 import { Reader, readU53, type BytesPort, type Index, type Millis } from '@coppice/protocol'
 import * as wire from '@coppice/vkv/internal'
@@ -110,11 +110,13 @@ export class QueueModel {
     }
     queue.takeBack(session, ({ id, token }) => request.policy === undefined || mentioned.has(`${token} ${id}`))
     queue.countStarts(session, extension?.unstarted ?? 0)
-    const share = queue.shareOf(session, wanted)
+    const share = queue.shareOf(session, wanted + (extension?.ahead ?? 0))
     const claims: Job[] = []
     let next = queue.nextFor(session, this.#entry.now)
-    for (; next !== undefined && claims.length < share; next = queue.nextFor(session, this.#entry.now))
-      claims.push(queue.handOut(next, session, 'running'))
+    for (; next !== undefined && claims.length < share; next = queue.nextFor(session, this.#entry.now)) {
+      if (claims.length >= wanted && !queue.mayBeTentative(next, session)) break
+      claims.push(queue.handOut(next, session, claims.length < wanted ? 'running' : 'reserved'))
+    }
     this.#expect(
       'the claims',
       reply.claims.map((claim) => this.#shown(claim)),
@@ -155,7 +157,7 @@ export class QueueModel {
   }
 
   #shown({ id, attempt, extension }: wire.Claim): unknown[] {
-    return [this.#text(id), attempt, extension?.attempts]
+    return [this.#text(id), attempt, extension?.attempts, extension?.isTentative]
   }
 
   #queue(name: string): PlainQueue {

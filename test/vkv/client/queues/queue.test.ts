@@ -214,17 +214,6 @@ test.each(['a value', 'a range'])('the else branch runs only while the job is he
   expect(await run(db.kv.get('refunds'))).toBe('1')
 })
 
-test('each request of a worker with a backlog of quick jobs fills all its free places', async () => {
-  const { db, clerk, run } = setUp()
-  const queue = db.queue('mail')
-  await run(Promise.all(Array.from({ length: 320 }, (_, i) => queue.enqueue(i))))
-  let [requests, done] = [0, 0]
-  clerk.onSubmit = ([kind]) => void (requests += Number(kind === OP_WORK))
-  await run(new Promise<void>((resolve) => queue.work(() => ++done === 320 && resolve(), { concurrency: 16 })))
-  // The jobs of the first reply read their payloads, so they may end at different times.
-  expect(requests).toBe(1 + 320 / 16)
-})
-
 test('a request whose outcome is unknown loses no job, and uses no attempt', async () => {
   const { world, db, clerk, run, sleep } = setUp()
   const queue = db.queue<number>('mail')

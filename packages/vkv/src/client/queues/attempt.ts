@@ -64,6 +64,8 @@ const OUTAGE_MS = 8_000
 export class Attempt implements JobCalls {
   readonly claim: Claim
   readonly token: Index
+  /** When the attempt got its place in the worker. */
+  readonly placedAt: Millis
   readonly #owner: AttemptOwner
   readonly #rules: AttemptRules
   readonly #skippedMs: Millis
@@ -90,6 +92,7 @@ export class Attempt implements JobCalls {
     this.#skippedMs = owner.rules.skips.partOf(claim.extension?.waitedMs ?? 0)
     this.claim = claim
     this.token = token
+    this.placedAt = owner.rules.part.clerk.clock.now()
   }
 
   /** Whether the attempt has an outcome. Its handler may still run. */
@@ -245,10 +248,11 @@ export class Attempt implements JobCalls {
   }
 
   #completing(): Completion {
+    if (this.#completion !== undefined) return this.#completion
     const { ports, kv, part, abandoned } = this.#rules
     const key = jobName(part.name, this.claim.id)
     const step = { kind: STEP_COMPLETE, key, session: this.#owner.session.id, token: this.token } as const
-    return (this.#completion ??= new Completion({ ports, kv, step, abandoned, check: (what) => this.#check(what) }))
+    return (this.#completion = new Completion({ ports, kv, step, abandoned, check: (what) => this.#check(what) }))
   }
 
   #check(what: string): void {

@@ -1,6 +1,6 @@
-// A worker's exchange with the store during one session (PROTOCOL 9, rules Q5 to Q7). One request is in flight at a time.
-// It reports on the jobs that have ended, and claims as many as there is room for. A worker that waits gets an offer
-// through its watch, so an idle worker sends nothing.
+// A worker's exchange with the store during one session (PROTOCOL 9, rules Q5 to Q7, and Q13). One request is in flight at a
+// time. It reports on the jobs that have started or ended, claims as many as there is room for, and fills the reserve. A
+// worker that waits gets an offer through its watch, so an idle worker sends nothing.
 import { CoppiceError, isPermanent, Reader, sameBytes, whenAborted } from '@coppice/protocol'
 import type { Change, Index } from '@coppice/protocol'
 import type { WatchHandle } from '@coppice/clerk/core'
@@ -24,6 +24,7 @@ import { heldResourcesOf } from '../calls/held-resources.ts'
 import { backOff } from '../recipes/waiting.ts'
 import type { Session } from '../sessions/session.ts'
 import { Attempt, type AttemptOwner, type AttemptRules } from './attempt.ts'
+import { Reserve } from './reserve.ts'
 import { Starter } from './starter.ts'
 
 /** The worker, which outlasts its sessions. */
@@ -57,6 +58,8 @@ const BLOCKED_MS = 100
 /** After a completion has lacked space, its place rests this long for each such refusal in a row. */
 const REST_MS = 5
 const MAX_REST_MS = 30_000
+/** If the latest job has ended within this time, the acceptance of an offer waits this long for the job's outcome. */
+const ACCEPT_MS = 5
 
 const nothingUnsent = (): Unsent => ({ reports: [], done: [], waiters: [] })
 
@@ -67,6 +70,12 @@ export class Claims implements AttemptOwner {
   readonly #starter: Starter
   /** The attempts of this session that have not ended. */
   readonly #attempts = new Set<Attempt>()
+  readonly #reserve: Reserve
+  /** The attempts that have a place, but that the store still holds as offered or reserved. */
+  #unaccepted: Attempt[] = []
+  /** Present while the acceptance of an offer waits. */
+  #cancelAcceptTimer: (() => void) | undefined
+  #latestJobMs = Infinity
   #unsent = nothingUnsent()
   /** Whether the store may know the worker's claims differently, because a reply or a change may have been missed. */
   #isInDoubt = true
@@ -92,7 +101,9 @@ export class Claims implements AttemptOwner {
     this.#owner = owner
     this.rules = owner.rules
     this.session = session
-    this.#starter = new Starter(owner.rules.part.clerk.clock, this.#attempts)
+    const { clock } = owner.rules.part.clerk
+    this.#starter = new Starter(clock, this.#attempts)
+    this.#reserve = new Reserve(clock, owner.concurrency, ({ claim, token }) => this.#release(claim, token))
     this.#onHeld()
     session.onState((state) => {
       if (state === 'held') this.#onHeld()
@@ -117,8 +128,15 @@ export class Claims implements AttemptOwner {
     return this.#isSendingReports || this.#unsent.reports.length > 0
   }
 
-  /** Sends a request if one is needed, after the other attempts that end in this turn of the event loop. */
+  /** Fills the free places from the reserve, and then tells the store what it needs to know. */
   schedule(): void {
+    if (!this.#canRun || this.#isInDoubt) this.#reserve.giveUp()
+    for (let next; this.#room > 0 && (next = this.#reserve.take());) this.#begin(next.claim, next.token, false)
+    this.#scheduleExchange()
+  }
+
+  /** Sends a request if one is needed, after the other attempts that end in this turn of the event loop. */
+  #scheduleExchange(): void {
     if (this.#isScheduled || this.#sending !== undefined) return
     this.#isScheduled = true
     this.rules.part.clerk.clock.endOfTurn(() => {
@@ -132,7 +150,7 @@ export class Claims implements AttemptOwner {
     if (report.outcome === JOB_DONE) this.#unsent.done.push(attempt)
     if (report.outcome === JOB_DONE) this.#refusals = 0
     if (report.outcome === JOB_REFUSED) this.#rest()
-    this.schedule()
+    this.#scheduleExchange()
   }
 
   reported(): Promise<void> {
@@ -141,6 +159,11 @@ export class Claims implements AttemptOwner {
 
   onEnd(attempt: Attempt): void {
     if (attempt.hasCommitted) this.#refusals = 0
+    this.#latestJobMs = this.rules.part.clerk.clock.now() - attempt.placedAt
+    // If the next job killed the process before this outcome has left, a job without further attempts would die.
+    if (attempt.isLast) this.#reserve.giveUp()
+    else this.#reserve.onJobEnd(this.#latestJobMs)
+    this.#stopAcceptTimer()
     this.#attempts.delete(attempt)
     this.#owner.attempts.delete(attempt)
     this.#owner.onProgress()
@@ -151,10 +174,26 @@ export class Claims implements AttemptOwner {
   }
 
   /** Without its watch, the worker would hear of no offer and no cancellation. */
+  get #canRun(): boolean {
+    return this.#watch !== undefined && !this.#owner.isClosing() && !this.#isConnectionClosing && this.session.valid
+  }
+
+  get #room(): number {
+    return this.#owner.concurrency - this.#owner.attempts.size - this.#restingPlaces
+  }
+
   get #wanted(): number {
-    const { attempts, concurrency } = this.#owner
-    const canRun = this.#watch !== undefined && !this.#owner.isClosing() && this.session.valid
-    return canRun ? concurrency - attempts.size - this.#restingPlaces : 0
+    return this.#canRun ? Math.max(0, this.#room - this.#reserve.size) : 0
+  }
+
+  #release({ id }: Claim, token: Index): void {
+    this.#unsent.reports.push({ outcome: JOB_RELEASED, token, id })
+    this.#scheduleExchange()
+  }
+
+  #stopAcceptTimer(): void {
+    this.#cancelAcceptTimer?.()
+    this.#cancelAcceptTimer = undefined
   }
 
   /** The worker would otherwise run every handler of a long queue in vain, and repeat all their effects later. */
@@ -180,14 +219,17 @@ export class Claims implements AttemptOwner {
     if (this.#sending !== undefined || this.session.state === 'ended') return
     const wanted = this.#wanted
     const hasNews = this.#isInDoubt || this.#unsent.reports.length > 0 || this.#starter.unstarted < this.#uncounted
-    if (hasNews || wanted > 0 !== this.#isWaiting) this.#sending = this.#request(wanted)
+    const hasChanged = this.#unaccepted.some(({ isSettled }) => !isSettled) || wanted > 0 !== this.#isWaiting
+    if (hasNews || (hasChanged && this.#cancelAcceptTimer === undefined)) this.#sending = this.#request(wanted)
   }
 
   async #request(wanted: number): Promise<void> {
+    if (this.#isInDoubt) this.#reserve.giveUp()
     const [unsent, isInDoubt, { unstarted }] = [this.#unsent, this.#isInDoubt, this.#starter]
-    if (isInDoubt)
-      for (const { isSettled, token, claim } of this.#attempts)
-        if (!isSettled) unsent.reports.push({ outcome: JOB_KEPT, token, id: claim.id })
+    for (const { isSettled, token, claim } of isInDoubt ? this.#attempts : this.#unaccepted)
+      if (!isSettled) unsent.reports.push({ outcome: JOB_KEPT, token, id: claim.id })
+    this.#unaccepted = []
+    this.#stopAcceptTimer()
     this.#unsent = nothingUnsent()
     this.#isInDoubt = false
     this.#isSendingReports = unsent.reports.length > 0
@@ -209,7 +251,8 @@ export class Claims implements AttemptOwner {
     const { clerk, name: queue } = part
     const { reports } = unsent
     const isExtended = !this.#isPlain
-    const extension = isExtended ? { hasDefaultAttempts: this.#owner.hasDefaultAttempts, unstarted } : undefined
+    const { hasDefaultAttempts } = this.#owner
+    const extension = isExtended ? { hasDefaultAttempts, unstarted, ahead: this.#reserve.wanted } : undefined
     const request = {
       session: this.session.id,
       queue,
@@ -260,7 +303,10 @@ export class Claims implements AttemptOwner {
     this.#isWaiting = isWaiting
     for (const [i, { outcome, token, id }] of reports.entries())
       if (outcome === JOB_KEPT && !wasHeld[i]) this.#find(token, id)?.revoke(false)
-    for (const claim of claims) this.#begin(claim, index, false)
+    for (const claim of claims) {
+      if (claim.extension?.isTentative === true) this.#reserve.add(claim, index)
+      else this.#begin(claim, index, false)
+    }
   }
 
   #openWatch(from: Index): WatchHandle {
@@ -285,17 +331,25 @@ export class Claims implements AttemptOwner {
 
   #onChange({ kind, index, payload }: Change): void {
     const r = new Reader(payload)
-    if (kind === CHANGE_JOB_REVOKED) return this.#find(r.u53(), r.rest())?.revoke(true)
-    if (kind === CHANGE_JOB_REPLACED) return this.#find(r.u53(), r.rest())?.onReplaced()
+    if (kind === CHANGE_JOB_REVOKED || kind === CHANGE_JOB_REPLACED) {
+      const [token, id] = [r.u53(), r.rest()]
+      this.#reserve.drop(token, id)
+      const attempt = this.#find(token, id)
+      return kind === CHANGE_JOB_REVOKED ? attempt?.revoke(true) : attempt?.onReplaced()
+    }
     if (kind !== CHANGE_JOB_OFFERED) return this.#onSessionEnd()
     // A request that may have been applied has taken back the offer, or the next request will.
     if (index <= this.#answeredAt || this.#isInDoubt || this.#sending !== undefined) return
     const claim = readClaim(r)
-    const hasRoom = this.#wanted > 0
     this.#isWaiting = false
-    this.#unsent.reports.push({ outcome: hasRoom ? JOB_KEPT : JOB_RELEASED, token: index, id: claim.id })
-    // The acceptance leaves while the payload is read, so that a job that kills its worker uses an attempt.
-    if (hasRoom) this.#begin(claim, index, true)
+    if (this.#wanted === 0) return this.#release(claim, index)
+    if (claim.extension?.isTentative === true && this.#latestJobMs < ACCEPT_MS)
+      this.#cancelAcceptTimer = this.rules.part.clerk.clock.after(ACCEPT_MS, () => {
+        this.#cancelAcceptTimer = undefined
+        this.#exchange()
+      })
+    this.#begin(claim, index, true)
+    // Any other acceptance leaves while the payload is read, so that a job that kills its worker uses an attempt.
     this.#exchange()
   }
 
@@ -344,6 +398,7 @@ export class Claims implements AttemptOwner {
     const attempt = new Attempt(this, claim, token)
     this.#attempts.add(attempt)
     this.#owner.attempts.add(attempt)
+    if (isOffer || claim.extension?.isTentative === true) this.#unaccepted.push(attempt)
     // An offer uses no attempt until it is accepted, so the last one could otherwise be exceeded.
     const accepted = isOffer && attempt.isLast ? this.reported() : undefined
     const payload = claim.payload ?? this.#read(claim, accepted).catch((error: unknown) => void attempt.fail(error))

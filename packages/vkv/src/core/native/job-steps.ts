@@ -120,8 +120,7 @@ export function* writeJobs(
   const queues: Uint8Array[] = []
   if (completed !== undefined) {
     const queue = queueOf(completed)
-    jobs.remove(completed, jobs.rows.job(completed)!)
-    jobs.counters.of(queue).completed++
+    jobs.complete(completed, jobs.rows.job(completed)!, jobs.counters.of(queue))
     if (jobs.isExtended) queues.push(queue)
   }
   for (let position = 0; steps.nextOfAny(b); position++) {

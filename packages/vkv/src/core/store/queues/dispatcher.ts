@@ -1,4 +1,4 @@
-// Decides which job a worker gets, and how many (PROTOCOL 9, rules Q2, Q6, Q9 and Q10). The entry that makes a job ready
+// Decides which job a worker gets, and how many (PROTOCOL 9, rules Q2, Q6, Q9, Q10 and Q13). The entry that makes a job ready
 // offers it to the worker that has waited longest, which saves that worker a round trip through the log.
 //
 // A waiting worker may be dead. It therefore gets only one offer, and the offer uses no attempt until it is accepted.
@@ -10,7 +10,7 @@ import { CHANGE_JOB_OFFERED, writeClaim } from '../../wire/queues/work.ts'
 import { isUntoldLoss } from './job-errors.ts'
 import type { Jobs } from './jobs.ts'
 import { Limit } from './limit.ts'
-import { APART, OFFERED, PENDING, PLACE_BYTES, RUNNING, RUNS_APART, WAITING, WAKE_UP } from './queue-rows.ts'
+import { APART, OFFERED, PENDING, PLACE_BYTES, RESERVED, RUNNING, RUNS_APART, WAITING, WAKE_UP } from './queue-rows.ts'
 import type { JobRecord, QueueRows } from './queue-rows.ts'
 import { attemptsOf, type Worker } from './worker-rows.ts'
 
@@ -23,6 +23,21 @@ const MAX_SHARES = 32
 type Next = Uint8Array
 
 const timeOf = (next: Next | undefined): Millis => (next === undefined ? Infinity : readOrdered(next, 0))
+
+export interface Claimant {
+  readonly session: Index
+  readonly worker: Worker
+  /** The limit of the worker's queue. */
+  readonly limit: Limit | undefined
+}
+
+/**
+ * Whether a pending job may start before the store hears of that. If its worker dies meanwhile, the attempt does not count.
+ * That must not happen to a last attempt, nor again and again to a job that kills its workers. A limit counts each start.
+ */
+export function mayBeTentative(job: JobRecord, { worker, limit }: Claimant): boolean {
+  return limit === undefined && job.losses === 0 && job.attempt + 1 < attemptsOf(job, worker)
+}
 
 export class Dispatcher {
   readonly #jobs: Jobs
@@ -48,7 +63,7 @@ export class Dispatcher {
     const room = limit?.room(jobs.now) ?? Infinity
     let offers = 0
     for (; offers < Math.min(room, MAX_OFFERS) && timeOf(waiter?.next) <= jobs.now; offers++) {
-      this.#offer(queue, waiter!.session, waiter!.next!)
+      this.#offer(queue, waiter!.session, waiter!.next!, limit)
       limit?.onClaims(waiter!.session, 1)
       waiter = this.#nextWaiter(queue)
     }
@@ -76,37 +91,47 @@ export class Dispatcher {
     if (wanted < 2 || !this.#jobs.isExtended || rows.at(OFFERED, queue).first() === undefined) return wanted
     let [workers, held] = [1, 0]
     for (const offer of rows.at(OFFERED, queue).all()) {
-      held += 1 + rows.at(RUNNING, queue, readOrdered(offer, 0)).count()
+      held += 1 + this.#heldBy(queue, readOrdered(offer, 0))
       if (workers++ === MAX_SHARES) break
     }
-    const own = rows.at(RUNNING, queue, session).count()
+    const own = this.#heldBy(queue, session)
     const ready = rows.at(PENDING, queue).countUpTo(workers * (own + wanted), this.#jobs.now + 1)
     return Math.max(1, Math.min(wanted, Math.ceil((ready + held + own) / workers) - own))
   }
 
-  /** Begins a job's next attempt, writes the claim, and returns the job. `state` is OFFERED or RUNNING. */
-  handOut(name: Uint8Array, session: Index, worker: Worker, state: number, out: Writer): JobRecord {
+  /** Begins the next attempt of a pending job, and writes the claim. `state` is one of CLAIMED. */
+  handOut(name: Uint8Array, job: JobRecord, to: Claimant, state: number, out: Writer): void {
     const { payloads, now } = this.#jobs
-    const job = this.#jobs.handOut(name, session, state)
-    const waitedMs = now - readOrdered(job.place, 0)
+    const { session, worker } = to
+    this.#jobs.handOut(name, job, session, state)
     writeClaim(out, {
       id: idOf(name),
-      attempt: job.attempt,
+      attempt: job.attempt + 1,
       version: payloads.versionOf(payloads.find(name, 0, name.length)),
       extension: worker.isExtended
-        ? { attempts: attemptsOf(job, worker), followsLoss: isUntoldLoss(job.error), waitedMs, trace: job.trace }
+        ? {
+            attempts: attemptsOf(job, worker),
+            followsLoss: isUntoldLoss(job.error),
+            isTentative: state !== RUNNING && mayBeTentative(job, to),
+            waitedMs: now - readOrdered(job.place, 0),
+            trace: job.trace,
+          }
         : undefined,
     })
-    return job
   }
 
-  #offer(queue: Uint8Array, session: Index, next: Next): void {
+  #heldBy(queue: Uint8Array, session: Index): number {
+    return this.#rows.at(RUNNING, queue, session).count() + this.#rows.at(RESERVED, queue, session).count()
+  }
+
+  #offer(queue: Uint8Array, session: Index, next: Next, limit: Limit | undefined): void {
     const jobs = this.#jobs
     const worker = jobs.workers.get(queue, session)!
     jobs.workers.set(jobs.index, queue, session, worker, { ...worker, waitingAt: 0 })
     const w = this.#value
     w.reset()
-    this.handOut(jobName(queue, next, PLACE_BYTES), session, worker, OFFERED, w)
+    const name = jobName(queue, next, PLACE_BYTES)
+    this.handOut(name, this.#rows.job(name)!, { session, worker, limit }, OFFERED, w)
     jobs.publish(queue, session, CHANGE_JOB_OFFERED, w.view())
   }
 

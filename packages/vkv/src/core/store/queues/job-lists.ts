@@ -3,7 +3,7 @@ import { EMPTY_BYTES, type Millis } from '@coppice/protocol'
 import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.ts'
 import { compareKeys } from '../../wire/etcd/model.ts'
 import { jobName, type JobState } from '../../wire/queues/job-names.ts'
-import { DEAD, isClaimed, OFFERED, PLACE_BYTES, RUNNING, UNCLAIMED } from './queue-rows.ts'
+import { CLAIMED, DEAD, isClaimed, PLACE_BYTES, UNCLAIMED } from './queue-rows.ts'
 import type { JobRecord, QueueRows } from './queue-rows.ts'
 
 export interface ListedJob {
@@ -39,7 +39,7 @@ export function* jobsIn(
     writeOrdered(firstDelayed, 0, now + 1)
     if (compareKeys(from, firstDelayed) < 0) from = firstDelayed
   }
-  const kinds = state === 'running' ? [OFFERED, RUNNING] : state === 'dead' ? [DEAD] : UNCLAIMED
+  const kinds = state === 'running' ? CLAIMED : state === 'dead' ? [DEAD] : UNCLAIMED
   for (const rest of merged(kinds.map((kind) => rows.at(kind, queue).all(from)))) {
     if (state === 'ready' && readOrdered(rest, 0) > now) return
     yield { name: jobName(queue, rest, state === 'running' ? ID_BYTES : PLACE_BYTES), cursor: rest }

@@ -1,6 +1,6 @@
 // The life of a job (vkv/13 and vkv/14; PROTOCOL 9, rules Q1 to Q4, Q8 and Q9):
 //
-//   enqueue → pending → [offered →] running → deleted, when it is completed
+//   enqueue → pending → [offered or reserved →] running → deleted, when it is completed
 //   running → pending    after a failed attempt, with the backoff; or without using an attempt, if it is given back
 //   running → dead       after the last attempt; a retry makes it pending again
 //   enqueue → blocked    while a former attempt with its id may still run; then → pending
@@ -18,8 +18,8 @@ import { CHANGE_JOB_REPLACED, CHANGE_JOB_REVOKED, type Retry } from '../../wire/
 import { endOf } from '../lifetimes/session-table.ts'
 import { FormerAttempts, type FormerAttempt } from './former-attempts.ts'
 import { asTold, countedErrorBytes, LOSS_MARK, WORKER_ENDED } from './job-errors.ts'
-import { QueueCounters } from './queue-counters.ts'
-import { APART, APART_LOSSES, BLOCKED, CANCELLED, DEAD, PENDING, REPLACED, RUNNING } from './queue-rows.ts'
+import { countStart, QueueCounters, type Counts } from './queue-counters.ts'
+import { APART, APART_LOSSES, BLOCKED, CANCELLED, DEAD, OFFERED, PENDING, REPLACED, RUNNING } from './queue-rows.ts'
 import { isClaimed, PLACE_BYTES, QueueRows, type JobRecord } from './queue-rows.ts'
 import { WorkerRows } from './worker-rows.ts'
 
@@ -112,12 +112,16 @@ export class Jobs {
     this.payloads.remove(this.payloads.find(name, 0, name.length), this.index)
   }
 
-  /** Begins the next attempt of a pending job, and returns its new record. `state` is OFFERED or RUNNING. */
-  handOut(name: Uint8Array, session: Index, state: number): JobRecord {
-    const job = this.rows.job(name)!
-    const next = { ...job, state, attempt: job.attempt + 1, session, token: this.index, since: this.#since }
-    this.#set(name, job, next)
-    return next
+  /** Removes a claimed job whose attempt has succeeded. */
+  complete(name: Uint8Array, job: JobRecord, counts: Counts): void {
+    if (job.state !== RUNNING) countStart(counts, job, this.now)
+    this.remove(name, job)
+    counts.completed++
+  }
+
+  /** Begins the next attempt of a pending job. `state` is one of CLAIMED. */
+  handOut(name: Uint8Array, job: JobRecord, session: Index, state: number): void {
+    this.#set(name, job, { ...job, state, attempt: job.attempt + 1, session, token: this.index, since: this.#since })
   }
 
   accept(name: Uint8Array, job: JobRecord): void {
@@ -127,6 +131,12 @@ export class Jobs {
   /** Ends a claim whose handler has not started. */
   release(name: Uint8Array, job: JobRecord): void {
     this.#set(name, job, this.#unclaimed(job, job.attempt - 1, job.place))
+  }
+
+  /** Ends a claim that a dead worker has not accepted. The job may have killed that worker, so it is never tentative again. */
+  takeBack(name: Uint8Array, job: JobRecord): void {
+    const losses = this.isExtended ? Math.max(job.losses, 1) : 0
+    this.#set(name, job, { ...this.#unclaimed(job, job.attempt - 1, job.place), losses })
   }
 
   /**
@@ -230,5 +240,5 @@ export class Jobs {
 const pendingState = (losses: number): number => (losses === APART_LOSSES ? APART : PENDING)
 
 function formerOf({ state, session, token }: JobRecord): FormerAttempt {
-  return { state: REPLACED, isAccepted: state === RUNNING, session, token }
+  return { state: REPLACED, isAccepted: state !== OFFERED, session, token }
 }

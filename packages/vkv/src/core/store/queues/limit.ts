@@ -7,7 +7,7 @@
 import { Reader, Writer, type Index, type Millis } from '@coppice/protocol'
 import { readU16, writeU16 } from '../../wire/operation-parts.ts'
 import { readLimit, writeLimit, type LimitChange, type StoredLimit } from '../../wire/queues/queue-operations.ts'
-import { CANCELLED, LIMIT, OFFERED, REPLACED, RUNNING, type QueueRows } from './queue-rows.ts'
+import { CANCELLED, CLAIMED, LIMIT, REPLACED, type QueueRows } from './queue-rows.ts'
 
 /** The times of starts are rounded up to this part of the period, which bounds the size of the row. */
 const STEPS = 50
@@ -118,7 +118,7 @@ export class Limit {
     if (this.isPaused) return 0
     let free = this.rule.running ?? Infinity
     if (free === Infinity) return free
-    for (const state of [OFFERED, RUNNING, REPLACED, CANCELLED]) free -= this.#rows.at(state, this.#queue).count()
+    for (const state of [...CLAIMED, REPLACED, CANCELLED]) free -= this.#rows.at(state, this.#queue).count()
     return free
   }
 

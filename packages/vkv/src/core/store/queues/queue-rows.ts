@@ -4,7 +4,7 @@
 //   job:               u8 0 · job name  →  u8 state · u32 attempt · u53 session · u53 token · place · {history} · error
 //   history:           u53 since · u32 attempts · u8 returns · u8 losses · u8 n · trace       with bit 7 in the state
 //   pending, apart, blocked, dead:           u8 state · queue · u8 0 · place · id
-//   offered, running, replaced, cancelled:   u8 state · queue · u8 0 · u64 session · id
+//   offered, reserved, running, replaced, cancelled:   u8 state · queue · u8 0 · u64 session · id
 //   runs apart:        u8 13 · queue · u8 0 · u64 session · id
 //   former attempt:    u8 10 · queue · u8 0 · id  →  u8 replaced or cancelled · u8 is accepted · u53 session · u53 token
 //   waiting worker:    u8 5 · queue · u8 0 · u64 index · u64 session
@@ -13,7 +13,8 @@
 //   limit:             u8 14 · queue · u8 0  →  see limit.ts
 //   place:             u64 time · u64 index · u32 position within that entry
 //
-// The parts in braces and the rows from 8 on exist since vkv/14. // Numbers in keys are big-endian, so that byte order equals numeric order.
+// The parts in braces and the rows from 8 on exist since vkv/14.
+// Numbers in keys are big-endian, so that byte order equals numeric order.
 import { copyOfRange, EMPTY_BYTES, readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
 import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.ts'
 import { keysFrom } from '../../table/keys-from.ts'
@@ -40,9 +41,13 @@ export const REPLACED = 11
 export const CANCELLED = 12
 export const RUNS_APART = 13
 export const LIMIT = 14
+/** A worker has claimed the job ahead, and has yet to tell of its start. */
+export const RESERVED = 15
 
 /** The states of the jobs that users know as ready or delayed. */
 export const UNCLAIMED = [PENDING, APART, BLOCKED]
+/** The states of the jobs that users know as running. */
+export const CLAIMED = [OFFERED, RESERVED, RUNNING]
 /** A job runs apart after this many losses. One loss does not suffice, because most workers die for other reasons. */
 export const APART_LOSSES = 2
 const HAS_HISTORY = 0x80
@@ -55,7 +60,7 @@ const TRACE_AT = HISTORY_AT + 15
 
 export interface JobRecord {
   readonly state: number
-  /** The number of attempts so far, including one that is offered or running. */
+  /** The number of attempts so far, including one that is claimed. */
   readonly attempt: number
   /** The worker and the token of its claim, or 0. */
   readonly session: Index
@@ -70,12 +75,12 @@ export interface JobRecord {
   readonly attempts: number
   /** How often the job has been given back after its handler had started. */
   readonly returns: number
-  /** How often its worker has died, up to APART_LOSSES. */
+  /** How often its worker has died, up to APART_LOSSES. All deaths before an acceptance count as one. */
   readonly losses: number
   readonly trace: Uint8Array
 }
 
-export const isClaimed = ({ state }: JobRecord): boolean => state === OFFERED || state === RUNNING
+export const isClaimed = ({ state }: JobRecord): boolean => state === RUNNING || state === OFFERED || state === RESERVED
 const runsApart = (job: JobRecord): boolean => job.losses === APART_LOSSES && isClaimed(job)
 
 export class QueueRows {

@@ -15,7 +15,7 @@ import { shownError } from './job-errors.ts'
 import { ageOf, jobsIn, merged, stateOf } from './job-lists.ts'
 import type { Jobs } from './jobs.ts'
 import { Limit } from './limit.ts'
-import { DEAD, isClaimed, LIMIT, OFFERED, REPLACED, RUNNING, UNCLAIMED, type JobRecord } from './queue-rows.ts'
+import { CLAIMED, DEAD, isClaimed, LIMIT, REPLACED, UNCLAIMED, type JobRecord } from './queue-rows.ts'
 
 /** The maximum number of queues or jobs in a page. */
 const PAGE = 100
@@ -153,7 +153,7 @@ function summaryOf({ rows }: Jobs, name: Uint8Array, now: Millis): QueueSummary 
     name,
     ready,
     delayed: count(UNCLAIMED) - ready,
-    running: count([OFFERED, RUNNING, REPLACED]),
+    running: count([...CLAIMED, REPLACED]),
     dead: count([DEAD]),
     oldestReadyMs: now - Math.min(now, ...firsts.map((first) => (first === undefined ? now : readOrdered(first, 0)))),
   }

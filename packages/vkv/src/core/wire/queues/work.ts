@@ -2,12 +2,13 @@
 // (PROTOCOL 9). A worker is a session. A claim is named by its token, the index of the entry that handed out the job.
 // The parts in braces belong to the extended form, which needs vkv/14.
 //
-//   work:     u8 92 · u8 flags · u53 session · u16 n · queue · u16 wanted · [policy] · u16 n · n × report · {u16 unstarted}
+//   work:     u8 92 · u8 flags · u53 session · u16 n · queue · u16 wanted · [policy] · u16 n · n × report
+//             · {u16 unstarted · u16 ahead}
 //   policy:   u32 attempts · u8 n · n × u53 backoffMs
 //   report:   u8 outcome · u53 token · u16 n · id · [u53 pauseMs · u16 n · error · {u53 earlierMs}]
 //   reply:    u8 0 · u53 index · n × u8 was held · u8 flags · (claim · u8 has payload · [u32 n · payload]) …
 //             |  u8 4 (the session has ended)
-//   claim:    u32 attempt · u53 version of the payload · u16 n · id · {u32 attempts · u8 follows a loss · u53 waitedMs · u8 n · trace}
+//   claim:    u32 attempt · u53 version of the payload · u16 n · id · {u32 attempts · u8 flags · u53 waitedMs · u8 n · trace}
 //   changes:  offered: claim · revoked, replaced: u53 token · id · worker ended: no payload
 import { EMPTY_BYTES, MAX_TTL_MS, Reader, readU32, readU53, Writer, type Index, type Millis } from '@coppice/protocol'
 import { keyEnd, readU16, writeKey, writeU16 } from '../operation-parts.ts'
@@ -23,11 +24,14 @@ const FLAG_TIMED = 2
 const FLAG_EXTENDED = 4
 const FLAG_DEFAULT_ATTEMPTS = 8
 
+const CLAIM_FOLLOWS_LOSS = 1
+const CLAIM_TENTATIVE = 2
+
 export const REPLY_WAITING = 1
 export const REPLY_EXTENDED = 2
 export const REPLY_COUNTS_STARTS = 4
 
-/** The worker runs the job. This accepts an offer. */
+/** The worker runs the job. This accepts an offer or a reserved job. */
 export const JOB_KEPT = 0
 export const JOB_DONE = 1
 export const JOB_FAILED = 2
@@ -92,6 +96,8 @@ export interface WorkExtension {
   readonly hasDefaultAttempts: boolean
   /** The number of claims whose handlers have yet to be called. */
   readonly unstarted: number
+  /** The number of jobs to reserve after the wanted ones. The worker does not wait for them. */
+  readonly ahead: number
 }
 
 export interface Claim {
@@ -109,6 +115,8 @@ export interface ClaimExtension {
   readonly attempts: number
   /** Whether the previous attempt was lost with its worker. */
   readonly followsLoss: boolean
+  /** Whether the job may start before the store hears of that. In a reply, this marks the reserved jobs. */
+  readonly isTentative: boolean
   /** How long the job has been ready. */
   readonly waitedMs: Millis
   /** The trace context of the enqueue, or nothing. */
@@ -153,7 +161,10 @@ export function encodeWork(request: WorkRequest, isTimed = false): Uint8Array {
     writeKey(w, retry.error)
     if (extension) w.u53(retry.earlierMs)
   }
-  if (extension) writeU16(w, extension.unstarted)
+  if (extension) {
+    writeU16(w, extension.unstarted)
+    writeU16(w, extension.ahead)
+  }
   return w.view()
 }
 
@@ -178,7 +189,8 @@ export function workProblem(b: Uint8Array, start: number, end: number): string |
     at = reportEnd(b, at, end, (flags & FLAG_TIMED) !== 0, isExtended)
     if (typeof at === 'string') return at
   }
-  return at + (isExtended ? 2 : 0) === end ? undefined : 'work is truncated, or has unexpected trailing bytes'
+  if (at + (isExtended ? 4 : 0) !== end) return 'work is truncated, or has unexpected trailing bytes'
+  return isExtended && readU16(b, at + 2) > MAX_CONCURRENCY ? 'work reserves too many jobs' : undefined
 }
 
 function policyEnd(b: Uint8Array, at: number, end: number): number | string {
@@ -230,8 +242,9 @@ export function decodeWork(b: Uint8Array, start: number): WorkRequest {
       : undefined
     reports.push({ outcome, token, id, retry })
   }
+  const hasDefaultAttempts = (flags & FLAG_DEFAULT_ATTEMPTS) !== 0
   const extension = isExtended
-    ? { hasDefaultAttempts: (flags & FLAG_DEFAULT_ATTEMPTS) !== 0, unstarted: readU16(b, r.skip(2)) }
+    ? { hasDefaultAttempts, unstarted: readU16(b, r.skip(2)), ahead: readU16(b, r.skip(2)) }
     : undefined
   return { session: readU53(b, start + 2), queue, wanted, policy, reports, extension }
 }
@@ -255,7 +268,7 @@ export function writeClaim(w: Writer, { id, attempt, version, extension }: Claim
   writeKey(w, id)
   if (extension === undefined) return
   w.u32(extension.attempts)
-  w.u8(extension.followsLoss ? 1 : 0)
+  w.u8((extension.followsLoss ? CLAIM_FOLLOWS_LOSS : 0) | (extension.isTentative ? CLAIM_TENTATIVE : 0))
   w.u53(extension.waitedMs)
   writeTrace(w, extension.trace)
 }
@@ -267,7 +280,9 @@ export function readClaim(r: Reader): Claim {
 }
 
 function readExtension(r: Reader): ClaimExtension {
-  return { attempts: r.u32(), followsLoss: r.u8() === 1, waitedMs: r.u53(), trace: readTrace(r) }
+  const [attempts, flags] = [r.u32(), r.u8()]
+  const [followsLoss, isTentative] = [(flags & CLAIM_FOLLOWS_LOSS) !== 0, (flags & CLAIM_TENTATIVE) !== 0]
+  return { attempts, followsLoss, isTentative, waitedMs: r.u53(), trace: readTrace(r) }
 }
 
 /** Decodes the reply to a request with this many reports. Returns undefined if the worker's session has ended. */
