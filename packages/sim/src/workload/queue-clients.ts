@@ -178,7 +178,12 @@ export class QueueClients {
     const signal = host.random.chance(0.7) ? job.signal : undefined
     await host.sleep(host.random.pick([0, 0, 20, 200, 200, 900]))
     const isAlone = this.#starts.get(name) === start
-    check(isAlone || job.signal.aborted, 'queue', () => `job ${job.id} runs twice, and no signal is aborted`)
+    // As with locks, the promise assumes that some clock reveals a suspension of the host.
+    check(
+      isAlone || job.signal.aborted || host.deceived,
+      'queue',
+      () => `job ${job.id} runs twice, and no signal is aborted`,
+    )
     if (signal?.aborted === true) {
       this.lost++
       // An attempt that has lost its job may well return early.
