@@ -64,8 +64,8 @@ export const PARTS = {
   },
   queue: {
     title: 'time, ms',
-    full: '--runs 3',
-    quick: '--runs 1',
-    tiny: '--runs 1 --jobs 100 --paced 10',
+    full: '--runs 5',
+    quick: '--runs 1 --ms 1000 --warm-up 20000',
+    tiny: '--runs 1 --ms 100 --warm-up 100 --floods 64:1x4',
   },
 }

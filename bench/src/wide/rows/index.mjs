@@ -14,6 +14,7 @@ import { command } from './command.mjs'
 import { locks } from './locks.mjs'
 import { machine } from './machine.mjs'
 import { mergeable } from './mergeable.mjs'
+import { queues } from './queues.mjs'
 import { reads } from './reads.mjs'
 import { start } from './start.mjs'
 import { values } from './values.mjs'
@@ -23,6 +24,7 @@ export const GROUPS = {
   values,
   writes,
   locks,
+  queues,
   reads,
   keyv,
   unstorage,

@@ -70,7 +70,6 @@ export const reads = [
   {
     name: 'toArray of the large store',
     isLong: true,
-    isNew: true,
     async ours() {
       const kv = (await largeStore.coppice()).json()
       return async () => assert.equal((await kv.range({ prefix: 'big/' }).toArray()).length, settings.keys)

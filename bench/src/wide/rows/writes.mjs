@@ -69,7 +69,6 @@ export const writes = [
   {
     name: 'transact: read two, write two',
     callers: 64,
-    isNew: true,
     async ours() {
       const kv = await freshKv()
       return (n, caller) =>
@@ -80,6 +79,29 @@ export const writes = [
         })
     },
     peer: readTwoWriteTwo,
+  },
+  {
+    name: 'transact: list 20, count them, write one',
+    callers: 64,
+    isNew: true,
+    async ours() {
+      const kv = await freshKv()
+      await kv.putMany(listOf(64 * 20, (i) => ({ key: `${i % 64}/${i}`, value: 'booked' })))
+      return (_, caller) =>
+        kv.transact(async (t) => {
+          const span = { prefix: `${caller}/` }
+          const [entries, count] = await Promise.all([t.range(span).toArray(), t.count(span)])
+          t.put(`sum/${caller}`, `${entries.length} of ${count}`)
+        })
+    },
+    peer: onRedis('ioredis, a hash without a check', async () => {
+      const [redis, prefix] = [await ioredis(), freshName()]
+      await together(64 * 20, (i) => redis.hset(prefix + (i % 64), i, 'booked'))
+      return async (_, caller) => {
+        const [entries, count] = await Promise.all([redis.hgetall(prefix + caller), redis.hlen(prefix + caller)])
+        await redis.set(`${prefix}sum/${caller}`, `${Object.keys(entries).length} of ${count}`)
+      }
+    }),
   },
   {
     name: 'increment',
@@ -96,7 +118,6 @@ export const writes = [
   {
     name: 'txn: increment two',
     callers: 64,
-    isNew: true,
     async ours() {
       const kv = await freshKv()
       return (n) =>
@@ -119,7 +140,6 @@ export const writes = [
   {
     name: 'expire',
     callers: 64,
-    isNew: true,
     async ours() {
       const kv = await freshKv()
       await together(1_000, (n) => kv.json().put(`k${n}`, SMALL))
