@@ -131,3 +131,15 @@ test('prefetching invalid requests changes nothing', async () => {
   await fc.assert(property, { numRuns: 20 })
   expect(machine.hash()).toBe(before)
 })
+
+test.each([0, 20_000])('a table that begins with %i keys finds exactly its keys as it grows and shrinks', (first) => {
+  const table = loaded(piecesOf(first, [], 1e6))
+  const find = (n: number): number => table.find(bytes(keyOf(n)), 0, keyOf(n).length)
+  let size = first
+  for (const next of [8_191, 8_192, 9_000, 33, 32, 9_000, 0, 100]) {
+    for (; size < next; size++) put(table, 30_000, keyOf(size), 'new')
+    while (size > next) table.remove(find(--size), 30_000)
+    const wrong = Array.from({ length: 9_001 }, (_, n) => n).filter((n) => (find(n) !== 0) !== n < size)
+    expect([table.count, wrong]).toEqual([size, []])
+  }
+})
