@@ -40,7 +40,7 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ],
   [' --enforce', { prints: /now requires TLS and a token/ }],
   ['kv get greeting --at', { prints: /^earlier/ }],
-  ['kv get greeting', { prints: /"value":"hello".*"ageMs"/ }],
+  ['kv get greeting', { given: 'coppice kv put greeting hello', prints: /"value":"hello".*"ageMs"/ }],
   ['kv get logo.png', { given: 'rm logo.png', ...file('logo.png', /^image$/) }],
   ['kv get --prefix', { prints: /^users\/0017\tvalue of users\/0017$/m }],
   [

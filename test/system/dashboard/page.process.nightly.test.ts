@@ -47,7 +47,7 @@ test.skipIf(BROWSER === undefined)(
     await click(page, 'Events')
     await shown(new RegExp(`epoch \\d+: primary (?!${first})r\\d.*because a server failed: .*${first} `))
     await page.goBack()
-    await shown(/Last write pause\s+\S+ m?s \((failover|restore), epoch \d+\)/)
+    await shown(/Last write pause\s+\S+ m?s \((failover|repair), epoch \d+\)/)
     expect(await agreedPrimary()).not.toBe(first)
     await until('the end of the notice', async () => (await page.innerText('#done')) === '')
     expect(problems).toEqual([])

@@ -8,7 +8,7 @@ import { note, paint } from '../base/output.ts'
 
 const ATTACHED = fileURLToPath(new URL('./attached.ts', import.meta.url))
 /** The line that the demo prints every second. */
-const COUNTS = /^bank: (\d+ transfers) \(.*\), (.*)$/
+const COUNTS = /^(\d+ transfers) \(.*\), (.*)$/
 const TERM_GRACE_MS = 3_000
 
 export interface Demo {
@@ -30,7 +30,8 @@ export function startDemo(configAddresses: readonly string[]): Demo | undefined 
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     env: { ...process.env, COPPICE_CONFIG: configAddresses.join(',') },
   })
-  const forward = (line: string): void => {
+  const forward = (printed: string): void => {
+    const line = printed.replace(/^bank: /, '')
     const [, transfers, audits] = COUNTS.exec(line) ?? []
     if (transfers === undefined) return note(`${paint('cyan', 'bank │', process.stderr)} ${line}`)
     // The last line always has the dashboard's address. A terminal redraws that line, so nothing else scrolls away.
