@@ -71,7 +71,10 @@ test('every setting is passed on to the servers that use it', async () => {
 })
 
 test('the manual and the chart list the settings of the table', async () => {
-  const [manual, chart] = await filesWithTables()
+  const files = await filesWithTables()
+  const [manual, chart] = ['settings.md', 'values.schema.json'].map((name) =>
+    files.find(({ path }) => path.endsWith(name)),
+  )
   for (const { name, variable } of SERVER_SETTINGS) {
     expect(manual!.text).toContain(variable)
     expect(chart!.text).toContain(name)
