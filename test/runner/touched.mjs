@@ -9,7 +9,7 @@ const FOR_ANY_CHANGE = ['ci/checks', 'ci/unit', 'ci/slow-checks']
 /** The shards that test these files, but are not named like one of their folders. All rows that match apply. */
 const SUBJECTS = {
   'packages/{protocol,configsvc,replica,clerk,vkv,server}/**': [...SIMULATED, 'releases', 'replication'],
-  'packages/{sim,mergeable}/**': SIMULATED,
+  'packages/{sim,mergeable,runtime/src/disk/memory}/**': SIMULATED,
   'packages/{replica,clerk,vkv}/**': ['store', 'values', 'mergeable', 'damage', 'full-disks', 'adapters', 'backups'],
   'packages/{cli,configsvc,server}/**': ['backups', 'hosts', 'procedures', 'security'],
   'packages/{cli,monitoring}/**': ['command', 'monitoring'],

@@ -2,7 +2,7 @@
 // prints the first violation or null.
 import { enableCompileCache, registerHooks } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import type { Edit } from './mutants/mutant.ts'
+import { STORE_RUNS, type Edit } from './mutants/mutant.ts'
 import { patchedSources } from './mutants/patch.ts'
 
 interface Task {
@@ -36,6 +36,11 @@ const ports = { bytes: nodeBytes, text: nodeText }
 /** Returns the function that runs one seed. Only the modules of that kind of run are loaded. */
 async function loadRun() {
   if (name === undefined) return (seed: number) => runSeed(seed, { ports, quick: true })
+  const storeRun = STORE_RUNS.find((each) => each === name)
+  if (storeRun !== undefined) {
+    const { runStore } = await import('./store-run.ts')
+    return (seed: number) => runStore(storeRun, seed)
+  }
   const sequence = (await import('./majority/named.ts')).NAMED_SEQUENCES[name]
   if (sequence !== undefined) {
     const { runSequence } = await import('./majority/run-sequence.ts')

@@ -3,9 +3,9 @@
 // cluster's history.
 import { DEFAULT_GROUP, NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { Epoch, Index } from '@coppice/protocol'
-import { claimOf, firstIndexAbove, type StoreContent, type SurvivorClaim } from '@coppice/replica'
+import { claimOf, firstIndexAbove, type SurvivorClaim } from '@coppice/replica'
 import { checkHistory, type Operation, runSeed, type RunResult } from '@coppice/sim'
-import { type Cluster, type SimPorts, Prng, check, type Workload } from '@coppice/sim/internal/kit'
+import { type Cluster, type SimPorts, type StoreContent, Prng, check, type Workload } from '@coppice/sim/internal/kit'
 import { found, stateIn } from './kit/rebuild.ts'
 import { scripted, type Script } from './kit/script.ts'
 

@@ -1,7 +1,7 @@
-// The deterministic simulator and the linearizability checker. The package is pure, and gets native helpers through
-// SimPorts.
+// The deterministic simulator and the linearizability checker. Only `shell` loads code that needs Node. The rest is pure,
+// and gets native helpers through SimPorts.
 export * from './checker/index.ts'
-export { runSeed } from './run.ts'
+export { runSeed } from './shell/run-seed.ts'
 export type { RunOptions, RunResult } from './run.ts'
 export type { Cluster, SimPorts } from './cluster.ts'
 export type { PassMode } from './kernel/by-value.ts'

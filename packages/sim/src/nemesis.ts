@@ -103,7 +103,7 @@ export class Nemesis {
       host.disk.release()
       host.cpu.heal()
     }
-    for (const host of replicas) host.freeDiskBytes = FREE_BYTES
+    for (const host of replicas) freeDisk(host)
     for (const host of hosts) if (!host.retired) host.start()
   }
 
@@ -229,7 +229,8 @@ export class Nemesis {
         const full = random.chance(0.3) ? c.replicas : c.replicas.filter((host) => host === one)
         for (const host of full) {
           host.freeDiskBytes = random.int(FREE_DISK_WATERMARK_BYTES)
-          this.#afterwards(300, 5_000, () => (host.freeDiskBytes = FREE_BYTES))
+          host.disk.isFull = host.freeDiskBytes < FREE_DISK_WATERMARK_BYTES / 2
+          this.#afterwards(300, 5_000, () => freeDisk(host))
         }
         return
       }
@@ -414,6 +415,11 @@ export class Nemesis {
     if (spare === undefined || c.replicas.filter((r) => !r.retired).length <= c.plan.wanted) return
     retire(spare)
   }
+}
+
+function freeDisk(host: ReplicaHost): void {
+  host.freeDiskBytes = FREE_BYTES
+  host.disk.isFull = false
 }
 
 /** Switches the host off permanently. */

@@ -2,7 +2,8 @@
 // under way at a crash is lost.
 import { readRecordHeader } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import { formatMeta, JournalContent, ReplicaLoader } from '@coppice/replica'
+import { formatMeta, ReplicaLoader } from '@coppice/replica'
+import { JournalContent } from '../../../packages/sim/src/model/journal-content.ts'
 import type {
   DiskWrite,
   Rebuilt,

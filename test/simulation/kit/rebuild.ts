@@ -2,8 +2,8 @@
 import { foundingRegister } from '@coppice/configsvc'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { BytesPort, Epoch, Index } from '@coppice/protocol'
-import { foundingMeta, restoredSnapshot, StoredState, type StoreContent } from '@coppice/replica'
-import { type Cluster, type ReplicaHost, WitnessedMachine } from '@coppice/sim/internal/kit'
+import { foundingMeta, restoredSnapshot, StoredState } from '@coppice/replica'
+import { type Cluster, type ReplicaHost, type StoreContent, WitnessedMachine } from '@coppice/sim/internal/kit'
 
 const NO_WITNESS = { applied: () => undefined, answered: () => undefined, changed: () => undefined }
 

@@ -1,7 +1,7 @@
 // The writes to one group: makes them, reads them back, and follows them on the disks.
 import { Clerk } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
-import type { StoreContent } from '@coppice/replica'
+import type { StoreContent } from '@coppice/sim/internal/kit'
 import { check } from '@coppice/sim/internal/kit'
 import { decodeGetReply, decodeWriteReply, encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
 import type { Condition } from './condition.ts'

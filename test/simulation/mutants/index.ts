@@ -19,6 +19,7 @@ import { ENDING_MUTANTS } from './expiry.ts'
 import { ETCD_MUTANTS } from './etcd.ts'
 import { GRACE_MUTANTS } from './grace.ts'
 import { JOURNAL_MUTANTS } from './journal.ts'
+import { FLUSH_MUTANTS } from './flushes.ts'
 import { VALUE_MUTANTS } from './values.ts'
 import { LEARN_MUTANTS } from './learn.ts'
 import { LOCK_MUTANTS } from './locks.ts'
@@ -55,6 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PAST_MUTANTS,
   ...JOURNAL_MUTANTS,
   ...VALUE_MUTANTS,
+  ...FLUSH_MUTANTS,
   ...ETCD_MUTANTS,
   ...GRACE_MUTANTS,
   ...COUNT_MUTANTS,

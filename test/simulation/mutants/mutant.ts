@@ -2,6 +2,10 @@
 // scenario in which the missing rule causes a violation. If that scenario fails with the patch, the simulator is proven
 // to check the rule. Production code contains no switches for mutants.
 
+/** The names by which a mutant asks for a run of store-run.ts instead of a scenario. */
+export const STORE_RUNS = ['log-alone', 'journal-alone', 'values-alone', 'store-alone'] as const
+export type StoreRunName = (typeof STORE_RUNS)[number]
+
 /** A patch that disables one rule of the protocol. */
 export interface Mutant {
   readonly name: string

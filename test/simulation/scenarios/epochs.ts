@@ -22,7 +22,12 @@ function imageOf(s: Script, host: ReplicaHost): () => void {
   return () => {
     host.store.destroyed = true
     host.store = image
-    host.disk = new ReplicaDisk(s.c.kernel, s.c.random.fork(), s.c.plan.diskMs, (write) => image.apply(write))
+    host.disk = new ReplicaDisk({
+      kernel: s.c.kernel,
+      random: s.c.random.fork(),
+      latencyMs: s.c.plan.diskMs,
+      store: image,
+    })
   }
 }
 

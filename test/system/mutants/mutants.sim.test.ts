@@ -5,6 +5,7 @@ import { NAMED_SEQUENCES } from '../../simulation/majority/named.ts'
 import { CENTRAL_MUTANTS, testMutants, testScenariosOf } from '../../simulation/mutant-tests.ts'
 import { runMutants } from '../../simulation/mutants.mjs'
 import { MUTANTS } from '../../simulation/mutants/index.ts'
+import { STORE_RUNS } from '../../simulation/mutants/mutant.ts'
 import { MUTANT_SCENARIOS } from '../../simulation/scenarios/index.ts'
 
 test('every rule of the protocol has a mutant, except those that the protocol lists', () => {
@@ -24,7 +25,11 @@ test('the central safety rules keep their mutants', () => {
 })
 
 test('every scenario for mutants is used by one', () => {
-  const used = new Set(MUTANTS.map((m) => m.scenario).filter((name) => !(name in NAMED_SEQUENCES)))
+  const used = new Set(
+    MUTANTS.map((m) => m.scenario).filter(
+      (name) => !(name in NAMED_SEQUENCES) && !(STORE_RUNS as readonly string[]).includes(name),
+    ),
+  )
   expect([...used].sort()).toEqual(MUTANT_SCENARIOS.map((s) => s.name).sort())
 })
 

@@ -73,10 +73,14 @@ test('on macOS, the store flushes the drive before it acknowledges a commit', as
 
 test('on Windows, which cannot replace an open file, the store closes its file before it shrinks it', async () => {
   const { ShrinkableLmdb } = await import('../../../packages/replica/src/shell/store/lmdb/shrinkable-lmdb.ts')
+  const { SYSTEM_PORTS } = await import('../../../packages/replica/src/shell/store/store-ports.ts')
   const { TABLES } = await import('../../../packages/replica/src/shell/store/lmdb/store-tables.ts')
   await (await import('@coppice/runtime/server')).loadLmdb()
   const onFailure = vi.fn()
-  const store = new ShrinkableLmdb(join(pretend('win32'), 'store.lmdb'), { tables: TABLES, onFailure })
+  const store = await ShrinkableLmdb.open(SYSTEM_PORTS, join(pretend('win32'), 'store.lmdb'), {
+    tables: TABLES,
+    onFailure,
+  })
   store.commit(
     () => store.table(TABLES[0]).put(1, Uint8Array.of(7)),
     () => undefined,

@@ -20,6 +20,7 @@ test('the seeds 609 to 620 hold every invariant', async () => {
   for (let seed = 609; seed <= 620; seed++) await runCleanSeed(seed)
 })
 
+// These seeds have found faults with the model of the store. Production's store would lead them elsewhere.
 test.each([52, 90, 2_736, 577_270_023, 630_129_372])('seed %i holds every invariant', async (seed) => {
-  await runCleanSeed(seed)
+  await runCleanSeed(seed, { realStore: false })
 })

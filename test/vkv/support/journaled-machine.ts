@@ -1,7 +1,8 @@
 // The key-value machine with a journal on an in-memory disk, as a replica runs it. It can take snapshots, crash, and be
 // rebuilt from a transfer in either format. With value files, each snapshot removes every value that may be removed.
 import { readChanges, Writer, type Change } from '@coppice/protocol'
-import { finish, Journal, JournalContent, type SnapshotHeader } from '@coppice/replica'
+import { finish, Journal, type SnapshotHeader } from '@coppice/replica'
+import { JournalContent } from '../../../packages/sim/src/model/journal-content.ts'
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { TokenTable } from '../../../packages/replica/src/core/state/tokens/token-table.ts'

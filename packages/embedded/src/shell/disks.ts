@@ -1,13 +1,16 @@
-// The disks of a cluster. They are either in memory, or directories with the same stores as in production.
+// The disks of a cluster. They are either in memory or directories, and replicas run production's store on both.
 import { join } from 'node:path'
 import { openRegisterStore, type RegisterStore } from '@coppice/configsvc/server'
 import { ZERO_BALLOT } from '@coppice/configsvc'
 import type { GroupName, Millis, NodeId } from '@coppice/protocol'
-import { formatMeta, StoreContent } from '@coppice/replica'
+import { openStoreOn, SYSTEM_PORTS, type StorePorts } from '@coppice/replica/internal/store'
 import { openReplicaStore, type NotedTime, type ReplicaStorage, type TimeNotes } from '@coppice/replica/server'
 import { monotonicMs, randomId } from '@coppice/runtime'
+import { MemoryDisk, MemoryFiles, MemoryLmdb } from '@coppice/runtime/internal/memory'
 import { MemoryRegister, type RegisterContent } from './memory-register.ts'
-import { MemoryStore } from './memory-store.ts'
+
+/** The log shares the process's memory with the application's tests. */
+const SMALL_LOG = { ...SYSTEM_PORTS.sizes, firstSegment: 128 * 1024, segment: 1024 * 1024 }
 
 export interface Disks {
   /** Returns the directory of a server, or undefined if its data is in memory. */
@@ -29,7 +32,13 @@ export function disksIn(storage: string): Disks {
 }
 
 class MemoryDisks implements Disks {
-  readonly #contentById = new Map<NodeId, StoreContent>()
+  readonly #files = new MemoryFiles(new MemoryDisk({ mayLosePower: false }))
+  readonly #ports: StorePorts = {
+    ...SYSTEM_PORTS,
+    fs: this.#files,
+    openLmdb: (path, options) => new MemoryLmdb(this.#files, path, options),
+    sizes: SMALL_LOG,
+  }
   readonly #registerById = new Map<NodeId, RegisterContent>()
   readonly #timesById = new Map<NodeId, MemoryTimes>()
 
@@ -42,11 +51,9 @@ class MemoryDisks implements Disks {
   }
 
   async openReplica(id: NodeId, group: GroupName): Promise<ReplicaStorage> {
-    const content = this.#contentById.getOrInsertComputed(
-      id,
-      () => new StoreContent(formatMeta({ id, group, storeId: randomId() })),
-    )
-    return new MemoryStore(content)
+    const dir = `the memory of ${id}`
+    await this.#files.makeDirectory(dir)
+    return openStoreOn(this.#ports, dir, { id, group }, randomId())
   }
 
   async openRegister(id: NodeId): Promise<RegisterStore> {

@@ -19,9 +19,9 @@ const FORM_MS = 30_000
 const MiB = 1024 * 1024
 /**
  * The log limits of in-memory replicas. The limits are small, because the log and its snapshot share the process's
- * memory with the application's tests.
+ * memory with the application's tests. A history in files would grow to gigabytes, so it stays in the snapshots.
  */
-const MEMORY_LOG = { snapshotEveryBytes: 16 * MiB, minLogBytesKept: 4 * MiB }
+const MEMORY_LOG = { snapshotEveryBytes: 16 * MiB, minLogBytesKept: 4 * MiB, hasJournalFiles: false }
 /**
  * The clock error that the servers are configured with, in ms. The value is small because all servers share this
  * process's clock, and read that clock ten times a second.

@@ -53,6 +53,7 @@ export interface FileSystem {
   /** Makes the entries of a directory durable, but not its own entry in its parent. */
   syncDirectory(dir: string): Promise<void>
   rename(from: string, to: string): Promise<void>
+  renameSync(from: string, to: string): void
   link(from: string, to: string): Promise<void>
   /** Does nothing if the file does not exist. */
   remove(path: string): Promise<void>

@@ -17,10 +17,11 @@ import {
   writeSync,
 } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
-import { extname, join } from 'node:path'
+import { dirname, extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { checkTree, LmdbDamaged, type LmdbPages } from './lmdb-tree.ts'
+import { syncDirectoryNow } from './sync-directory.ts'
 
 // The layout of a meta page as lmdb-js 3.5 writes it, little-endian.
 const FLAGS_AT = 18
@@ -94,6 +95,8 @@ export function prepareLmdbFile(path: string, isMade: boolean): void {
     // fit.
     writeSync(fd, Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0)
     ftruncateSync(fd, 0)
+    // lmdb flushes the file's content, but not its name.
+    syncDirectoryNow(dirname(data))
   } finally {
     closeSync(fd)
   }

@@ -13,6 +13,12 @@ export function noSpaceCodeOf(error: unknown): 'ENOSPC' | 'EDQUOT' | undefined {
   return errno === -constants.errno.EDQUOT ? 'EDQUOT' : undefined
 }
 
+export interface SpacePorts {
+  readonly sleep: (ms: number) => Promise<void>
+  /** See the function of this name, which measures a disk of the host. */
+  readonly explainNoSpace: (path: string, error: Error) => Error
+}
+
 /**
  * Repeats the writes of one store that its disk refuses for lack of space. Their errors name the path and the space
  * that is free at that moment. Any other error is passed on at once.
@@ -22,10 +28,10 @@ export class SpaceWait {
   #warn: ((message: string) => void) | undefined
   /** The paths whose last write was refused. Only the first refusal is logged. */
   readonly #refused = new Set<string>()
-  readonly #sleep: (ms: number) => Promise<void>
+  readonly #ports: SpacePorts
 
-  constructor(pause: (ms: number) => Promise<void> = sleep) {
-    this.#sleep = pause
+  constructor(ports: SpacePorts = { sleep, explainNoSpace }) {
+    this.#ports = ports
   }
 
   begin(warn: (message: string) => void): void {
@@ -51,7 +57,7 @@ export class SpaceWait {
       } catch (error) {
         if (noSpaceCodeOf(error) === undefined) throw error
         if (await makeRoom?.()) continue
-        const refusal = explainNoSpace(path, error as Error)
+        const refusal = this.#ports.explainNoSpace(path, error as Error)
         if (!this.#refused.has(path)) this.#warn?.(`${refusal.message}; the server waits for space`)
         this.#refused.add(path)
         throw refusal
@@ -66,7 +72,7 @@ export class SpaceWait {
         return await this.attempt(path, write, makeRoom)
       } catch (error) {
         if (noSpaceCodeOf(error) === undefined || this.#warn === undefined) throw error
-        await this.#sleep(RETRY_MS)
+        await this.#ports.sleep(RETRY_MS)
       }
     }
   }

@@ -146,6 +146,7 @@ export const nodeFiles: FileSystem = {
     }),
   syncDirectory: (dir) => retryWhileOutOfFiles(() => syncDirectory(dir)),
   rename: (from, to) => rename(from, to),
+  renameSync: (from, to) => fs.renameSync(from, to),
   link: (from, to) => link(from, to),
   remove: (path) => rm(path, { force: true }),
   async freeBytes(dir) {

@@ -1,7 +1,8 @@
-// Creates a directory and its parents. Node's `recursive` option would give the parents the same mode, and in Node 26.9
+// Creates a directory and its parents durably. Node's `recursive` option would give the parents the same mode, and in Node 26.9
 // it loops forever in places such as /proc, where the system reports a missing parent for every attempt.
 import { mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { syncDirectoryNow } from '../disk/sync-directory.ts'
 
 /**
  * Does nothing if the directory exists. By default only its owner can use a new directory; new parents get the usual
@@ -17,6 +18,8 @@ export function makeDirectory(path: string, mode = 0o700): void {
     // Another process made it meanwhile.
     if (!isDirectory(path)) throw error
   }
+  // A power failure could otherwise take the directory away, with all that has been flushed in it.
+  syncDirectoryNow(parent)
 }
 
 function isDirectory(path: string): boolean {

@@ -9,6 +9,12 @@ interface Pending<W> {
   readonly done: () => void
 }
 
+/** Returns the random duration of a flush. With `hasTail`, a few take far longer than the others. */
+export function flushMs(random: Prng, meanMs: number, hasTail: boolean): number {
+  const tail = hasTail && random.chance(0.01) ? random.between(5, 40) : 0
+  return meanMs * (0.5 + random.exponential(0.5)) + tail
+}
+
 export class WriteQueue<W> {
   /** Mean duration of one durable commit, ms. */
   latencyMs: number
@@ -73,8 +79,7 @@ export class WriteQueue<W> {
     if (this.#queue.length === 0) return
     this.#running = this.#queue
     this.#queue = []
-    const tail = this.hasTail && this.#random.chance(0.01) ? this.#random.between(5, 40) : 0
-    const duration = this.latencyMs * this.slowness * (0.5 + this.#random.exponential(0.5)) + tail
+    const duration = flushMs(this.#random, this.latencyMs * this.slowness, this.hasTail)
     const commit = ++this.#commit
     this.#kernel.after(duration, () => this.#complete(commit))
   }

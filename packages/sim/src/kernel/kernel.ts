@@ -1,6 +1,6 @@
 // The main loop of a run: simulated time, the event queue, and the draining of client promises between events.
 //
-// Clients are async code, and a whole run happens inside one macrotask. After an event that involved a client, the loop
+// Clients and production's store are async code, and a whole run happens inside one macrotask. After an event that involved a client, the loop
 // drains the clients' promises by awaiting a fixed number of microtasks, called hops. A continuation that needs more
 // hops runs at the next drain, which is still deterministic. No other code in the process (timers, the test runner) can
 // run in between, so Date.now and Math.random can safely be made to throw during the run.

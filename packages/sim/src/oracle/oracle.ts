@@ -15,7 +15,7 @@ import type {
 } from '@coppice/protocol'
 import type { DiskWrite, ReplicaMeta, ReplicaView } from '@coppice/replica'
 import type { ReplicaHost } from '../hosts/replica-host.ts'
-import type { ReplicaStore } from '../hosts/replica-store.ts'
+import type { ReplicaStore } from '../model/replica-store.ts'
 import { check } from '../kernel/violation.ts'
 import { Acceptors } from './acceptors.ts'
 import { Commits } from './commits.ts'

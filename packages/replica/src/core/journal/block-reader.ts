@@ -13,6 +13,11 @@ export interface Extent {
   readonly length: number
 }
 
+/** Returns the lowest position from which the ascending extents cover all bytes up to `end`. */
+export function contiguousStart(extents: readonly Extent[], end: Position): Position {
+  return extents.reduceRight((start, { at, length }) => (at < start && at + length >= start ? at : start), end)
+}
+
 type OnRead = (result: Pick<JournalDone, 'bytes' | 'error'>) => void
 
 /** A block as the local files have it. The offsets of its gaps count from its own start. */

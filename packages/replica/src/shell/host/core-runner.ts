@@ -12,12 +12,13 @@ import { CoreThread, type HostedCore } from '../groups/core-thread.ts'
 import { spaceOf } from '../monitor/host-monitor.ts'
 import type { HostReplicaOptions } from '../options.ts'
 import { BulkReads } from '../store/bulk-reads.ts'
+import { executeJournal } from '../store/journal/execute-journal.ts'
 import { TimeFile, TimeKeeper } from '../store/time/time-notes.ts'
 import { TimelineFile } from '../store/time/timeline-file.ts'
 import { coreOptionsOf, healthOf } from './core-inputs.ts'
 import { FinalSnapshot } from './final-snapshot.ts'
 import type { GroupProcess } from './group-process.ts'
-import { executeJournal, loadCore } from './load-core.ts'
+import { loadCore } from './load-core.ts'
 
 export interface RunnerHost {
   readonly life: ServerLife
@@ -133,6 +134,7 @@ export class CoreRunner {
       })
     const loaded = loadCore({
       store: this.#options.store,
+      journal: this.#options.hasJournalFiles === false ? undefined : this.#options.store.journal,
       options: coreOptionsOf(this.#options, this.#host.process, this.#kept),
       machine,
       thread: this.#thread,

@@ -1,6 +1,6 @@
 // Manages the log's segment files: finds them, prepares the next file before it is needed, and reuses obsolete files.
 // Preparing is slow, because the file is filled with zeros and made durable.
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { noSpaceCodeOf, type FileSystem } from '@coppice/runtime/server'
 import { noteRefusal } from '../monitor/space-refusals.ts'
@@ -124,6 +124,8 @@ export class SegmentFiles extends SegmentDirectory {
   async prepareDirectory(): Promise<void> {
     const { fs } = this.ports
     await fs.makeDirectory(this.dir)
+    // This also makes the names durable that a killed process has created there.
+    await fs.syncDirectory(dirname(this.dir))
     for (const name of await fs.list(this.dir)) if (IDLE.test(name)) await fs.remove(join(this.dir, name))
   }
 
@@ -176,6 +178,8 @@ export class SegmentFiles extends SegmentDirectory {
     const tag = (random() | 1) >>> 0
     const file = await fs.open(path, 'create')
     try {
+      // The name comes first. A power failure could otherwise give a reused file its old name back, with its new header.
+      await fs.syncDirectory(this.dir)
       // Write zeros only beyond the current end of the file. The old contents of a reused file need not be erased,
       // because the old records carry a different tag and are ignored.
       await fillWithZeros(file, file.stat().size, size)
@@ -184,7 +188,6 @@ export class SegmentFiles extends SegmentDirectory {
     } finally {
       await file.close()
     }
-    await fs.syncDirectory(this.dir)
     return new Segment(path, number, tag, await fs.open(path, 'durable'))
   }
 

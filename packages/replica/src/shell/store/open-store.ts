@@ -12,7 +12,7 @@ import {
   type StoreId,
 } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
-import { loadLmdb, STORE_NAMES, lockDataDir, StartupError, type LmdbOptions } from '@coppice/runtime/server'
+import { loadLmdb, STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
 import { formatMeta } from '../../core/storage/meta.ts'
 import { recordsIn, SegmentFiles } from '../log/segment-files.ts'
 import { VALUES_DIR } from '../values/value-files.ts'
@@ -34,7 +34,7 @@ import {
 } from './lmdb/store-metadata.ts'
 import { SYSTEM_PORTS, type StorePorts } from './store-ports.ts'
 import { StoreSpace } from './store-space.ts'
-import { TABLES, tablesOf, type StoreLmdb, type StoreTables } from './lmdb/store-tables.ts'
+import { TABLES, tablesOf, type StoreTables } from './lmdb/store-tables.ts'
 
 /** The lmdb file in a data directory, which holds the metadata and the snapshots. */
 export const STORE_FILE = STORE_NAMES.replica
@@ -68,11 +68,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
   lock.onLost = (reason) => store?.fail(reason)
   try {
     refuseOtherStores(dataDir)
-    const opened = await openStoreOn(SYSTEM_PORTS, dataDir, identity, {
-      openLmdb: (path, options) => new ShrinkableLmdb(path, options),
-      newStoreId: () => newStoreId(identity),
-      release: () => lock.release(),
-    })
+    const opened = await openStoreOn(SYSTEM_PORTS, dataDir, identity, newStoreId(identity), () => lock.release())
     store = opened
     lock.watchFiles(
       () => opened.openFiles,
@@ -85,20 +81,16 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
   }
 }
 
-/** What differs between a directory on a disk and one in memory, beside the files. */
-export interface StoreOpening {
-  openLmdb(path: string, options: LmdbOptions): StoreLmdb
-  newStoreId(): StoreId
-  /** Called when the store has closed its files. */
-  release?(): void
-}
-
-/** Opens the store in an existing directory that nobody else uses. Rejects like `openReplicaStore`. */
+/**
+ * Opens the store in an existing directory that nobody else uses, and rejects like `openReplicaStore`. A new store gets the id
+ * `storeId`. `release` is called when the store has closed its files.
+ */
 export async function openStoreOn(
   ports: StorePorts,
   dataDir: string,
   identity: StoreIdentity,
-  opening: StoreOpening,
+  storeId: StoreId,
+  release: () => void = () => undefined,
 ): Promise<DiskStore> {
   const path = join(dataDir, STORE_FILE)
   let store: DiskStore | undefined
@@ -110,22 +102,21 @@ export async function openStoreOn(
   // Once the store is open, it reports its own failures.
   failed.catch(() => undefined)
   const logDir = join(dataDir, LOG_DIR)
-  const space = new StoreSpace(ports.sleep)
+  const space = new StoreSpace(ports)
   // The store's own snapshots and their metadata free space. The snapshot of another replica only takes it.
   const retry = (transact: () => Promise<void>) => space.retry(path, transact, () => store?.unfinished === undefined)
   const used = () => recordsIn(ports.fs, logDir)
-  const lmdb = opening.openLmdb(path, { tables: TABLES, onFailure, retry, used, remedy: REMEDY })
+  const lmdb = await ShrinkableLmdb.open(ports, path, { tables: TABLES, onFailure, retry, used, remedy: REMEDY })
   const tables = tablesOf(lmdb, path)
   try {
     if (isFresh(tables)) {
       if (lmdb.wasWritten) throw damaged(path, 'the store is empty, although transactions were written to it')
-      const storeId = opening.newStoreId()
       const formatted = new Promise<void>((resolve) => lmdb.commit(() => format(tables, identity, storeId), resolve))
       await Promise.race([formatted, failed])
     }
     refuseForeign(tables, dataDir, identity)
     const files = new SegmentFiles(ports, logDir, needMark(tables, 'meta').storeId, space)
-    store = await Promise.race([DiskStore.open(lmdb, tables, files, () => opening.release?.()), failed])
+    store = await Promise.race([DiskStore.open(lmdb, tables, files, release), failed])
     return store
   } catch (error) {
     await lmdb.close()

@@ -1,7 +1,8 @@
 // Everything outside itself that a store uses (PROTOCOL 7). The simulator runs the same store on its own files, clock and
 // randomness, and with small files.
 import { monotonicMs, nextTurn, randomSeed, sleep } from '@coppice/runtime'
-import { afterSending, Housekeeping, nodeFiles, type FileSystem } from '@coppice/runtime/server'
+import { afterSending, explainNoSpace, Housekeeping, nodeFiles, openLmdb } from '@coppice/runtime/server'
+import type { FileSystem, Lmdb, LmdbOptions, SpacePorts } from '@coppice/runtime/server'
 
 const MiB = 1024 * 1024
 
@@ -13,14 +14,16 @@ export interface FileSizes {
   readonly journal: number
   /** Compacting a value file needs at most this much free space. */
   readonly values: number
+  /** lmdb's file is not replaced for less unused space than this. */
+  readonly lmdbSlack: number
 }
 
-export interface StorePorts {
+export interface StorePorts extends SpacePorts {
   readonly fs: FileSystem
+  readonly openLmdb: (path: string, options: LmdbOptions) => Lmdb
   readonly sizes: FileSizes
   /** A monotonic clock, in ms. */
   readonly now: () => number
-  readonly sleep: (ms: number) => Promise<void>
   readonly nextTurn: () => Promise<void>
   /** Calls `run` at the end of this turn of the event loop, after the turn's messages have been sent. */
   readonly afterSending: (run: () => void) => void
@@ -32,9 +35,11 @@ export interface StorePorts {
 
 export const SYSTEM_PORTS: StorePorts = {
   fs: nodeFiles,
-  sizes: { firstSegment: MiB, segment: 16 * MiB, journal: 16 * MiB, values: 32 * MiB },
+  openLmdb,
+  sizes: { firstSegment: MiB, segment: 16 * MiB, journal: 16 * MiB, values: 32 * MiB, lmdbSlack: 32 * MiB },
   now: monotonicMs,
   sleep,
+  explainNoSpace,
   nextTurn,
   afterSending,
   housekeeping: (run, delayMs) => new Housekeeping(run, delayMs),

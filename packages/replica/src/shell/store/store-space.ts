@@ -1,6 +1,6 @@
 // Owns the disk space of a store when the disk is full (PROTOCOL 7 V4). A refused write first gets the log's idle files.
 // A write that helps to free space then gets the ballast. After that, every write waits.
-import { SpaceWait } from '@coppice/runtime/server'
+import { SpaceWait, type SpacePorts } from '@coppice/runtime/server'
 import type { SpaceHost } from './storage.ts'
 
 /** Says whether a write helps to free space. It is asked at each refusal, because that may change while it waits. */
@@ -12,8 +12,8 @@ export class StoreSpace {
   readonly #wait: SpaceWait
   #ballast: SpaceHost['ballast']
 
-  constructor(sleep?: (ms: number) => Promise<void>) {
-    this.#wait = new SpaceWait(sleep)
+  constructor(ports?: SpacePorts) {
+    this.#wait = new SpaceWait(ports)
   }
 
   /** Until this is called, a refused write fails. */

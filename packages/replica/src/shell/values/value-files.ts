@@ -134,13 +134,10 @@ export class ValueFiles implements ValueDisk {
    */
   restart(end: number): Promise<void> {
     return this.#queued(async () => {
-      await this.#sync()
       this.current = undefined
       this.end = Math.max(end, this.keptEnd)
-      const later = this.files.filter(({ from }) => from >= this.end)
-      await this.remove(later)
-      // A file that came back after a crash would claim the addresses of new values.
-      if (later.length > 0) await this.#fs.syncDirectory(this.dir)
+      // A power failure may bring these files back, but only until the next value is durable, because it needs a new name.
+      await this.remove(this.files.filter(({ from }) => from >= this.end))
       const last = this.files.at(-1)
       if (last === undefined || last.to <= this.end) return
       assert(!last.isCompacted, 'only the values before a snapshot are compacted')

@@ -87,12 +87,15 @@ export class MemoryFiles implements FileSystem {
     await this.later('flush', dir, this.#directoryAt(dir).beginSync())
   }
 
-  /** Both names must be in one directory. */
   rename(from: string, to: string): Promise<void> {
-    return this.later('name', to, () => {
-      const inode = this.#inodeAt(from)
-      this.#directoryAt(dirname(to)).change((entries) => entries.set(basename(to), inode).delete(basename(from)))
-    })
+    return this.later('name', to, () => this.renameSync(from, to))
+  }
+
+  /** Both names must be in one directory. */
+  renameSync(from: string, to: string): void {
+    if (this.timing.hasEnded) return
+    const inode = this.#inodeAt(from)
+    this.#directoryAt(dirname(to)).change((entries) => entries.set(basename(to), inode).delete(basename(from)))
   }
 
   link(from: string, to: string): Promise<void> {

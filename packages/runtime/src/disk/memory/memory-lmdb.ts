@@ -1,9 +1,13 @@
 // Tables in memory that stand in for an lmdb environment on a disk in memory. They keep lmdb's contract (lmdb.ts): commits are
-// atomic, ordered and grouped, and one may be durable before it is reported. The file itself is empty, but its name can be lost.
+// atomic, ordered and grouped, and one may be durable before it is reported. The file is one hole, whose name can be lost.
+// Like lmdb's, it never shrinks, and a file beside it records the last transaction without a flush.
+import { dirname } from 'node:path'
 import type { OpenFile } from '../directory-watch.ts'
+import type { DiskFile } from '../file-system.ts'
 import type { LmdbRange } from '../lmdb-reader.ts'
 import type { Lmdb, LmdbKey, LmdbOptions, LmdbTable } from '../lmdb.ts'
 import { noSpaceError } from '../no-space.ts'
+import type { MemoryDirectory, MemoryInode } from './memory-disk.ts'
 import type { MemoryFiles } from './memory-files.ts'
 
 interface Entry {
@@ -26,6 +30,8 @@ function textOf(key: LmdbKey): string {
 
 export class MemoryTables {
   transactions = 0
+  /** The size of all values. */
+  bytes = 0
   readonly #byName = new Map<string, Map<string, Entry>>()
 
   entriesOf(table: string): Map<string, Entry> {
@@ -35,14 +41,17 @@ export class MemoryTables {
   apply(changes: readonly Change[]): void {
     this.transactions++
     for (const { table, key, value } of changes) {
-      if (value === undefined) this.entriesOf(table).delete(textOf(key))
-      else this.entriesOf(table).set(textOf(key), { key, value: new Uint8Array(value) })
+      const [entries, text] = [this.entriesOf(table), textOf(key)]
+      this.bytes += (value?.length ?? 0) - (entries.get(text)?.value.length ?? 0)
+      if (value === undefined) entries.delete(text)
+      else entries.set(text, { key, value: new Uint8Array(value) })
     }
   }
 
   copy(): MemoryTables {
     const copy = new MemoryTables()
     copy.transactions = this.transactions
+    copy.bytes = this.bytes
     for (const [name, entries] of this.#byName) copy.#byName.set(name, new Map(entries))
     return copy
   }
@@ -53,7 +62,9 @@ export class MemoryLmdb implements Lmdb {
   readonly file: OpenFile
   readonly #files: MemoryFiles
   readonly #options: LmdbOptions
+  readonly #inode: MemoryInode
   readonly #stored: MemoryTables
+  readonly #written: DiskFile
   readonly #tables = new Map<string, LmdbTable>()
   #waiting: Parameters<Lmdb['commit']>[] = []
   /** The changes of the transaction that is being built. */
@@ -61,14 +72,23 @@ export class MemoryLmdb implements Lmdb {
   #running: Promise<void> | undefined
   #hasFailed = false
 
-  /** Like `openLmdb`, it throws if the file is missing although other files show that it was used. */
+  /** Like `openLmdb`, it throws if other files show that this one is missing or out of date. */
   constructor(files: MemoryFiles, path: string, options: LmdbOptions) {
-    const proof = files.disk.find(path) === undefined ? options.used?.() : undefined
+    const isNew = files.disk.find(path) === undefined
+    const proof = isNew ? options.used?.() : undefined
     if (proof !== undefined) throw new Error(`${path}: the file is missing, although ${proof}`)
     const { inode } = files.openSync(path, 'create')
+    if (isNew && !files.timing.hasEnded) (files.disk.find(dirname(path)) as MemoryDirectory).beginSync()()
     this.#files = files
     this.#options = options
     this.#stored = inode.tables ??= new MemoryTables()
+    this.#inode = inode
+    this.#written = files.openSync(`${path}-written`, 'create')
+    const written = Buffer.alloc(8)
+    this.#written.readSync(written, 0, written.length, 0)
+    // The second half is a checksum.
+    if (written.readUInt32LE(0) === ~written.readInt32LE(4) && written.readUInt32LE(0) > this.#stored.transactions)
+      throw new Error(`${path}: the file is out of date`)
     this.wasWritten = this.#stored.transactions > 0
     this.file = { path, inode: inode.number }
   }
@@ -143,7 +163,12 @@ export class MemoryLmdb implements Lmdb {
       const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
       if (bytes > files.disk.freeBytes) throw noSpaceError('ENOSPC', `ENOSPC: write '${path}'`)
       this.#stored.apply(changes)
+      this.#inode.content.truncate(Math.max(this.#inode.content.size, this.#stored.bytes))
     })
-    await files.later('write', path, () => undefined)
+    const { transactions } = this.#stored
+    await files.later('write', path, () => {
+      if (files.disk.freeBytes >= 8)
+        this.#written.writeSync([new Uint8Array(Int32Array.of(transactions, ~transactions).buffer)], 0)
+    })
   }
 }

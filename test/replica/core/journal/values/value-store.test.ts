@@ -15,7 +15,7 @@ import { ValueStore } from '../../../../../packages/replica/src/core/journal/val
 import { Space } from '../../../../../packages/replica/src/core/services/space.ts'
 import { Log } from '../../../../../packages/replica/src/core/storage/log/log.ts'
 import { ChunkPacker } from '../../../../../packages/replica/src/core/storage/snapshot/chunk-packer.ts'
-import { ValueContent } from '../../../../../packages/replica/src/core/storage/value-content.ts'
+import { ValueContent } from '../../../../../packages/sim/src/model/value-content.ts'
 import fc from '../../../../kit/seeded-fast-check.ts'
 
 const MiB = 2 ** 20

@@ -2,7 +2,7 @@
 import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CHANGE_LOG_BYTES } from '@coppice/protocol'
-import { JournalContent } from '@coppice/replica'
+import { JournalContent } from '../../../../../packages/sim/src/model/journal-content.ts'
 import type { BlockRequest } from '../../../../../packages/replica/src/core/journal/requests.ts'
 import { expect, test } from 'vitest'
 import { JournalFiles } from '../../../../../packages/replica/src/shell/store/journal/journal-files.ts'

@@ -2,7 +2,7 @@
 // and dropping blocks makes values obsolete.
 import { join } from 'node:path'
 import { CHANGE_LOG_BYTES, type Index } from '@coppice/protocol'
-import { explainNoSpace, noSpaceCodeOf } from '@coppice/runtime/server'
+import { noSpaceCodeOf } from '@coppice/runtime/server'
 import { decodeMark, storedEnd } from '../../../core/journal/mark.ts'
 import type { Position } from '../../../core/journal/record.ts'
 import type { JournalRequest } from '../../../core/journal/requests.ts'
@@ -100,7 +100,7 @@ export class DiskJournal implements JournalStorage {
     const needsSpace = request.op === 'appendValues' || request.op === 'keepValues'
     await (needsSpace ? space.attempt(dir, execute, writesSnapshot) : execute()).catch((error: Error) => {
       const isRepeated = needsSpace && noSpaceCodeOf(error) !== undefined
-      if (!isRepeated && !this.#isClosed) this.#store.fail(`${dir}: ${explainNoSpace(dir, error).message}`)
+      if (!isRepeated && !this.#isClosed) this.#store.fail(`${dir}: ${this.#ports.explainNoSpace(dir, error).message}`)
       throw error
     })
     return undefined

@@ -4,7 +4,7 @@
 // block (V1) is followed by a hole up to its original length, so the files may be sparse.
 import { basename, dirname, join } from 'node:path'
 import type { DiskFile, FileSystem } from '@coppice/runtime/server'
-import { contiguousStart } from '../../../core/storage/journal-content.ts'
+import { contiguousStart } from '../../../core/journal/block-reader.ts'
 import type { Position } from '../../../core/journal/record.ts'
 import type { BlockRequest, FillRequest } from '../../../core/journal/requests.ts'
 import { gather, readBlocks } from './journal-reads.ts'
@@ -71,7 +71,7 @@ export class JournalFiles {
   #retired: Promise<Error | undefined> = Promise.resolve(undefined)
   /** The queued appends that a further one may join. */
   #batch: Batch | undefined
-  #isDirectoryDurable = true
+  #isDirectoryDurable: boolean
   #isClosed = false
   #nextMeasured = 0
 
@@ -90,6 +90,8 @@ export class JournalFiles {
         const { size, usedBytes } = fs.statSync(join(dir, name))
         return { id: parseInt(id, 16), at: Number(at), length: size, holeBytes: Math.max(0, size - usedBytes) }
       })
+    // A killed process may have left changes of the directory unsynced.
+    this.#isDirectoryDurable = this.#files.length === 0
   }
 
   /** The size of all files. */
@@ -230,7 +232,10 @@ export class JournalFiles {
   }
 
   async #append({ id, at, end, writes }: Batch): Promise<void> {
-    await this.#remove((file) => file.id === id && file.at >= at)
+    const isReplaced = (file: JournalFile): boolean => file.id === id && file.at >= at
+    // A replaced file that came back after a power failure would overlap the new bytes.
+    if (this.#files.some(isReplaced)) this.#isDirectoryDurable = false
+    await this.#remove(isReplaced)
     let file = this.#files.findLast((each) => each.id === id)
     if (file !== undefined && file.at + file.length > at) {
       await (await this.#handleOf(file, 'write')).truncate(at - file.at)

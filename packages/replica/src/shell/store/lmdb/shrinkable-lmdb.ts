@@ -1,31 +1,37 @@
 // The lmdb environment of a store, whose file can be replaced by a compact copy while it is in use (PROTOCOL 7 V5). lmdb
 // never shortens its file, and after a conversion the snapshots are too small to use that space again.
-import { renameSync, rmSync } from 'node:fs'
-import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { openLmdb, retryWhileOutOfFiles, syncDirectory } from '@coppice/runtime/server'
-import type { Lmdb, LmdbKey, LmdbTable } from '@coppice/runtime/server'
-import { TABLES, type StoreLmdb } from './store-tables.ts'
+import type { FileSystem, Lmdb, LmdbKey, LmdbOptions, LmdbTable } from '@coppice/runtime/server'
+import type { StorePorts } from '../store-ports.ts'
+import { TABLES } from './store-tables.ts'
 
 const COMMIT_BYTES = 2 * 1024 * 1024
 const COPY_SUFFIXES = ['.copy', '.copy-lock', '.copy-written']
 
-type Options = Parameters<typeof openLmdb>[1]
+const removeCopy = (fs: FileSystem, path: string): Promise<unknown> =>
+  Promise.all(COPY_SUFFIXES.map((suffix) => fs.remove(path + suffix)))
 
-export class ShrinkableLmdb implements StoreLmdb {
+export class ShrinkableLmdb implements Lmdb {
+  /** Set while the file is being replaced, during which no table may be read. It never rejects. */
   replacing: Promise<void> | undefined
+  readonly #ports: StorePorts
   readonly #path: string
-  readonly #options: Options
+  readonly #options: LmdbOptions
   #lmdb: Lmdb
   /** The commits that wait for the new file. */
   #held: Parameters<Lmdb['commit']>[] | undefined
 
-  constructor(path: string, options: Options) {
+  private constructor(ports: StorePorts, path: string, options: LmdbOptions) {
+    this.#ports = ports
     this.#path = path
     this.#options = options
+    this.#lmdb = ports.openLmdb(path, options)
+  }
+
+  static async open(ports: StorePorts, path: string, options: LmdbOptions): Promise<ShrinkableLmdb> {
     // A crash may have left a copy.
-    for (const suffix of COPY_SUFFIXES) rmSync(path + suffix, { force: true })
-    this.#lmdb = openLmdb(path, options)
+    await removeCopy(ports.fs, path)
+    return new ShrinkableLmdb(ports, path, options)
   }
 
   get wasWritten(): boolean {
@@ -55,21 +61,22 @@ export class ShrinkableLmdb implements StoreLmdb {
    */
   async shrink(isUnchanged: () => boolean): Promise<void> {
     const path = `${this.#path}.copy`
-    const removeCopy = () => Promise.all(COPY_SUFFIXES.map((suffix) => rm(this.#path + suffix, { force: true })))
-    await removeCopy()
+    const { fs, openLmdb } = this.#ports
+    await removeCopy(fs, this.#path)
     try {
       if (!(await this.#copyTo(path, isUnchanged))) return
       // The copy has fewer transactions than the record of the last durable one. An empty record demands none.
-      const written = await open(`${this.#path}-written`, 'r+')
+      const written = await fs.open(`${this.#path}-written`, 'write')
       // Freeing a large file takes long, and happens when its last handle is closed. Windows cannot replace an open file.
-      const old = process.platform === 'win32' ? undefined : await open(this.#path, 'r')
+      const old = process.platform === 'win32' ? undefined : await fs.open(this.#path, 'read')
       const replace = async (): Promise<void> => {
         await this.#lmdb.close()
         await written.truncate(0)
-        await written.sync()
-        renameSync(path, this.#path)
+        await written.flush()
+        // The watch of the data directory must not find the new file under the old environment.
+        fs.renameSync(path, this.#path)
         this.#lmdb = openLmdb(this.#path, this.#options)
-        await retryWhileOutOfFiles(() => syncDirectory(dirname(path)))
+        await fs.syncDirectory(dirname(path))
       }
       await (this.replacing = replace().then(
         () => this.#release(),
@@ -79,7 +86,7 @@ export class ShrinkableLmdb implements StoreLmdb {
     } finally {
       if (this.replacing === undefined) this.#release()
       this.replacing = undefined
-      await removeCopy()
+      await removeCopy(fs, this.#path)
     }
   }
 
@@ -90,7 +97,7 @@ export class ShrinkableLmdb implements StoreLmdb {
 
   async #copyTo(path: string, isUnchanged: () => boolean): Promise<boolean> {
     let fail: (error: Error) => void = () => undefined
-    const copy = openLmdb(path, { tables: TABLES, onFailure: (reason) => fail(new Error(reason)) })
+    const copy = this.#ports.openLmdb(path, { tables: TABLES, onFailure: (reason) => fail(new Error(reason)) })
     const copyTable = async (name: (typeof TABLES)[number]): Promise<void> => {
       const keys = this.table(name).keys().reverse()
       while (keys.length > 0 && isUnchanged()) {

@@ -14,14 +14,6 @@ export interface StoreTables {
   readonly chunks: LmdbTable
 }
 
-/** The environment of a store, whose file can be replaced by a compact copy (shrinkable-lmdb.ts). */
-export interface StoreLmdb extends Lmdb {
-  /** Set while the file is being replaced, during which no table may be read. It never rejects. */
-  readonly replacing?: Promise<void> | undefined
-  /** An environment in memory has no unused space, and lacks this method. */
-  shrink?(isUnchanged: () => boolean): Promise<void>
-}
-
 export type ChunkKey = [slot: number, chunk: number]
 
 export function tablesOf(lmdb: Pick<Lmdb, 'table'>, path: string): StoreTables {

@@ -1,8 +1,9 @@
 // The simulated files of a replica's journal and values. Requests complete after a delay, and all except reads in order.
 // A crash loses, tears or garbles what has not been synced.
-import type { JournalContent, JournalDone, JournalEffect } from '@coppice/replica'
+import type { JournalDone, JournalEffect } from '@coppice/replica'
 import type { Kernel } from '../kernel/kernel.ts'
 import type { Prng } from '../kernel/prng.ts'
+import type { JournalContent } from './journal-content.ts'
 
 export class JournalDisk {
   /** A factor on the latency. */

@@ -1,9 +1,8 @@
-// The content of a replica's store in memory: metadata, records and snapshots (PROTOCOL 7). The simulator's disks and
-// the in-memory store use it. A write that violates the contract of io.ts, such as a gap or a truncation inside a
-// record, throws an InvariantError.
+// The model of a replica's metadata, records and snapshots (PROTOCOL 7). A write that violates the contract of io.ts, such as
+// a gap or a truncation inside a record, throws an InvariantError.
 import { assert, GENESIS_NEXT } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, SnapshotOrigin, UnfinishedSnapshot } from '../stored.ts'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, SnapshotOrigin, UnfinishedSnapshot } from '@coppice/replica'
 
 /** One record of the log as a store holds it. */
 export interface StoredRecord {
@@ -67,7 +66,8 @@ export class StoreContent {
     copy.records = [...this.records]
     copy.commitIndex = this.commitIndex
     copy.snapshot = this.snapshot
-    for (const [id, chunks] of this.chunksBySnapshot) copy.chunksBySnapshot.set(id, [...chunks])
+    copy.#copy = this.#copy
+    for (const [id, chunks] of this.chunksBySnapshot) copy.chunksBySnapshot.set(id, chunks.slice())
     return copy
   }
 

@@ -1,8 +1,7 @@
-// The value files in memory (PROTOCOL 7), for the simulator and for tests.
+// The model of the value files (PROTOCOL 7): what they hold after a sequence of requests.
 import { assert, firstWhere } from '@coppice/protocol'
-import type { ValueRef } from '../journal/values/packing.ts'
-import type { ValueDisk, ValueRequest } from '../journal/values/ports.ts'
-import { Sweep, type SweptFile } from '../journal/values/sweep.ts'
+import type { ValueRef } from '@coppice/replica'
+import { Sweep, type SweptFile, type ValueDisk, type ValueRequest } from '@coppice/replica/internal/journal'
 
 /** The bytes of one append. */
 export interface Extent {

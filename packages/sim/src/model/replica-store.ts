@@ -1,10 +1,12 @@
-// The durable content of one replica store, which the oracle observes. A write that breaks the contract of io.ts is
+// What one replica store has made durable, as the oracle observes it. A write that breaks the contract of io.ts is
 // reported as a violation of the invariant `disk`.
 import { assert, InvariantError } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import { formatMeta, JournalContent, StoreContent } from '@coppice/replica'
-import type { DiskWrite, JournalExtent, ReplicaMeta, SnapshotHeader, StoredRecord } from '@coppice/replica'
+import { formatMeta } from '@coppice/replica'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '@coppice/replica'
 import { Violation } from '../kernel/violation.ts'
+import { JournalContent, type JournalExtent } from './journal-content.ts'
+import { StoreContent, type StoredRecord } from './store-content.ts'
 
 export interface StoreImage {
   readonly meta: ReplicaMeta
@@ -74,6 +76,11 @@ export class ReplicaStore extends StoreContent {
     for (const [id, extents] of image.journals) this.journal.extentsById.set(id, copyOf(extents))
     Object.assign(this.journal.values, { ...image.values, extents: copyOf(image.values.extents) })
     this.destroyed = true
+  }
+
+  /** Returns a copy whose chunks are as they are stored. */
+  copyStored(): StoreContent {
+    return super.copy()
   }
 
   /** The copy has no value files, so its chunks hold their values. */

@@ -1,11 +1,13 @@
-// The journal's files in memory (PROTOCOL 7), for the simulator and for tests.
-import type { SnapshotHeader } from '../stored.ts'
-import { decodeMark, storedEnd } from '../journal/mark.ts'
-import type { Position } from '../journal/record.ts'
-import type { FillRequest, JournalRequest } from '../journal/requests.ts'
-import { isScrubRequest, type ScrubProgress } from '../journal/scrub-ports.ts'
-import { markNeededValues } from '../journal/values/needed-values.ts'
-import { unpackBlock, unpackChunk } from '../journal/values/packing.ts'
+// The model of the journal's files (PROTOCOL 7): what they hold after a sequence of requests.
+import type { Block, JournalRequest, Position, SnapshotHeader } from '@coppice/replica'
+import {
+  contiguousStart,
+  decodeMark,
+  isScrubRequest,
+  markNeededValues,
+  storedEnd,
+} from '@coppice/replica/internal/journal'
+import { unpackBlock, unpackChunk, type FillRequest, type ScrubProgress } from '@coppice/replica/internal/journal'
 import { ValueContent, type Extent } from './value-content.ts'
 
 export type JournalExtent = Extent
@@ -87,6 +89,16 @@ export class JournalContent {
     })
   }
 
+  /** Returns the bytes of a snapshot's journal from `start` on that this lacks. */
+  missingFrom(header: SnapshotHeader | undefined, start: Position): { id: number; at: Position; length: number }[] {
+    if (header?.journal === undefined) return []
+    const { id, blocks, open } = decodeMark(header.journal)
+    const lacks = (block: Block): boolean => this.startOf(id, block.at + block.length) > block.at
+    return blocks
+      .filter((block) => block !== open && block.at >= start && lacks(block))
+      .map(({ at, length }) => ({ id, at, length }))
+  }
+
   /** Returns the position from which this has the journal that a snapshot names. */
   startFor(header: SnapshotHeader | undefined): Position {
     if (header?.journal === undefined) return 0
@@ -99,11 +111,6 @@ export class JournalContent {
     const extents = (this.extentsById.get(id) ?? []).map(({ at, bytes }) => ({ at, length: bytes.length }))
     return contiguousStart(extents, end)
   }
-}
-
-/** Returns the lowest position from which the ascending extents cover all bytes up to `end`. */
-export function contiguousStart(extents: readonly { at: Position; length: number }[], end: Position): Position {
-  return extents.reduceRight((start, { at, length }) => (at < start && at + length >= start ? at : start), end)
 }
 
 function endOf({ at, bytes }: JournalExtent): Position {
