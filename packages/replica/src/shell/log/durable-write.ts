@@ -1,7 +1,7 @@
 // One durable write to a log segment, either inline on the event loop or in the thread pool (inline-sync-policy.ts).
 import { noSpaceCodeOf, type DiskFile } from '@coppice/runtime/server'
 import { writeAll } from '../store/write-all.ts'
-import { InlineSyncPolicy } from './inline-sync-policy.ts'
+import { InlineSyncPolicy, type LogRest } from './inline-sync-policy.ts'
 
 /** Larger writes are slow on any disk, so they never run inline. */
 const MAX_INLINE_BYTES = 256 * 1024
@@ -12,14 +12,18 @@ export type Retry = (write: () => Promise<void>) => Promise<void>
 /** A disk that fills up cuts a write short without an error. */
 const CUT_SHORT = new Error('the write was cut short')
 
+/** By the clock of each process. The simulator runs many processes in one. */
+const rests = new WeakMap<() => number, LogRest>()
+
 export class DurableWriter {
-  readonly #policy = new InlineSyncPolicy()
+  readonly #policy: InlineSyncPolicy
   readonly #retry: Retry
   readonly #now: () => number
 
   constructor(retry: Retry, now: () => number) {
     this.#retry = retry
     this.#now = now
+    this.#policy = new InlineSyncPolicy(rests.getOrInsert(now, { until: -Infinity }))
   }
 
   /**
@@ -35,14 +39,13 @@ export class DurableWriter {
 
   #writeOnce(file: DiskFile, buffers: readonly Uint8Array[], bytes: number, at: number, written: Written): void {
     if (bytes > MAX_INLINE_BYTES) return writeInPool(file, buffers, bytes, at, written)
-    if (this.#policy.isInline) {
-      const begun = this.#now()
-      const error = writeInline(file, buffers, bytes, at)
-      this.#policy.wroteInline(this.#now() - begun)
-      return written(error)
+    const begun = this.#now()
+    const ended: Written = (error) => {
+      this.#policy.wrote(begun, this.#now())
+      written(error)
     }
-    this.#policy.wroteInPool()
-    writeInPool(file, buffers, bytes, at, written)
+    if (this.#policy.isInline(begun)) ended(writeInline(file, buffers, bytes, at))
+    else writeInPool(file, buffers, bytes, at, ended)
   }
 }
 
