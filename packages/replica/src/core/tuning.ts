@@ -597,7 +597,7 @@ export const VALUES = {
   /** A shorter value stays in memory, where its key takes about a third as much anyway. */
   minBytes: 512,
   cacheBytes: 64 * MiB,
-  /** A store begins to use value files when its large values exceed this size, or the cache. */
+  /** A store begins to use value files when the large values that it holds, or has been given, exceed this size or the cache. */
   startBytes: 16 * MiB,
   /** Values are moved from memory only while this much of the disk stays free. It is less than the history leaves. */
   reservedBytes: 1.5 * FREE_DISK_WATERMARK_BYTES,

@@ -64,8 +64,7 @@ export class Table {
   /** Adds a value to the value files if it belongs there. The result must be passed to `put`. */
   store(value: Uint8Array, start: number, end: number): ValueRef | undefined {
     if (end - start < this.#minStoredBytes) return undefined
-    const values = this.#values!
-    return values.accepts(values.residentBytes + end - start) ? values.add(value, start, end) : undefined
+    return this.#values!.offer(value, start, end)
   }
 
   /** Returns the place of the record's value if it is in the value files. */
