@@ -42,12 +42,13 @@ const REASONS: readonly RefusalReason[] = [
 ]
 const REFUSED_OF = ['requests', 'register', 'skip', 'reads'] as const
 
-export function encodeRequests(message: Extract<Message, { kind: 'requests' }>): Uint8Array {
+/** Without `withOps`, the result is only the head, which the operations must follow. */
+export function encodeRequests(message: Extract<Message, { kind: 'requests' }>, withOps = true): Uint8Array {
   const { buffer, start, end } = message.ops
-  const b = new Uint8Array(REQUESTS_HEAD_BYTES + end - start)
+  const b = new Uint8Array(REQUESTS_HEAD_BYTES + (withOps ? end - start : 0))
   const kind = message.ordered === true ? KIND_ORDERED_REQUESTS : RUN_REQUESTS
   writeRequestsHead(b, 0, kind, message, end - start)
-  copyRange(buffer, start, end, b, REQUESTS_HEAD_BYTES)
+  if (withOps) copyRange(buffer, start, end, b, REQUESTS_HEAD_BYTES)
   return b
 }
 

@@ -1,5 +1,5 @@
 // Encodes messages. The first byte is the kind. Control messages follow as JSON, data messages in fixed layouts.
-import type { AppendMessage, ChangesMessage } from '../messages/data.ts'
+import type { AppendMessage, ChangesMessage, RequestsMessage } from '../messages/data.ts'
 import type { Message } from '../messages/index.ts'
 import type { LogChunkMessage, SnapshotChunkMessage } from '../messages/transfer.ts'
 import type { TextPort } from '../contracts/ports.ts'
@@ -85,6 +85,9 @@ export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
       return encodeMessage({ ...message, changes: { buffer: EMPTY_BYTES, start: 0, end: 0 } }, text)
   }
 }
+
+/** Like `encodeHead`, for requests, whose tail is their operations. It keeps the other messages out of a client's bundle. */
+export const encodeRequestsHead = (message: RequestsMessage): Uint8Array => encodeRequests(message, false)
 
 /** Encodes any message. The caller owns the returned bytes. */
 export function encodeMessage(message: Message, text: TextPort): Uint8Array {

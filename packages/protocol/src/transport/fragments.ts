@@ -69,22 +69,31 @@ export class Fragmenter {
     return this.#bytes.length + this.tail.length - this.#at
   }
 
-  next(): Uint8Array {
+  /** Returns the next fragment as a header and views of the message. */
+  nextParts(): Uint8Array[] {
     const first = this.#at === 0
     const n = Math.min(this.#framing.fragmentBytes, this.bytesLeft)
-    const header = first ? FIRST_HEADER_BYTES : NEXT_HEADER_BYTES
-    const frame = this.#framing.allocate(header + n)
-    frame[0] = first ? FRAME_FIRST : n === this.bytesLeft ? FRAME_LAST : FRAME_MIDDLE
-    writeU32(frame, 1, this.#id)
-    if (first) writeU32(frame, NEXT_HEADER_BYTES, this.bytesLeft)
-    const { tail } = this
-    const bytes = this.#bytes
-    const at = this.#at
-    const end = at + n
-    const fromBytes = Math.max(0, Math.min(bytes.length, end) - at)
-    if (fromBytes > 0) frame.set(bytes.subarray(at, at + fromBytes), header)
-    if (fromBytes < n) frame.set(tail.subarray(at + fromBytes - bytes.length, end - bytes.length), header + fromBytes)
+    const header = new Uint8Array(first ? FIRST_HEADER_BYTES : NEXT_HEADER_BYTES)
+    header[0] = first ? FRAME_FIRST : n === this.bytesLeft ? FRAME_LAST : FRAME_MIDDLE
+    writeU32(header, 1, this.#id)
+    if (first) writeU32(header, NEXT_HEADER_BYTES, this.bytesLeft)
+    const [bytes, at, end] = [this.#bytes, this.#at, this.#at + n]
     this.#at = end
+    const parts: Uint8Array[] = [header]
+    if (at < bytes.length) parts.push(bytes.subarray(at, end))
+    if (end > bytes.length) parts.push(this.tail.subarray(Math.max(0, at - bytes.length), end - bytes.length))
+    return parts
+  }
+
+  /** Returns the next fragment as a copy. */
+  next(): Uint8Array {
+    const parts = this.nextParts()
+    const frame = this.#framing.allocate(parts.reduce((sum, { length }) => sum + length, 0))
+    let at = 0
+    for (const part of parts) {
+      frame.set(part, at)
+      at += part.length
+    }
     return frame
   }
 }

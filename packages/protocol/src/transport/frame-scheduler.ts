@@ -11,6 +11,8 @@ export interface FrameSink {
   readonly bufferedBytes: number
   /** Sends one frame, and calls `taken` when the kernel has taken it. */
   send(frame: Uint8Array, taken?: () => void): void
+  /** Like `send`, for a frame that consists of these parts. It saves a copy of each fragment. */
+  sendParts?(parts: readonly Uint8Array[], taken?: () => void): void
 }
 
 interface LargeMessage {
@@ -64,7 +66,8 @@ export class FrameScheduler {
       const size = Math.min(fragmentBytes, fragmenter.bytesLeft)
       if (this.#sink.bufferedBytes + size > windowBytes) return
       this.waitingBytes -= size
-      this.#sink.send(fragmenter.next(), this.#onTaken)
+      if (this.#sink.sendParts === undefined) this.#sink.send(fragmenter.next(), this.#onTaken)
+      else this.#sink.sendParts(fragmenter.nextParts(), this.#onTaken)
       if (fragmenter.bytesLeft === 0) this.#finish(next)
     }
   }

@@ -21,7 +21,9 @@ test.each([undefined, 0, -0x12_34_56_78])(
           done()
         },
       })
-      await new Promise<void>((resolve) => writeFrame(socket as Socket, mask, payload, resolve))
+      await new Promise<void>((resolve) =>
+        writeFrame(socket as Socket, mask, [payload.subarray(0, 5), payload.subarray(5)], resolve),
+      )
       const generateMask = (bytes: Buffer) => bytes.writeInt32LE(mask!)
       const options = {
         fin: true,
@@ -36,3 +38,19 @@ test.each([undefined, 0, -0x12_34_56_78])(
     }
   },
 )
+
+test('a masked frame keeps its bytes until the socket has written it, although its memory is reused', () => {
+  const waiting: { chunk: Buffer; done: () => void }[] = []
+  const socket = new Writable({ write: (chunk: Buffer, _, done) => void waiting.push({ chunk, done }) })
+  const memories = new Set<ArrayBufferLike>()
+  const send = (n: number) => writeFrame(socket as Socket, -1, [new Uint8Array(100_000).fill(n)])
+  for (const n of [0, 1, 2]) send(n)
+  for (let n = 0; n < 20; n++) {
+    const { chunk, done } = waiting.shift()!
+    expect(new Set(chunk.subarray(-100_000))).toEqual(new Set([n ^ 0xff]))
+    memories.add(chunk.buffer)
+    done()
+    send(n + 3)
+  }
+  expect(memories.size).toBe(3)
+})

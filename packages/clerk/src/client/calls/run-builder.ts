@@ -9,7 +9,7 @@ const SHORT = 48
 
 /**
  * Builds the operations of a frame. `bytes` is the total size of the calls' operations, plus 4 bytes for each length.
- * The returned bytes need to stay valid only until the link's `send` returns.
+ * The returned bytes never change, so the link may send large ones without a copy.
  */
 export function buildOps(calls: readonly Call[], bytes: number): Ops {
   return liesInPlace(calls) ? inPlace(calls, bytes) : copied(calls, bytes)

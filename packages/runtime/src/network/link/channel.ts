@@ -39,6 +39,8 @@ export interface Channel {
   readonly socketBytes?: number
   /** Sends one frame, which the caller must not modify afterwards. `sent` is called when the kernel has accepted it. */
   send(frame: Uint8Array, sent?: () => void): void
+  /** @internal Like `send`, for a frame that consists of these parts. */
+  sendParts?(parts: readonly Uint8Array[], sent?: () => void): void
   /** Buffers the frames that follow until `uncork`, which writes them together. */
   cork(): void
   uncork(): void

@@ -6,6 +6,8 @@ import {
   DecodeError,
   decodeClientMessage,
   encodeClientMessage,
+  encodeRequestsHead,
+  FRAGMENT_BYTES,
   isFragment,
   MAX_SEND_QUEUE_BYTES,
   NEWEST_PROTOCOL,
@@ -234,7 +236,9 @@ export class Link {
    */
   send(message: Message): void {
     const known = (this.#owner.convert ?? asKnownOnClientLink)(message, this.version)
-    if (known !== undefined) this.sendBytes(this.#encode(known))
+    if (known?.kind === 'requests' && known.ops.end - known.ops.start > FRAGMENT_BYTES)
+      this.sendBytes(encodeRequestsHead(known), known.ops.buffer.subarray(known.ops.start, known.ops.end))
+    else if (known !== undefined) this.sendBytes(this.#encode(known))
     if (known?.kind === 'watch') this.#keepAlive.onWatch(known.stream)
   }
 

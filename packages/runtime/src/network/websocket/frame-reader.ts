@@ -4,28 +4,14 @@
 import { MAX_FRAME_BYTES, readU32 } from '@coppice/protocol'
 import { joined } from '../../process/concat-bytes.ts'
 import { uninitialized } from '../../process/node-bytes.ts'
+import { giveBack, takeMemory } from './frame-memory.ts'
 import { BINARY_WHOLE, LENGTH_16, LENGTH_64, MASK_BYTES, MASKED } from './frame-writer.ts'
 import { applyMask } from './mask.ts'
 
-/**
- * Frames of this size or more are assembled in reused memory, because allocating new memory for them would cost more
- * than copying them.
- */
+/** Frames of this size or more are assembled in reused memory. */
 const LARGE_BYTES = 16 * 1024
-/** The maximum number of buffers kept for reuse. Many connections may have a partial frame at the same time. */
-const MAX_SPARE = 8
 /** The library ws handles all the frames that it is given, so paced input is passed to it in pieces of this size. */
 const PIECE_BYTES = 8 * 1024
-const spare: Uint8Array[] = []
-
-function takeMemory(length: number): Uint8Array {
-  if (length < LARGE_BYTES) return uninitialized(length)
-  return (spare.pop() ?? uninitialized(MAX_FRAME_BYTES)).subarray(0, length)
-}
-
-function giveBack(bytes: Uint8Array): void {
-  if (bytes.length >= LARGE_BYTES && spare.length < MAX_SPARE) spare.push(new Uint8Array(bytes.buffer))
-}
 
 export class FrameReader {
   readonly #masked: boolean
@@ -127,7 +113,7 @@ export class FrameReader {
       this.#onFrame(bytes.subarray(start, start + length))
       return start + length
     }
-    this.#whole = takeMemory(length)
+    this.#whole = length < LARGE_BYTES ? uninitialized(length) : takeMemory(length)
     this.#have = 0
     return start
   }
@@ -145,7 +131,7 @@ export class FrameReader {
       this.#whole = undefined
       applyMask(whole, 0, whole.length, this.#mask)
       this.#onFrame(whole)
-      giveBack(whole)
+      if (whole.length >= LARGE_BYTES) giveBack(whole)
     }
     return at + n
   }

@@ -111,9 +111,13 @@ export class WsChannel implements Channel {
   }
 
   send(frame: Uint8Array, sent?: () => void): void {
+    this.sendParts([frame], sent)
+  }
+
+  sendParts(parts: readonly Uint8Array[], sent?: () => void): void {
     // Once the closing handshake has begun, ws drops the frame, and counts it as buffered so that the sender stops.
-    if (this.#ws.readyState === CoppiceSocket.OPEN) writeFrame(this.#socket!, this.#nextMask(), frame, sent)
-    else this.#ws.send(frame, BINARY, sent)
+    if (this.#ws.readyState === CoppiceSocket.OPEN) writeFrame(this.#socket!, this.#nextMask(), parts, sent)
+    else this.#ws.send(Buffer.concat(parts), BINARY, sent)
   }
 
   cork(): void {

@@ -47,9 +47,12 @@ interface Loss {
   readonly path: (string | number)[]
 }
 
+const isJsonAtom = (value: unknown): value is string | boolean | null =>
+  typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)
+
 /** Returns the first part that would not read back. An undefined field counts as a missing one. `step` is the value's name. */
 function lossIn(value: unknown, step: string | number = ''): Loss | undefined {
-  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
+  if (isJsonAtom(value)) return undefined
   const { toJSON } = (value ?? {}) as { toJSON?: unknown }
   // The `toJSON` of a Buffer gives an object that is no Buffer when it is read.
   if (typeof toJSON !== 'function' || ArrayBuffer.isView(value)) return lossInData(value)
@@ -60,12 +63,12 @@ function lossIn(value: unknown, step: string | number = ''): Loss | undefined {
 
 /** Like `lossIn`, for a value whose `toJSON` is not called. */
 function lossInData(value: unknown): Loss | undefined {
-  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
-  if (typeof value === 'number') return Number.isFinite(value) ? undefined : { what: String(value), path: [] }
+  if (isJsonAtom(value)) return undefined
+  if (typeof value === 'number') return { what: String(value), path: [] }
   if (typeof value !== 'object') return { what: value === undefined ? 'undefined' : `a ${typeof value}`, path: [] }
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const loss = lossIn(value[i], i)
+      const loss = isJsonAtom(value[i]) ? undefined : lossIn(value[i], i)
       if (loss !== undefined) return { ...loss, path: [i, ...loss.path] }
     }
     return undefined
@@ -78,7 +81,7 @@ function lossInData(value: unknown): Loss | undefined {
   }
   for (const name in value) {
     const field = (value as Record<string, unknown>)[name]
-    const loss = field === undefined ? undefined : lossIn(field, name)
+    const loss = field === undefined || isJsonAtom(field) ? undefined : lossIn(field, name)
     if (loss !== undefined && Object.hasOwn(value, name)) return { ...loss, path: [name, ...loss.path] }
   }
   return undefined
