@@ -18,11 +18,15 @@ const VALUE_BYTES = 2 ** 15
 const FILLER_BYTES = 16 * MiB
 const PROVOKE_MS = 45_000
 /** lmdb prints a refused write itself, and one that was cut short as an I/O error. No server may report the latter as such. */
-const PRINTED_BY_LMDB = /^Error: (No space left on device: Attempting to write page .*|Input\/output error)$/
+const PRINTED_BY_LMDB =
+  /^(Write error: .*)?Error: (No space left on device: Attempting to write page .*|Input\/output error)$/
 
 export const canMount = process.platform === 'linux' && spawnSync('unshare', ['--mount', 'true']).status === 0
 
-/** With `fill`, another program takes the rest of the disk, and with `free` it returns what it took. */
+/**
+ * With `fill`, another program takes the rest of the disk, and with `free` it returns what it took.
+ * `counts.fills` is how often it has found space to take.
+ */
 export function mountDisk(mib: number) {
   const parent = mkdtempSync(join(tmpdir(), 'coppice-full-'))
   execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${mib}m,mode=700`, 'none', parent])
@@ -30,10 +34,12 @@ export function mountDisk(mib: number) {
     execFileSync('umount', ['-l', parent])
     rmSync(parent, { recursive: true })
   })
+  const counts = { fills: 0 }
   const fill = (leftMib: number) =>
     until('a full disk', () => {
       const { bavail, bsize } = statfsSync(parent)
       const bytes = bavail * bsize - leftMib * MiB
+      if (bytes > 0) counts.fills++
       // A file that does not fit gives back all of its space. Servers write meanwhile, so one large file would rarely fit.
       for (let rest = bytes; rest > 0; rest -= FILLER_BYTES)
         spawnSync('fallocate', ['-l', String(Math.min(rest, FILLER_BYTES)), join(parent, `filler-${randomUUID()}`)])
@@ -42,7 +48,7 @@ export function mountDisk(mib: number) {
   const free = () => {
     for (const name of readdirSync(parent)) if (name.startsWith('filler-')) rmSync(join(parent, name))
   }
-  return { parent, fill, free }
+  return { parent, fill, free, counts }
 }
 
 interface Kind {
@@ -114,10 +120,12 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   onTestFinished(() => cluster.stop())
   const refused: string[] = []
   const errors: string[] = []
+  const lmdbLines = new Map<string, number>()
   for (const server of cluster.processes)
     server.onLine = (line) => {
       refused.push(/no space for (\S+) \(ENOSPC, \d+ MiB free\)/.exec(line)?.[1] ?? '')
-      if (!PRINTED_BY_LMDB.test(line) && /^Error: |Input\/output error/.test(line)) errors.push(line)
+      if (PRINTED_BY_LMDB.test(line)) lmdbLines.set(server.id, (lmdbLines.get(server.id) ?? 0) + 1)
+      else if (/^Error: |Input\/output error/.test(line)) errors.push(line)
     }
   const db = await cluster.connect({ timeout: '120s' })
   const model = new ValueModel(VALUE_BYTES)
@@ -180,5 +188,8 @@ export async function expectToOutlastFullDisk(replicas: number, dataMib: number,
   for (const replica of cluster.replicas)
     expect(countOf(replica, 'historyLost') + countOf(replica, 'historyDamaged')).toBe(0)
   expect(errors, 'the errors that the servers have printed').toEqual([])
+  // A server gives lmdb another attempt only after it has found space, and the disk had space only before a fill.
+  for (const [id, lines] of lmdbLines)
+    expect(lines, `the lines of lmdb at ${id}`).toBeLessThanOrEqual(disk.counts.fills)
   return { cluster, db, model, starts }
 }
