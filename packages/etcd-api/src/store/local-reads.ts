@@ -1,7 +1,7 @@
 // Passes a query straight to this process's replica, without a clerk and its link. The replica applies the same rules
 // as for any client: its lease, the caller's token and the commit index. Whatever it refuses is left to the clerk.
 import type { DirectCalls } from '@coppice/clerk/core'
-import { copyRange, within, writeU32, type Index, type Ops } from '@coppice/protocol'
+import { copyRange, within, writeU32, type Epoch, type Index, type Ops } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { monotonicMs } from '@coppice/runtime'
 import { holdingTimers } from '@coppice/runtime/internal/helpers'
@@ -64,7 +64,16 @@ export class LocalReads {
     if (monotonicMs() < this.#slowUntil) return undefined
     const immediate = this.#send(asOps(query, query.length))
     const answer = immediate === undefined ? await this.#awaitAnswer(this.#readId) : immediate.answer
-    return answer && { bytes: answer.buffer.subarray(answer.start, answer.end), minIndex: answer.minIndex }
+    return answer && withBytes(answer)
+  }
+
+  /**
+   * Returns an immediate answer from committed entries, which needs no lease and so may be out of date. The replica must
+   * have entered `minEpoch`.
+   */
+  readCommitted(query: Uint8Array, minEpoch: Epoch): { bytes: Uint8Array; minIndex: Index } | undefined {
+    const answer = this.#send(asOps(query, query.length), true, Math.max(minEpoch, this.#observed.minEpoch))?.answer
+    return answer && withBytes(answer)
   }
 
   close(): void {
@@ -75,12 +84,16 @@ export class LocalReads {
   }
 
   /** Returns undefined unless the replica replies at once. */
-  #send(ops: Ops): { readonly answer: Answer | undefined } | undefined {
-    const { minEpoch, minIndex } = this.#observed
+  #send(
+    ops: Ops,
+    stale = false,
+    minEpoch = this.#observed.minEpoch,
+  ): { readonly answer: Answer | undefined } | undefined {
+    const { minIndex } = this.#observed
     let reply: { readonly answer: Answer | undefined } | undefined
     this.#readId++
     this.#onImmediate = (answer) => (reply = { answer })
-    this.#visit.send({ kind: 'reads', firstReadId: this.#readId, minEpoch, minIndex, stale: false, count: 1, ops })
+    this.#visit.send({ kind: 'reads', firstReadId: this.#readId, minEpoch, minIndex, stale, count: 1, ops })
     this.#onImmediate = undefined
     return reply
   }
@@ -97,6 +110,10 @@ export class LocalReads {
   #askerOf(id: number): Settle | undefined {
     return (id === this.#readId ? this.#onImmediate : undefined) ?? this.#waiting.get(id)
   }
+}
+
+function withBytes({ buffer, start, end, minIndex }: Answer): { bytes: Uint8Array; minIndex: Index } {
+  return { bytes: buffer.subarray(start, end), minIndex }
 }
 
 /** Copies a query of this length. */

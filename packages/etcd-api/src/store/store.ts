@@ -37,6 +37,7 @@ const MAX_BLOCKED_PAUSE_MS = 50
 
 /** Writes are unordered, because many callers share one clerk, and a write that waits must not delay the others. */
 export const UNORDERED = { ordered: false }
+const STATUS = { kind: QUERY_ETCD_STATUS, asWriter: false } as const
 const RENEWAL = { renewal: true }
 const SCAN = { ...UNORDERED, scans: true, timeoutMs: 600_000 }
 /** The interval at which a waiting scan checks its caller and the group, in ms. */
@@ -59,6 +60,8 @@ export interface WatchStart {
   readonly floor: Revision
   /** The difference between a revision and its log index. */
   readonly offset: number
+  /** The newest compaction, if it is known without another read. */
+  readonly compacted?: Revision
 }
 
 /** The caller of a request. Once it has gone, the request is neither sent nor repeated. */
@@ -92,7 +95,7 @@ export class Store {
   isServed = false
   /** The running attempts to prepare, for reads (false) and for writes (true). */
   readonly #preparing = new Map<boolean, Promise<void>>()
-  readonly #resumes: SharedReads<WatchStart>
+  readonly #resumes: SharedReads<WatchStart | undefined>
   readonly #reader: Reader
   #stale: Store | undefined
   #recent: { readonly at: number; readonly status: Promise<Status> } | undefined
@@ -124,7 +127,9 @@ export class Store {
   }
 
   async #prepare(forWrites: boolean): Promise<void> {
-    const { enabled } = await this.status()
+    const committed = this.#readCommitted(STATUS)
+    const enabled =
+      (committed !== undefined && readStoreStatus(committed.body).enabled) || (await this.status()).enabled
     this.isServed = true
     this.enabled ||= enabled
     if (this.enabled || !forWrites) return
@@ -137,7 +142,7 @@ export class Store {
   }
 
   async status(): Promise<Status> {
-    const { body, revision, nextIndex } = await this.read({ kind: QUERY_ETCD_STATUS, asWriter: false })
+    const { body, revision, nextIndex } = await this.read(STATUS)
     return { ...readStoreStatus(body), revision, nextIndex }
   }
 
@@ -149,20 +154,39 @@ export class Store {
   }
 
   /** Throws if the caller may not watch the range. A watch that starts now needs the `latest` revision of the group. */
-  async watchStart({ key, rangeEnd }: KeyRange, latest = false): Promise<WatchStart> {
-    const events = { key, rangeEnd, from: 0, skip: 0, to: 0, prevKv: false, noPut: false, noDelete: false }
-    const { body, revision, nextIndex } = await this.#read({ kind: QUERY_ETCD_EVENTS, events }, latest)
-    const { floor, offset } = readEventsPage(body)
-    return { revision, nextIndex, floor, offset }
+  async watchStart(range: KeyRange, latest = false): Promise<WatchStart> {
+    return watchStartOf(await this.#read(noEventsOf(range), latest))
   }
 
   /**
-   * Like `watchStart`, for a watch with a start revision, which misses nothing by waiting for others of the same range.
-   * They then subscribe in one turn, and so share their feeds too.
+   * Like `watchStart`, for a watch with a start revision. That revision alone decides its events, so it need not wait for
+   * the other members if this replica has committed everything before it. A watch that `mayWait` waits for others of the
+   * same range. They then subscribe in one turn, and so share their feeds too.
    */
-  watchResume(range: KeyRange): Promise<WatchStart> {
-    const key = `${range.key.length} ${Buffer.concat([range.key, range.rangeEnd]).toString('latin1')}`
-    return this.#resumes.read(key, () => this.watchStart(range))
+  async watchFrom(range: KeyRange, startRevision: Revision, mayWait: boolean): Promise<WatchStart> {
+    const key = mayWait && `${range.key.length} ${Buffer.concat([range.key, range.rangeEnd]).toString('latin1')}`
+    const shared = (source: string, read: () => Promise<WatchStart | undefined>) =>
+      key === false ? read() : this.#resumes.read(`${source} ${key}`, read)
+    const start = this.local && (await shared('local', async () => this.#committedWatchStart(range)))
+    if (start !== undefined && startRevision <= start.revision + 1) return start
+    return (await shared('group', () => this.watchStart(range)))!
+  }
+
+  #committedWatchStart(range: KeyRange): WatchStart | undefined {
+    const events = this.#readCommitted(noEventsOf(range))
+    const status = events && this.#readCommitted(STATUS)
+    return status && { ...watchStartOf(events), compacted: readStoreStatus(status.body).compacted }
+  }
+
+  /**
+   * Asks this process's replica alone. The replica must have entered the newest epoch that the clerk knows, because its
+   * state then includes every restore and rollback. A client that has seen their lost writes must be told to list again.
+   */
+  #readCommitted(request: EtcdRequest): QueryReply | undefined {
+    const epoch = this.clerk.configuration?.epoch ?? 0
+    const answer = epoch > 0 ? this.local?.readCommitted(encodeEtcdRequest(request), epoch) : undefined
+    const reply = answer && { ...decodeEtcdReply(answer.bytes), nextIndex: answer.minIndex }
+    return reply?.status === EtcdStatus.OK ? reply : undefined
   }
 
   /** A query, which is linearizable unless the store `isStale`. Throws unless the status is OK or `tolerated`. */
@@ -241,6 +265,17 @@ export class Store {
       throw error
     }
   }
+}
+
+/** A query for no events, which checks the caller's permission for the range. */
+function noEventsOf({ key, rangeEnd }: KeyRange): EtcdRequest {
+  const events = { key, rangeEnd, from: 0, skip: 0, to: 0, prevKv: false, noPut: false, noDelete: false }
+  return { kind: QUERY_ETCD_EVENTS, events }
+}
+
+function watchStartOf({ body, revision, nextIndex }: QueryReply): WatchStart {
+  const { floor, offset } = readEventsPage(body)
+  return { revision, nextIndex, floor, offset }
 }
 
 /**

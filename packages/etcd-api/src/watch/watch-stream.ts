@@ -169,8 +169,8 @@ export class WatchStream {
   #startOf(request: CreateRequest): Promise<WatchStart> {
     const now = monotonicMs()
     this.#firstWatchAt ??= now
-    const mayWait = request.startRevision > 0 && now - this.#firstWatchAt < NEW_STREAM_MS
-    return mayWait ? this.#store.watchResume(request) : this.#store.watchStart(request, request.startRevision <= 0)
+    if (request.startRevision <= 0) return this.#store.watchStart(request, true)
+    return this.#store.watchFrom(request, request.startRevision, now - this.#firstWatchAt < NEW_STREAM_MS)
   }
 
   /** Returns the reason if the request is rejected. */
@@ -196,7 +196,8 @@ export class WatchStream {
     while (this.#watchers.has(this.#nextId)) this.#nextId++
     const id = watchId === 0n ? this.#nextId++ : watchId
     // Only a compaction is final. What this replica's history lacks, that of another member may have.
-    const compacted = startRevision > 0 && startRevision <= floor ? (await status()).compacted : -Infinity
+    const compacted =
+      startRevision > 0 && startRevision <= floor ? (created.compacted ?? (await status()).compacted) : -Infinity
     const isLost = startRevision > revision + 1 && this.#call.gateway.access.isUndone(startRevision - revision)
     if (startRevision < compacted || isLost) {
       const compactRevision = isLost ? revision : Math.max(floor, compacted)
