@@ -18,6 +18,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['doctor', async () => (await import('./commands/inspect/doctor.ts')).addDoctor],
   ['elect', async () => (await import('./commands/locks/elect.ts')).addElect],
   ['leader', async () => (await import('./commands/locks/elect.ts')).addElect],
+  ['lease-reads', async () => (await import('./commands/members/lease-reads.ts')).addLeaseReads],
   ['epochs', async () => (await import('./commands/inspect/epochs.ts')).addEpochs],
   ['events', async () => (await import('./commands/inspect/events.ts')).addEvents],
   ['group', async () => (await import('./commands/members/group.ts')).addGroup],

@@ -1,5 +1,6 @@
 // The coppice command with all its subcommands, in the order of the help text.
 import type { Command } from 'commander'
+import { addLeaseReads } from './commands/members/lease-reads.ts'
 import { addAffinity } from './commands/members/affinity.ts'
 import { addAlerts } from './commands/inspect/alerts.ts'
 import { addAudit } from './commands/security/audit.ts'
@@ -61,7 +62,7 @@ const SECTIONS: Readonly<Record<string, readonly ((program: Command) => void)[]>
   'Restore and recover': [addRestore, addRecover, addRestored],
   'Control access': [addToken, addQuota, addCerts, addSecure, addAudit],
   'Change members': [addSize, addHandover, addReplica, addReconfigure, addConfigsvc, addAffinity, addTimeouts],
-  'Groups and machines': [addGroup, addWork, addSkip],
+  'Groups and machines': [addGroup, addWork, addSkip, addLeaseReads],
   'Test and measure': [addBench, addChaos, addSim, addCheckHistory],
   'This program': [addVersion, addCompletion, addIds, addHelp],
 }

@@ -391,6 +391,13 @@ test.each([
   expect(restartBlockersOf(inspected, 'server')).toEqual(findings.map(describeFinding))
 })
 
+test('a member without a lease blocks a restart, unless lease reads are off', () => {
+  const blockersWith = (leaseReads: boolean) =>
+    restartBlockersOf({ ...cluster(), state: { ...STATE, params: { ...STATE.params, leaseReads } } }, 'server')
+  expect(blockersWith(true)).toContain('member r1 holds no lease')
+  expect(blockersWith(false)).toEqual([])
+})
+
 test('a replica with other code is named, even if it is a spare, and so is the upgrade that waits for a member', () => {
   const has = (version: string, digest: string): Changes => ({
     status: { machine: 'till/1', code: { version, of: 'files', digest } },

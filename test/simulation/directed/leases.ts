@@ -4,6 +4,16 @@ import { at, backupOf, cutOff, START_MS, scenario } from '../kit/scenario.ts'
 import type { Scenario } from '../kit/scenario.ts'
 
 export const LEASE_SCENARIOS: readonly Scenario[] = [
+  // L5: an operator keeps turning lease reads off and on, under the faults that the seed has planned.
+  scenario(
+    'lease-reads-are-switched-under-faults',
+    (c, nemesis) => {
+      nemesis.start()
+      for (let ms = START_MS; ms < c.plan.healMs; ms += 400)
+        c.kernel.at(ms, () => c.requestLeaseReads(c.oracle.registers.newest?.params.leaseReads === false))
+    },
+    { sleeps: 'all' },
+  ),
   // A backup keeps a lease and cannot be notified of the next epoch. The leader dies, and its successor must wait for
   // that lease.
   at('leaseholder-cut-off-while-leaders-change', (c, n) => {

@@ -12,6 +12,30 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
     seeds: 3,
   },
   {
+    // The linearizability checker finds a stale read.
+    name: 'lease reads stay on',
+    rule: 'L5',
+    edits: [{ file: `${CORE}/attempt/reconfigure.ts`, find: '{ ...params, leaseReads }', replace: 'params' }],
+    scenario: 'member-is-paused-with-its-clocks',
+    seeds: 1,
+  },
+  {
+    name: 'lease reads end within an epoch',
+    rule: 'L5',
+    edits: [
+      { file: `${CORE}/group/operator-plans.ts`, find: 'leaseReads === chosen.params.leaseReads', replace: 'true' },
+    ],
+    scenario: 'member-is-paused-with-its-clocks',
+    seeds: 1,
+  },
+  {
+    name: 'grant although lease reads are off',
+    rule: 'L5',
+    edits: [{ file: `${CORE}/liveness/leases.ts`, find: '!chosen.params.leaseReads', replace: 'false' }],
+    scenario: 'member-restarts-without-lease-reads',
+    seeds: 3,
+  },
+  {
     name: 'no wait after election',
     rule: 'L4',
     edits: [

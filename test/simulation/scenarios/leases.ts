@@ -1,8 +1,17 @@
 // Directed scenarios about which members may hold a lease while leaders and epochs change (PROTOCOL 1 P4, 2.6, 3 L2,
 // L4).
+import type { AdminResult } from '@coppice/protocol'
 import { check } from '@coppice/sim/internal/kit'
 import type { Scenario } from '../kit/scenario.ts'
-import { scripted } from '../kit/script.ts'
+import { scripted, type Script } from '../kit/script.ts'
+
+/** Returns when the operator has been told that lease reads are off. */
+async function turnLeaseReadsOff(s: Script): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<AdminResult>()
+  s.c.requestLeaseReads(false, resolve)
+  const { ok, message } = await promise
+  check(ok, 'L5', () => message)
+}
 
 export const LEASE_SCENARIOS: readonly Scenario[] = [
   // A member that holds a lease is partitioned, and an operator immediately requests an epoch without that member. The
@@ -68,6 +77,30 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     await s.until(() => s.c.oracle.registers.epoch > 1, 2_900)
     await s.until(() => !holder!.paused, 3_000)
     await s.sleep(50)
+  }),
+  // Just after lease reads were turned off, a member's virtual machine is paused with all its clocks. It misses a new
+  // epoch and a write, and is asked for that key when it resumes. With a lease, it would return the old value.
+  scripted('member-is-paused-with-its-clocks', async (s) => {
+    const [, , holder] = s.members
+    const [writer, reader] = [s.client('writer'), s.reader(holder!)]
+    await writer.puts('k', 1)
+    await s.until(() => holder!.view!.leaseValid(holder!.clock.now()))
+    await turnLeaseReadsOff(s)
+    await s.sleep(20)
+    check((await reader.read('k', 100)) !== undefined, 'I10', () => 'a member does not answer without a lease')
+    s.cut(holder!.id, s.c.names)
+    holder!.sleeps(3_000, false)
+    await writer.puts('k', 1)
+    await s.until(() => !holder!.paused)
+    await reader.read('k', 500)
+  }),
+  // A restarted member asks for a lease, because it does not know the group's parameters yet.
+  scripted('member-restarts-without-lease-reads', async (s) => {
+    await turnLeaseReadsOff(s)
+    const [, , member] = s.members
+    member!.crash()
+    member!.start()
+    await s.sleep(1_000)
   }),
   // A member gets a lease from the config leader, and a new leader is elected right afterwards. The new leader is
   // immediately asked for an epoch without that member.

@@ -134,6 +134,7 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['reconfigure --to r4', members(/\["r4","r2","r3"/)],
   ['replica remove r3', members(/^(?!.*r3).*r2/)],
   ['replica replace r3 r4', members(/^(?!.*r3).*r4/)],
+  ['lease-reads off', { leaves: ['coppice status', /lease reads are off/] }],
   ['timeouts --fail', { leaves: ['coppice timeouts', / 3000ms .* 20000ms /] }],
   ['timeouts --min', { leaves: ['coppice timeouts', / 1000ms .* off$/m] }],
   ['group create orders', { leaves: ['coppice group ls', /^orders /m] }],

@@ -5,6 +5,7 @@ import { type Ran, runNode } from '../../kit/command.mjs'
 import { Host } from '../../kit/host.ts'
 import { until } from '../../kit/index.mjs'
 import { Network } from '../support/network.ts'
+import { succeeds } from '../support/sized-cluster.ts'
 
 const MINUTE_MS = 60_000
 const network = Network.create(4)
@@ -20,12 +21,21 @@ afterAll(async () => {
 
 interface StatusJson {
   readonly members: readonly string[]
-  readonly processes: readonly { readonly id: string; readonly role: string; readonly authMode: string }[]
+  readonly processes: readonly {
+    readonly id: string
+    readonly role: string
+    readonly authMode: string
+    readonly lease: unknown
+  }[]
 }
 
 /** The command as an operator gives it on the first host: without any secret. */
 async function statusOn(host: Host): Promise<StatusJson> {
   return JSON.parse((await host.coppice(['status', '-o', 'json'])).out) as StatusJson
+}
+
+async function leasesOn(host: Host): Promise<number[]> {
+  return (await statusOn(host)).processes.map(({ lease }) => lease).filter((lease) => typeof lease === 'number')
 }
 
 async function whole(host: Host): Promise<StatusJson> {
@@ -77,6 +87,25 @@ testInNetwork('the cluster serves without a stopped host, which returns with run
   expect(await app({ COPPICE_URL: url, COPPICE_TOKEN: lines.token })).toMatchObject({ code: 0 })
   await first.start(['run'])
   await whole(second)
+})
+
+testInNetwork('lease reads stay off in all groups, also in a later one and after a restart of all hosts', async () => {
+  const settingAfter = async (...mode: string[]) =>
+    JSON.parse(await succeeds(first, 'lease-reads', ...mode, '-o', 'json')).groups
+  const both = (leaseReads: boolean) => ['main', 'later'].map((group) => ({ group, leaseReads }))
+  expect(await settingAfter('off')).toEqual([{ group: 'main', leaseReads: false }])
+  await succeeds(first, 'group', 'create', 'later')
+  await Promise.all([first, second, third].map((host) => host.kill()))
+  await Promise.all([first, second, third].map((host) => host.start(['run'])))
+  await whole(first)
+  expect(await app({ COPPICE_URL: lines.url, COPPICE_TOKEN: lines.token })).toMatchObject({ out: 'hello\n' })
+  expect(await settingAfter()).toEqual(both(false))
+  expect(await statusOn(first)).toMatchObject({ leaseReads: false })
+  expect(await leasesOn(first)).toEqual([])
+
+  await settingAfter('on')
+  expect(await settingAfter()).toEqual(both(true))
+  await until('three leases', async () => (await leasesOn(first)).length === 3)
 })
 
 testInNetwork('a fourth host becomes a spare', async () => {

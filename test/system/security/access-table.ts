@@ -298,6 +298,7 @@ export const COMMAND_ROWS: Readonly<Record<string, CommandRow>> = {
   'configsvc replace': { ...ADMIN, args: 'c1 --with c2=REPLICA', onlyRefused: CHANGES },
   restart: { ...ADMIN, args: '--exec false', onlyRefused: CHANGES },
   affinity: { ...ADMIN, args: 'auto' },
+  'lease-reads': { ...ADMIN, args: 'on' },
   timeouts: { ...ADMIN, args: '--reset' },
   'group create': { ...OPERATOR, args: 'another', onlyRefused: CHANGES },
   'group extend': { ...OPERATOR, args: 'payroll', isFiltered: true },

@@ -86,11 +86,12 @@ function actionOf(message: Message, ownGroup: string, actor: Actor): Action | un
   if (message.kind === 'changeConfigServers')
     return { group: ownGroup, action: 'config-servers.change', details: message.change }
   if (message.kind === 'admin') {
-    const { group, to, affinity, unregister, timeouts, size } = message
+    const { group, to, affinity, unregister, timeouts, size, leaseReads } = message
     if (message.remove === true) return { group, action: 'group.remove' }
     if (unregister !== undefined) return { group, action: 'replicas.remove', details: { replicas: unregister } }
     if (timeouts !== undefined) return { group, action: 'timeouts.set', details: timeouts }
     if (size !== undefined) return { group, action: 'size.set', details: { size } }
+    if (leaseReads !== undefined) return { group, action: 'lease-reads.set', details: { leaseReads } }
     if (affinity !== undefined) return { group, action: 'affinity.set', details: { affinity } }
     return { group, action: message.handover === true ? 'primary.handover' : 'members.change', details: { to } }
   }

@@ -167,6 +167,8 @@ const admin = z.strictObject({
   standbys: z.optional(z.array(nodeIdSchema).check(z.maxLength(MAX_MEMBERS))),
   /** Sets the affinity mode instead of changing members. `to` must be empty. */
   affinity: z.optional(affinitySchema.shape.mode),
+  /** Turns lease reads on or off instead of changing members (L5). `to` must be empty. */
+  leaseReads: z.optional(z.boolean()),
   /** Changes the timeouts instead of the members. `to` must be empty. */
   timeouts: z.optional(timeoutsChangeSchema),
   /**

@@ -20,6 +20,7 @@ export const AUDIT_ACTIONS = {
   'members.change': 'an operator changes the members of a group',
   'primary.handover': 'an operator moves the primary of a group',
   'affinity.set': '`coppice affinity` changes where the primary should run',
+  'lease-reads.set': 'lease reads are turned on or off',
   'host.join': 'a host joins the cluster',
   'replicas.remove': 'replicas are removed from the cluster',
   'config-servers.change': 'a config server is added, removed or replaced',

@@ -22,7 +22,9 @@ type Older<M extends Message> = (message: M) => Message | undefined
 export type News = { readonly [K in Message['kind']]?: Older<Extract<Message, { readonly kind: K }>> }
 
 /** The additions of every wire version to the messages that clients send or receive. */
-const CLIENT_NEWS: Readonly<Record<number, News>> = {}
+const CLIENT_NEWS: Readonly<Record<number, News>> = {
+  17: { admin: (request) => (request.leaseReads === undefined ? request : undefined) },
+}
 
 /** The additions to the messages between servers. It is a function, so that a client's bundle can leave it out. */
 const serverNews = (): Readonly<Record<number, News>> => ({

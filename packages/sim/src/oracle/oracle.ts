@@ -311,6 +311,9 @@ export class Oracle {
   /** Checks I4: no replica holds a valid lease for an epoch older than the active epoch. */
   #lease(host: ReplicaHost): void {
     const { view } = host
+    const chosen = this.registers.newest
+    if (chosen?.params.leaseReads === false && view?.meta.epoch === chosen.epoch)
+      check(!view.leaseValid(host.clock.now()), 'L5', () => `${host.id} holds a lease, although lease reads are off`)
     // Skip a host that was suspended without any clock revealing it, because its replica cannot know that the lease has
     // expired. Reads must not rely on leases on such hosts.
     if (view === undefined || view.meta.epoch >= this.registers.epoch || host.clock.deceived) return

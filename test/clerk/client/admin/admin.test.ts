@@ -144,6 +144,7 @@ const QUESTIONS: readonly (readonly [string, Ask])[] = [
 const CHANGES: readonly (readonly [string, Ask])[] = [
   ['reconfigure', (admin, options) => admin.reconfigure(['r2'], 'x', options)],
   ['handover', (admin, options) => admin.handover('r2', 'x', options)],
+  ['setLeaseReads', (admin, options) => admin.setLeaseReads(false, 'x', options)],
   ['setAffinity', (admin, options) => admin.setAffinity('auto', 'x', options)],
   ['changeConfigServers', (admin, options) => admin.changeConfigServers({ add: null, remove: 'c1' }, 'x', options)],
 ]

@@ -27,9 +27,10 @@ Examples:
   coppice size 5 --group orders`,
     )
     .action(async (asked: ClusterSize | undefined, _flags, command: Command) => {
-      const { readSize, resize } = await import('../../change/resize.ts')
+      const { readAllRegisters, resize } = await import('../../change/resize.ts')
       const settings = settingsFor(command)
-      const { main, groups } = asked === undefined ? await readSize(settings) : await resize(settings, asked, note)
+      const { main, groups } =
+        asked === undefined ? await readAllRegisters(settings) : await resize(settings, asked, note)
       const voters = main.configServers.map(({ id }) => id)
       const rows = groups.map(({ group, members, followsSize = false }) => ({ group, members, followsSize }))
       if (settings.output === 'json') return printJson({ size: main.size ?? null, voters, groups: rows })

@@ -48,6 +48,8 @@ export interface AttemptPlan {
   readonly wanted: number
   /** P9: where the members belong after this attempt. Default: as before. */
   readonly placement?: Placement
+  /** L5: whether the new epoch has lease reads. Default: as before. */
+  readonly leaseReads?: boolean
   /**
    * The id of the operator request that this attempt carries out. The request's result is stored in the same register
    * value that activates the new epoch.

@@ -1,7 +1,7 @@
 // One attempt at a new epoch, through the steps of PROTOCOL 2: RESERVE, PREPARE, DRAIN, SEAL, ENTER, RELINQUISH,
 // ACTIVATE. An attempt is either activated or abandoned, and cannot be abandoned once its activation has been proposed.
 import { GENESIS_LINEAGE, GENESIS_NEXT, MAX_ADMIN_RESULTS, configurationOf } from '@coppice/protocol'
-import type { CatchUp, ConfigState, Epoch, EpochSummary, Index, Lineage, NodeId } from '@coppice/protocol'
+import type { CatchUp, ConfigState, Epoch, EpochSummary, Index, Lineage, NodeId, Params } from '@coppice/protocol'
 import { MAX_HISTORY } from '../tuning.ts'
 import { placementOf, withPlacement } from '../group/preference.ts'
 import { losesRestoredState } from '../register/restored-start.ts'
@@ -85,7 +85,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
     digest: begun.digest,
     sources: shippers.map(({ id, base }) => ({ server: entryOf(prev, id), base })),
     members: next.map((id) => entryOf(prev, id)),
-    params: prev.params,
+    params: paramsAfter(prev, plan),
     ...(begun.time === undefined ? {} : { time: begun.time }),
   }
   const goingDown = plan.cause === 'leave' ? prev.members.filter((id) => !next.includes(id)) : []
@@ -192,6 +192,10 @@ function failoverOrder(
   return [primary, ...answered, ...targets.filter((id) => id !== primary && !answered.includes(id))]
 }
 
+function paramsAfter({ params }: ConfigState, { leaseReads = params.leaseReads }: AttemptPlan): Params {
+  return { ...params, leaseReads }
+}
+
 function patienceFor(plan: AttemptPlan, next: readonly NodeId[]): Patience {
   if (plan.cause !== 'failover') return 'normal'
   return next.length > plan.least ? 'brief' : 'long'
@@ -223,6 +227,7 @@ function activation(
     start,
     checkpointId,
     wanted: plan.wanted,
+    params: paramsAfter(s, plan),
     adminResults: [...s.adminResults, ...result].slice(-MAX_ADMIN_RESULTS),
     history: [...s.history, summary].slice(-MAX_HISTORY),
   }

@@ -60,6 +60,16 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
     )
   }
   if (admin.affinity !== undefined) return answer(true, `affinity of group ${chosen.group} is ${admin.affinity}`)
+  if (admin.leaseReads !== undefined) {
+    const { adminId, leaseReads } = admin
+    const { members, wanted } = chosen
+    const detail = `lease reads are ${leaseReads ? 'on' : 'off'}`
+    if (chosen.epoch === 0 || leaseReads === chosen.params.leaseReads) return answer(true, detail)
+    if (!running) return answer(false, `group ${chosen.group} is stopped: bring its members back first`)
+    // L5: a new epoch ends all leases of the old one.
+    const plan = { next: members, least: members.length, planned: true, wanted }
+    return planOf({ ...plan, cause: 'operator', detail, leaseReads, adminId })
+  }
   if (admin.size !== undefined) {
     if (chosen.group === DEFAULT_GROUP || admin.size === (at.size ?? admin.size))
       return answer(true, `group ${chosen.group} follows the size ${admin.size}`)

@@ -17,6 +17,8 @@ export interface PendingAdmin {
   readonly standbys: readonly NodeId[] | undefined
   /** The affinity mode to set. A request with this field changes nothing else. */
   readonly affinity: Affinity['mode'] | undefined
+  /** Whether reads may rely on leases from now on. A request with this field changes nothing else. */
+  readonly leaseReads: boolean | undefined
   /** The timeouts to set. A request with this field changes nothing else. */
   readonly timeouts: TimeoutsChange | undefined
   /** The size of the cluster, which the group is to follow. A request with this field changes nothing else. */

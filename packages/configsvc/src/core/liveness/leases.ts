@@ -22,6 +22,7 @@ export class Leases {
     if (!chosen.members.includes(from.id)) return `${from.id} is not a member of epoch ${epoch}` // L2
     const entry = chosen.servers.find((s) => s.id === from.id)
     if (entry?.storeId !== from.storeId) return `${from.id} is registered with a different data directory` // L2
+    if (!chosen.params.leaseReads) return 'lease reads are off' // L5: a restarted replica asks before it knows that
     if (this.closed) return `epoch ${epoch} is being replaced` // L2: no attempt at or past RELINQUISH
     return undefined
   }
