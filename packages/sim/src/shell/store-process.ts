@@ -13,8 +13,11 @@ import { flushMs } from '../kernel/disk.ts'
 
 /** The mean duration of a turn of the event loop, and of a call that the page cache serves. */
 const QUICK_MS = 0.02
-/** A synchronous call that waits for the medium seems this slow to the store, which then prefers the thread pool for a while. */
-const BLOCKED_MS = 2
+/**
+ * A synchronous call takes no simulated time, but seems this slow to the store, which then prefers the thread pool for a while.
+ * Most writes thus take the disk's time, and can be torn.
+ */
+const BLOCKED_MS = { read: 2, flush: 20 }
 /** The fraction of processes whose synchronous reads miss the page cache. */
 const COLD_PROCESSES = 0.3
 
@@ -66,7 +69,7 @@ export class StoreProcess implements DiskTiming {
   }
 
   block(call: DiskCall): void {
-    if (call === 'flush' || (call === 'read' && this.#isCold)) this.#blockedMs += BLOCKED_MS
+    if (call === 'flush' || (call === 'read' && this.#isCold)) this.#blockedMs += BLOCKED_MS[call]
   }
 
   release(): void {
