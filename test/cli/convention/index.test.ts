@@ -260,6 +260,14 @@ test.each(['frobnicate', 'kv get a b c', 'kv put a b --ttl soon', 'kv', 'settle 
   (typed) => expect(hintsFor(typed.split(' '))).toEqual([]),
 )
 
+test.each([
+  ['queue dead mail', 'queue jobs QUEUE --state dead'],
+  ['settings', 'help settings'],
+  ['config set history 1GiB', 'help settings'],
+])('the guess "%s" leads to "%s"', (typed, meant) =>
+  expect(hintsFor(typed.split(' '))).toEqual([`try: coppice ${meant}`]),
+)
+
 test('every hint names a command and flags that exist', () => {
   for (const meant of COMMAND_HINTS.flatMap(([, ...each]) => each)) {
     const { command, unknownOptions } = readLine(program, meant.split(' '))

@@ -1,5 +1,5 @@
 // Hints for the commands and flags of etcdctl and consul that this program spells differently, and for the
-// usual guesses at how a server starts. Commander itself suggests the names that are only misspelt. A hint repeats
+// usual guesses at other commands. Commander itself suggests the names that are only misspelt. A hint repeats
 // nothing that was typed, which may be a password.
 
 const START_CONFIG_SERVER = 'server configsvc --id ID --listen HOST:PORT --peers ID=HOST:PORT,… --data DIR'
@@ -37,6 +37,8 @@ export const COMMAND_HINTS: readonly (readonly [typed: RegExp, ...meant: string[
   [/^(lock (ls|list)$|semaphores?\b)/, 'locks'],
   [/^locks (release|rm|del|delete|remove)\b/, 'unlock NAME'],
   [/^lock [^- ]\S*($| [^-])/, 'lock NAME -- COMMAND'],
+  [/^(queues?|jobs) (dead|failed)\b/, 'queue jobs QUEUE --state dead'],
+  [/^(settings?|config (set|get|show|ls|list))\b/, 'help settings'],
   [/^(user add|acl token create)\b/, 'token create NAME --scope read,write'],
   [/^((user|acl token) (ls|list)|tokens)\b/, 'token ls'],
   [/^(user|acl token) (rm|del|delete|remove)\b/, 'token revoke NAME'],

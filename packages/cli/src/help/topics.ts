@@ -57,7 +57,11 @@ ${layout.columns(settingOptions().map(({ flags, description }) => [flags, descri
 
 The flag of a list may be repeated. A flag that is not given comes from the environment, such as COPPICE_BACKUP_TO, or
 else from ./coppice.json, such as "backupTo". A host of "coppice init" or "coppice join" stores most of these flags, so
-"coppice run" need not repeat them.`)
+"coppice run" need not repeat them.
+
+A server reads its settings when it starts. To change one, stop the command that runs the server, and start it again with
+the new flag, on one host at a time: "coppice run --data /var/lib/coppice --history 1GiB". "coppice run --unset history"
+removes a stored setting.`)
 }
 
 const CONVENTIONS = `ls and list mean the same. So do rm, del, delete and remove, which also stand for revoke. -y is short for

@@ -64,7 +64,7 @@ function addLists(parent: Command): void {
     .option('--limit <n>', 'list at most this many jobs', countOption(1), 100)
     .addHelpText(
       'after',
-      "\nA job's age is the time that it has spent in its state.\n\nExample:\n  coppice queue jobs mail",
+      "\nA job's age is the time that it has spent in its state.\n\nExamples:\n  coppice queue jobs mail\n  coppice queue jobs mail --state dead",
     )
     .action((name: string, { state, limit }: { state?: State; limit: number }, command: Command) =>
       withQueue(command, name, (queue, isJson) => showJobs(queue, state, limit, isJson)),

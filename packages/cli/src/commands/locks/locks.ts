@@ -19,6 +19,9 @@ export function addLocks(program: Command): void {
     .addHelpText(
       'after',
       `
+A line has the fencing token, the number of waiters, the lock's name and its owner: the name of the process that holds
+it, which is HOST/PID by default.
+
 Token 0 marks a free lock that has waiters, or whose last holder did not release it. A semaphore consists of the locks
 NAME/queue and NAME/permit/…, and the line of each held permit ends with the semaphore's use. JSON has it in "semaphores".
 A line ends with the process names of the first ten waiters, in the order of their turns. JSON has them in "waiting".
