@@ -44,7 +44,7 @@ test('no problem is reported when all servers answer', () => {
 test('the loss of two replicas of three is reported', () => {
   expect(problemsOf(state(), without('r2', 'r3', 'r4'), 'server', { options: '--config c:1' })).toEqual([
     'group main is stopped: 1 of 3 members is up (r1), and 2 are needed. Missing: r2, r3. ' +
-      'Every member holds all acknowledged writes. ' +
+      'It accepts no writes. ' +
       'Start at least 1 of them again: coppice server replica --id ID …, with its previous data directory. ' +
       'If they are lost for good, remove them: "coppice host remove r2 r3 --config c:1".',
   ])
@@ -109,6 +109,17 @@ test('an election is reported when there is no leader', () => {
   expect(problemsOf(state(), leaderless, 'server')).toEqual([
     'the config service has no leader: an election is in progress. Check again in a few seconds.',
   ])
+})
+
+test.each([state(), undefined])('a split history is reported, and no member is said to have all writes', (known) => {
+  const conditions = [{ code: 'split-history', message: 'c2 holds another history of the cluster than c3' }]
+  const seen = without('c1', 'r1').map((each) => (each.id === 'c2' ? { ...each, role: 'configsvc', conditions } : each))
+  const output = problemsOf(known, seen, 'run')
+  expect(output).toEqual([
+    expect.stringContaining('no leader, because c2 holds another history of the cluster than c3'),
+  ])
+  expect(output[0]).toContain('may have acknowledged writes that the other lacks')
+  expect(output[0]).toContain('on the host of c1')
 })
 
 test('the advice for a server of coppice run is to start it on its host', () => {

@@ -6,6 +6,8 @@ import type { Directory, SupervisedHost } from './supervised-host.ts'
 export class Condition {
   /** Disks that were rolled back, or that hold writes which the group lacks, until they have caught up. */
   readonly outdated = new Set<Directory>()
+  /** The number of starts from an older disk since no host was outdated. */
+  rollbacks = 0
   readonly #fleet: Fleet
   /** For each disk, the `moves` of each host when they were last together in a serving cluster. Default: 0. */
   readonly #known = new Map<Directory, Map<SupervisedHost, number>>()
@@ -19,6 +21,19 @@ export class Condition {
   get holds(): boolean {
     const intact = this.#intact(this.#fleet.running).filter(({ isClosed }) => !isClosed)
     return intact.some((anchor) => anchor.isVoter && this.#isMajority(this.#knowing(anchor, intact)))
+  }
+
+  /**
+   * The condition of rule 4. One older disk can begin only one other history, and needs a quorum for that. A majority
+   * thus holds one of the two, and must not have been fenced. Further rollbacks can leave no such majority.
+   */
+  get isSplitDecided(): boolean {
+    const { hosts, running } = this.#fleet
+    const isStarted = ({ state, hasGivenUp, isClosed, isFull }: SupervisedHost): boolean =>
+      (state === 'running' || hasGivenUp) && !isClosed && !isFull
+    const isKnown = (host: SupervisedHost): boolean =>
+      !this.#seemsMoved(host) && this.#knowing(host, running).length === running.length
+    return this.rollbacks === 1 && hosts.every(isStarted) && running.every(isKnown)
   }
 
   /** Whether an outdated disk is in use while no intact majority can contradict it. */

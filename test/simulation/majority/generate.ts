@@ -62,6 +62,43 @@ export function randomSequence(seed: number): string {
   return words.join(' ')
 }
 
+/**
+ * A sequence that can split the history, which `randomSequence` seldom does: a minority goes down before the other voters,
+ * and returns with an older disk of one of them. Random events follow.
+ */
+export function randomSplit(seed: number): string {
+  const random = new Prng(seed)
+  const hosts = random.pick([3, 3, 3, 4, 4, 5, 5])
+  const members = hosts === 5 ? random.pick([3, 5]) : 3
+  const groups = random.pick([1, 2, 3])
+  const layout = { hosts, members, groups, primary: 1 + random.int(3), snapshotBytes: random.pick([0, 200]) }
+  const words = Object.entries(layout).map(([name, value]) => `${name}=${value}`)
+  const down = new Set<number>()
+  const toggle = (host: number, start = 'start'): void => {
+    words.push(`${down.has(host) ? start : random.pick(['crash', 'stop'])}${host}`)
+    if (!down.delete(host)) down.add(host)
+  }
+  const overlap = (chance: number, ms: number): void => {
+    if (random.chance(chance)) words.push(`${words.pop()}+${random.int(ms)}`)
+  }
+  const voters = random.shuffle(Array.from({ length: members }, (_, i) => i + 1))
+  const [minority, majority] = [voters.slice(0, members >> 1), voters.slice(members >> 1)]
+  for (const part of [minority, majority]) {
+    // A restart adds epochs that the older disk may lack.
+    if (random.chance(0.3)) for (const host of [part[0]!, part[0]!]) toggle(host)
+    if (part === majority && hosts > members && random.chance(0.5)) toggle(hosts)
+    for (const host of part) toggle(host)
+  }
+  toggle(random.pick(majority), 'rollback')
+  for (const host of minority) toggle(host)
+  overlap(0.5, 5_000)
+  for (let left = random.int(5); left > 0; left--) {
+    toggle(1 + random.int(hosts), random.chance(0.2) ? 'rollback' : 'start')
+    overlap(0.3, random.pick([1, 600, 3_000]))
+  }
+  return words.join(' ')
+}
+
 /** The beginning of a random sequence, after which every set of hosts that may fail is lost. */
 export function randomLosses(seed: number): string {
   const words = randomSequence(seed).split(' ')

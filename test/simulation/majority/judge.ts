@@ -1,8 +1,9 @@
-// Checks three rules between the events of a sequence.
+// Checks four rules between the events of a sequence.
 //
 // 1. While an intact majority runs (condition.ts), each group serves reads and writes, with every acknowledged write.
 // 2. No replica removes an acknowledged write that its group lacks, and a running replica that has one reports it.
 // 3. Such a majority takes every intact host back: the hosts store each other's addresses, and those that vote are members.
+// 4. After a single rollback, each group serves once all hosts have been started, even if the history has split.
 import { DEFAULT_GROUP, type ServerAddress } from '@coppice/protocol'
 import { observerOf, check } from '@coppice/sim/internal/kit'
 import { Condition } from './condition.ts'
@@ -56,13 +57,20 @@ export class Judge {
   async check(): Promise<boolean> {
     const fleet = this.#fleet
     const since = fleet.kernel.now
+    // The groups may have served since the last check.
+    for (const writes of this.groups) this.#findHolders(writes)
     const isDue = this.condition.holds
+    const { isSplitDecided } = this.condition
     const patienceMs = this.condition.isQuorum(fleet.running) ? CHANCE_MS : OUTAGE_MS
-    const probes = this.groups.map((writes) => writes.probe(isDue ? BOUND_MS : patienceMs))
+    const probes = this.groups.map((writes) => writes.probe(isDue || isSplitDecided ? BOUND_MS : patienceMs))
     const served = await fleet.complete(Promise.all(probes))
     for (const [i, { group, mayHaveForked }] of this.groups.entries())
       check(served[i]! || !isDue || !this.condition.holds, this.#kindOfOutage(mayHaveForked), () => {
         return `hosts ${numbersOf(fleet.running)} run, but ${group} does not serve`
+      })
+    for (const [i, { group }] of this.groups.entries())
+      check(served[i]! || !isSplitDecided, 'down-with-all-hosts', () => {
+        return `all hosts were started and ${numbersOf(fleet.running)} run, but ${group} does not serve`
       })
     if (isDue && served.every(Boolean)) {
       this.stats.checks++
@@ -70,8 +78,6 @@ export class Judge {
     }
     for (const writes of this.groups.filter((_, i) => served[i])) await this.#checkEvidence(writes)
     if (served.every(Boolean)) await this.#settle()
-    for (const host of fleet.hosts)
-      if (this.#isFencedByOutdatedLeader(host)) this.condition.outdated.add(host.directory)
     if (!this.groups.some(({ hasUsedOutdatedDisk }) => hasUsedOutdatedDisk))
       for (const { hasGivenUp, directory, number } of fleet.hosts)
         check(
@@ -80,13 +86,6 @@ export class Judge {
           () => `intact host ${number} has stopped`,
         )
     return served.includes(true)
-  }
-
-  /** M6: a leader that was elected with an outdated disk fences the hosts whose epochs its register lacks. */
-  #isFencedByOutdatedLeader(host: SupervisedHost): boolean {
-    const isAhead = ({ group }: Writes): boolean =>
-      host.replica(group).store.meta.epoch > (this.#fleet.chosen(group)?.epoch ?? Infinity)
-    return host.hasGivenUp && this.condition.dependsOnOutdatedDisk && this.groups.some(isAhead)
   }
 
   #writesTo(group: string): Writes {
@@ -100,11 +99,21 @@ export class Judge {
     return hosts.some(({ moves }) => moves > 0) ? 'down-after-move' : 'down'
   }
 
-  async #checkEvidence(writes: Writes): Promise<void> {
+  /** The hosts with writes that the group lacks. Their disks no longer count as intact. */
+  #findHolders(writes: Writes): SupervisedHost[] {
     const holders = this.#fleet.hosts.filter((host) => writes.on(host, writes.lacking).length > 0)
     for (const { directory } of holders) this.condition.outdated.add(directory)
+    return holders
+  }
+
+  async #checkEvidence(writes: Writes): Promise<void> {
+    const holders = this.#findHolders(writes)
+    // A group serves without a config leader, but only a leader finds a fork, and its voters must have one history.
+    const hasLeader = (): boolean =>
+      this.#fleet.leader !== undefined ||
+      this.condition.isQuorum(this.condition.connected.filter((host) => !holders.includes(host)))
     const silent = (): SupervisedHost | undefined =>
-      holders.find((host) => !host.directory.hasReported && this.condition.connected.includes(host))
+      holders.find((host) => !host.directory.hasReported && this.condition.connected.includes(host) && hasLeader())
     await this.#fleet.until(BOUND_MS, () => silent() === undefined)
     writes.checkKept()
     const host = silent()
@@ -160,6 +169,7 @@ export class Judge {
       if (this.groups.every((writes) => this.#isCurrentMember(host, writes))) condition.outdated.delete(host.directory)
     condition.onMembers(this.#mustRejoin ? intact().filter(({ isVoter, isFull }) => isVoter && !isFull) : [])
     if (fleet.hosts.some(({ directory }) => condition.outdated.has(directory))) return
+    condition.rollbacks = 0
     for (const writes of this.groups) if (writes.lacking.length === 0) writes.mayHaveForked = false
   }
 

@@ -8,6 +8,11 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'member-is-ahead-of-a-rolled-back-register': 'primary=2 crash2 stop1 crash3 rollback3 move2',
   'outdated-voter-has-the-higher-ballot':
     'hosts=4 crash3 start3 stop2 stall4 crash3 stop1 rollback1+ start2 crash1 start3',
+  'outdated-leader-hears-from-a-former-spare': 'hosts=4 stop1 crash2 stop3 rollback3+ start1',
+  'newest-log-is-on-a-former-spare': 'hosts=4 stop3 stop1 crash2 rollback2 start3 start1',
+  'majority-of-a-split-has-the-lower-ballot': 'stop1 stop3 stop2 rollback2 start1 crash1+0 start3 start1',
+  'register-continues-epochs-that-it-has-lost':
+    'hosts=4 crash2 crash3 start3 stop3 stop1 rollback1 start2 crash2+600 start3',
   'evicted-host-completes-the-majority': 'crash3 crash1+ crash2 start2+ start3',
   'two-hosts-return-at-new-addresses': 'crash1+ crash2+ crash3 move1+ move2+ start3',
   'moved-host-completes-the-majority': 'crash1+ crash2 move1',

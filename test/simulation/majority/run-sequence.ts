@@ -204,6 +204,7 @@ class Player {
       case 'rollback':
         host.directory = random.pick(this.#snapshots.get(event)!)
         this.#snapshots.delete(event)
+        this.judge.condition.rollbacks++
         for (const writes of this.judge.groups) writes.onRollback()
         return this.#start(host)
     }

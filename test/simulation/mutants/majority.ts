@@ -138,6 +138,38 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     seeds: 1,
   },
   {
+    name: 'an outdated leader fences a replica before the group has continued',
+    rule: 'M6',
+    edits: [
+      { file: 'configsvc/src/core/register/forks.ts', find: ' && runsWithout(s, report, reportOf)', replace: '' },
+    ],
+    scenario: 'outdated-leader-hears-from-a-former-spare',
+    seeds: 8,
+  },
+  {
+    name: 'only the logs of members count',
+    rule: 'M6',
+    edits: [{ file: 'configsvc/src/core/attempt/ahead.ts', find: 'report === undefined ||', replace: 'true ||' }],
+    scenario: 'newest-log-is-on-a-former-spare',
+    seeds: 8,
+  },
+  {
+    name: 'the first epoch of a possible fork is not proven to be chosen',
+    rule: 'M6',
+    edits: [{ file: 'configsvc/src/core/attempt/reconfigure.ts', find: 'if (mayFork)', replace: 'if (false)' }],
+    scenario: 'majority-of-a-split-has-the-lower-ballot',
+    seeds: 8,
+  },
+  {
+    name: 'a register passes over the epochs whose log it continues',
+    rule: 'M6',
+    edits: [
+      { file: 'configsvc/src/core/attempt/reconfigure.ts', find: '...gapBefore(s, lineage, start), ', replace: '' },
+    ],
+    scenario: 'register-continues-epochs-that-it-has-lost',
+    seeds: 8,
+  },
+  {
     name: 'a fork is never reported',
     rule: 'M6',
     edits: [

@@ -19,7 +19,7 @@ export function highestEpoch(env: AttemptEnv, s: ConfigState): Epoch {
 }
 
 /** Whether this leader's first epoch continues from a restarted member, while a replica that may know better is absent. */
-function mayBeginFork({ ballot, detector, now }: AttemptEnv, s: ConfigState): boolean {
+export function mayBeginFork({ ballot, detector, now }: AttemptEnv, s: ConfigState): boolean {
   return (
     s.checkpointId !== checkpointOf(s.epoch, ballot) &&
     s.members.some((id) => detector.report(id)?.restarted === true) &&

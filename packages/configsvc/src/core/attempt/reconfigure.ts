@@ -4,13 +4,15 @@ import { GENESIS_LINEAGE, GENESIS_NEXT, MAX_ADMIN_RESULTS, configurationOf } fro
 import type { CatchUp, ConfigState, Epoch, EpochSummary, Index, Lineage, NodeId, Params } from '@coppice/protocol'
 import { MAX_HISTORY } from '../tuning.ts'
 import { placementOf, withPlacement } from '../group/preference.ts'
+import { gapBefore } from '../register/forks.ts'
 import { losesRestoredState } from '../register/restored-start.ts'
+import { replicasAhead } from './ahead.ts'
 import { abandoned, choose, entryOf } from './attempt.ts'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.ts'
 import { drain, resume } from './drain.ts'
 import { enter } from './enter.ts'
 import type { EnterMessage, Entered, Patience } from './enter.ts'
-import { checkpointOf, highestEpoch } from './epoch-numbers.ts'
+import { checkpointOf, highestEpoch, mayBeginFork } from './epoch-numbers.ts'
 import { prepare } from './prepare.ts'
 import type { Learned } from './prepare.ts'
 import { outlast, relinquish } from './relinquish.ts'
@@ -24,6 +26,8 @@ interface Beginning {
   readonly digest: string
   readonly shippers: readonly { readonly id: NodeId; readonly base: Index }[]
   readonly next: readonly NodeId[]
+  /** M6: the non-members whose logs were compared with those of the members. */
+  readonly compared?: readonly NodeId[]
   readonly time?: EnterMessage['time']
 }
 
@@ -40,6 +44,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   if (acquittal !== undefined) return abandoned(acquittal, [], true)
   const r = prev.reservedEpoch
   const checkpointId = checkpointOf(r, env.ballot)
+  const mayFork = mayBeginFork(env, prev)
 
   // 2 PREPARE: new members copy the state while writes continue.
   let learned: ReadonlyMap<NodeId, Learned> = new Map()
@@ -98,15 +103,22 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   yield* relinquish(env, prev, r, [...next, ...outlasted, ...entered.released])
 
   // M6: a replica that has returned since SEAL may have shown that the sealed logs are outdated.
-  if (prev.epoch > 0 && env.detector.committed(prev.epoch) > start)
+  const isNews = (id: NodeId): boolean => !next.includes(id) && begun.compared?.includes(id) !== true
+  if (
+    prev.epoch > 0 &&
+    (env.detector.committed(prev.epoch) > start || replicasAhead(prev, env.detector, start).some(isNews))
+  )
     return giveUp(abandoned('another replica has committed entries that the sealed members lack'))
 
   // 6 ACTIVATE: propose the new configuration. The proposal cannot be withdrawn, and the proposer resends it until it
   // is chosen.
   env.stage('activate', { epoch: r })
   const summary = summaryOf(plan, r, next, start, learned, entered)
-  const chosen = yield* choose((s) => activation(s, prev, r, start, checkpointId, summary, plan))
+  const chosen = yield* choose((s) => activation(s, prev, begun, checkpointId, summary, plan))
   if (chosen === undefined) return abandoned('the epoch changed during the reconfiguration')
+  // M6: only a later change shows an election that this epoch was chosen. Without that proof, one voter from another
+  // history with a higher ballot would overrule the majority that has acknowledged this epoch's writes.
+  if (mayFork) yield* choose((s) => ({ ...s, reservedEpoch: s.reservedEpoch + 1 }))
 
   env.pauses.activated(chosen)
 
@@ -170,8 +182,8 @@ function* sealPrevious(
   // A server that has lost its store or its data needs a copy of the state, which this plan does not allow for.
   if (targets.length < plan.least) return abandoned(`${unfit.join(', ')} has lost data`, unfit)
   const next = plan.cause === 'failover' ? failoverOrder(env, prev, targets, sealed.fit) : targets
-  const { answer, shippers, time } = sealed
-  return { start: answer.nextIndex, lineage: answer.lineage, digest: answer.digest, shippers, next, time }
+  const { answer, shippers, compared, time } = sealed
+  return { start: answer.nextIndex, lineage: answer.lineage, digest: answer.digest, shippers, next, compared, time }
 }
 
 /**
@@ -208,12 +220,12 @@ function patienceFor(plan: AttemptPlan, next: readonly NodeId[]): Patience {
 function activation(
   s: ConfigState,
   prev: ConfigState,
-  r: Epoch,
-  start: Index,
+  { start, lineage }: Beginning,
   checkpointId: string,
   summary: EpochSummary,
   plan: AttemptPlan,
 ): ConfigState | undefined {
+  const r = summary.epoch
   // A restored replica may have registered during this attempt.
   if (s.epoch !== prev.epoch || s.reservedEpoch !== r || losesRestoredState(s, start)) return undefined
   const result =
@@ -229,7 +241,7 @@ function activation(
     wanted: plan.wanted,
     params: paramsAfter(s, plan),
     adminResults: [...s.adminResults, ...result].slice(-MAX_ADMIN_RESULTS),
-    history: [...s.history, summary].slice(-MAX_HISTORY),
+    history: [...s.history, ...gapBefore(s, lineage, start), summary].slice(-MAX_HISTORY),
   }
 }
 

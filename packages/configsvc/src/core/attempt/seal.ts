@@ -4,6 +4,7 @@
 import type { ConfigState, Epoch, Index, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import { lastOf } from '@coppice/protocol'
 import { REPEAT_MS } from '../tuning.ts'
+import { compareLastEntries, continuesLogsOf, replicasAhead } from './ahead.ts'
 import type { EnterMessage } from './enter.ts'
 import { vouchedTime } from './vouched-time.ts'
 import type { TimedReply } from './vouched-time.ts'
@@ -25,6 +26,8 @@ export interface Sealed {
   readonly fit: readonly NodeId[]
   /** Members whose answers show that they have lost their epoch or their data. */
   readonly unfit: readonly NodeId[]
+  /** M6: the non-members whose logs were compared with those of the members. */
+  readonly compared: readonly NodeId[]
   readonly time: EnterMessage['time']
 }
 
@@ -41,7 +44,7 @@ export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealRe
   if (ranked(env, prev, new Map([[source, answer]])).length === 0) return undefined
   const shippers = [{ id: source, base: answer.base }]
   const time = vouchedTime(prev, answer, new Map([[source, { answer, at: env.now }]]), env.now)
-  return { kind: 'sealed', source, answer, shippers, fit: [source], unfit: [], time }
+  return { kind: 'sealed', source, answer, shippers, fit: [source], unfit: [], compared: [], time }
 }
 
 /**
@@ -57,6 +60,15 @@ export function* seal(
   const begun = env.now
   const answers = new Map<NodeId, SealReply>()
   const replies = new Map<NodeId, TimedReply>()
+  const ahead = replicasAhead(prev, env.detector)
+  const aheadReplies = new Map<NodeId, TimedReply>()
+  /** The replies from `ahead` that belong to the members' history, newest log first. */
+  const successors = (): [NodeId, TimedReply][] => {
+    const sealed = [...answers.values()].filter(({ ok }) => ok)
+    return [...aheadReplies]
+      .filter(([, { answer }]) => continuesLogsOf(answer, sealed, env.detector.committed(prev.epoch)))
+      .sort(([, a], [, b]) => compareLastEntries(b.answer, a.answer))
+  }
   const overAt = begun + prev.params.sealWaitMs
   const timeoutMs = Math.max(...next.map((id) => env.detector.timeoutOf(id)))
   const nextOverAt = (): number => begun + timeoutMs + env.detector.judge.health.pausedSince(begun)
@@ -65,12 +77,13 @@ export function* seal(
   yield* repeatUntil(env, {
     everyMs: REPEAT_MS,
     pending: () =>
-      prev.members
-        .filter((id) => answers.get(id)?.ok !== true)
+      [...prev.members, ...ahead]
+        .filter((id) => answers.get(id)?.ok !== true && !aheadReplies.has(id))
         .map((id) => [id, { kind: 'seal', group: prev.group, epoch: r, prev: prev.epoch }] as const),
     onMessage: (from, message) => {
-      if (message.kind !== 'sealReply' || message.epoch !== r || !prev.members.includes(from)) return
+      if (message.kind !== 'sealReply' || message.epoch !== r || ![...prev.members, ...ahead].includes(from)) return
       if (!message.ok && message.sealedFor > r) overtakenBy = from
+      if (ahead.includes(from)) return void aheadReplies.set(from, { answer: message, at: env.now })
       if (message.cut !== undefined) env.detector.mayCut(message.cut.epoch, from, message.cut.at)
       if (answers.get(from)?.ok === true) return
       if (message.ok) env.detector.onCommitted(prev.epoch, message.commitIndex)
@@ -91,7 +104,9 @@ export function* seal(
         [...answers.keys()].every((id) => env.detector.report(id)?.restarted === true) &&
         2 * answers.size <= prev.members.length &&
         prev.members.some((id) => next.includes(id) && !answers.has(id))
-      return waited && ranked(env, prev, answers).length > 0 && !awaitsTime
+      const awaitsAhead = ahead.some((id) => !aheadReplies.has(id) && !env.detector.silent(env.now, id))
+      const hasSource = ranked(env, prev, answers).length > 0 || successors().some(([, { answer }]) => answer.ok)
+      return waited && hasSource && !awaitsTime && !awaitsAhead
     },
     wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt() ? nextOverAt() : giveUpAt()),
   })
@@ -100,16 +115,36 @@ export function* seal(
   const fit = ranked(env, prev, answers)
   const unfit = [...answers.keys()].filter((id) => !fit.includes(id))
   for (const id of unfit) if (hasLost(prev, answers.get(id)!)) env.lostData(id)
-  const source = fit[0]
+  const compared = [...aheadReplies.keys()]
+  const [successor, newest] = successors().find(([, { answer }]) => answer.ok) ?? []
+  const isNewer = (id: NodeId): boolean => compareLastEntries(newest!.answer, answers.get(id)!) > 0
+  const source = successor !== undefined && fit.every(isNewer) ? successor : fit[0]
   if (source === undefined) {
     const reasons = [...answers].map(([id, a]) => `${id}: ${a.ok ? 'has lost data' : a.reason}`)
     return abandoned(`no member of epoch ${prev.epoch} could be sealed (${reasons.join('; ') || 'no answer'})`)
   }
-  const answer = answers.get(source)!
+  const answer = answers.get(source) ?? newest!.answer
+  // A standby or a learner cannot be sealed, but it can show that the group has lost writes.
+  const [witness] = successors().find(([, reply]) => reply.answer.commitIndex > answer.nextIndex) ?? []
+  if (witness !== undefined) return abandoned(`${witness} has committed entries that the members lack`)
+  if (source === successor) {
+    const sealed = { ...prev, members: [...prev.members, source] }
+    const time = vouchedTime(sealed, answer, replies.set(source, newest!), env.now)
+    return { kind: 'sealed', source, answer, shippers: [{ id: source, base: answer.base }], fit, unfit, compared, time }
+  }
   const shippers = fit
     .filter((id) => order(answers.get(id)!, answer) === 0)
     .map((id) => ({ id, base: answers.get(id)!.base }))
-  return { kind: 'sealed', source, answer, shippers, fit, unfit, time: vouchedTime(prev, answer, replies, env.now) }
+  return {
+    kind: 'sealed',
+    source,
+    answer,
+    shippers,
+    fit,
+    unfit,
+    compared,
+    time: vouchedTime(prev, answer, replies, env.now),
+  }
 }
 
 /**

@@ -2,6 +2,7 @@
 // that are shutting down or slow, more members, or a primary closer to its writers. These functions are pure, and the
 // controller acts on their result.
 import type { NodeId } from '@coppice/protocol'
+import { replicasAhead } from '../attempt/ahead.ts'
 import type { AttemptPlan } from '../attempt/attempt.ts'
 import { fullMembers, handOverFromFull, leaveOutFull, replaceFull, returningFull } from './cures.ts'
 import type { Cure } from './cures.ts'
@@ -245,8 +246,10 @@ function failover(at: Situation, trigger: Trigger): Planned {
   const able = membersLeft(chosen, detector, trigger)
   const next = able.length - countOf(able, at.leftOut) >= least ? able.filter((id) => !at.leftOut.has(id)) : able
   // A member that has not reported to this leader, and is not known to be dead, may be about to return with all its
-  // data.
-  const unknown = chosen.members.filter((id) => !trigger.condemned.has(id) && !detector.hasContact(id))
+  // data. M6: if all members have restarted, the register may be outdated too, and any replica may have a newer log.
+  const hasRestarted = (id: NodeId): boolean => detector.report(id)?.restarted === true
+  const awaited = able.length > 0 && able.every(hasRestarted) ? chosen.servers.map(({ id }) => id) : chosen.members
+  const unknown = awaited.filter((id) => !detector.hasContact(id) && !detector.silent(now, id))
   if (unknown.length > 0) {
     const waitUntil = Math.min(...unknown.map((id) => detector.silentAt(id)))
     const note = `group ${chosen.group} waits for a report from ${unknown.join(', ')}: ${trigger.detail}`
@@ -255,8 +258,9 @@ function failover(at: Situation, trigger: Trigger): Planned {
   if (next.length < least) {
     const tooOld = tooOldNote(chosen, detector)
     if (tooOld !== undefined) return { ...NOTHING, tooFew: true, note: tooOld }
-    const planned = bySpares(at, trigger, next, least)
-    const note = copyNote(chosen, planned.plan, next)
+    const sources = next.length > 0 ? next : sourcesAhead(at)
+    const planned = bySpares(at, trigger, sources, least)
+    const note = copyNote(chosen, planned.plan, sources)
     if (note !== undefined) return { ...planned, tooFew: true, note }
     return { ...planned, tooFew: true, ...tooFewNote(chosen, detector, next, least, trigger, planned.note) }
   }
@@ -272,6 +276,15 @@ function failover(at: Situation, trigger: Trigger): Planned {
   return planOf({ cause: 'failover', detail, next: order, least, planned: false, byTimeout, removes, wanted })
 }
 
+/** M6: a replica whose newer log has shown that the members lack data can take their place as the source. */
+function sourcesAhead({ chosen, detector, now }: Situation): NodeId[] {
+  const epochOf = (id: NodeId): number => detector.freshReport(now, id)?.epoch ?? 0
+  if (chosen.members.every((id) => epochOf(id) < chosen.epoch)) return []
+  return replicasAhead(chosen, detector)
+    .filter((id) => epochOf(id) > chosen.epoch)
+    .slice(0, 1)
+}
+
 /**
  * Plans to replace the missing members with spares. Any surviving member has every acknowledged write, so the spares
  * can copy the state from that member. The group is stalled during the copy, so the missing members first get some time
@@ -282,7 +295,7 @@ function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly No
   const { chosen, detector, now } = at
   const running = [...healthyServers(chosen, detector, now), ...fullFormerMembers(chosen, detector, now)]
   const usable = running.filter((id) => machineMismatch(detector, left, id) === undefined)
-  const others = standbysFirst(chosen, usable).filter((id) => !chosen.members.includes(id))
+  const others = standbysFirst(chosen, usable).filter((id) => !chosen.members.includes(id) && !left.includes(id))
   const healthy = others.filter((id) => detector.report(id)!.epoch > 0 || mayUseEmptySpares(at, left))
   // M8: the last resort is to rebuild the members that have lost data.
   const rebuilds = usable.filter((id) => chosen.members.includes(id) && detector.lostData(now, id))

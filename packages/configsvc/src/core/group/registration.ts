@@ -4,7 +4,7 @@
 import type { ConfigState, Epoch, GroupName, NodeId, Report, ServerEntry } from '@coppice/protocol'
 import { serverCommandOf } from '@coppice/protocol/internal/helpers'
 import { MAX_SERVERS } from '../tuning.ts'
-import type { Outbox } from '../outbox.ts'
+import type { ControllerHost } from './controller-host.ts'
 import { hasEnded } from './ended.ts'
 import { withListed } from './preference.ts'
 import { forkIndexOf, hasOtherHistory } from '../register/forks.ts'
@@ -82,16 +82,17 @@ function endedMessage(group: GroupName, epoch: Epoch): string {
 
 /**
  * M6: returns true if the report comes from another history of the group, and must be ignored. The replica is told to
- * stop only after a confirm round, because a deposed leader does not know the newest epochs.
+ * stop only after a confirm round, because a deposed leader does not know the newest epochs. A fence stops the whole
+ * process for good, so it waits while another group needs that process to resume.
  */
 export function refuseOtherHistory(
-  host: { readonly id: NodeId; readonly chosen: ConfigState; readonly out: Outbox; afterRound(run: () => void): void },
+  host: Pick<ControllerHost, 'id' | 'chosen' | 'out' | 'afterRound' | 'isNeededToResume'>,
   report: Report,
   reportOf: (id: NodeId) => Report | undefined,
 ): boolean {
   if (!hasOtherHistory(host.chosen, report, reportOf)) return false
   host.afterRound(() => {
-    if (!hasOtherHistory(host.chosen, report, reportOf)) return
+    if (!hasOtherHistory(host.chosen, report, reportOf) || host.isNeededToResume(report.server.id)) return
     const { group, nonce, epoch, server, checkpointId: forked } = report
     const forkedAt = forkIndexOf(host.chosen, report)
     const entries = report.nextIndex - (forkedAt ?? report.entriesFrom ?? report.committedIn![1])

@@ -14,7 +14,7 @@ import type {
 } from '@coppice/protocol'
 import { MAX_TIMEOUT_FACTOR, SUCCESSION_MS } from '../tuning.ts'
 import { roundAbove, sameBallot } from './ballot.ts'
-import { isVoter, majorityOf, tally } from './formation.ts'
+import { divergedFrom, isVoter, majorityOf, tally } from './formation.ts'
 import type { Promised, Voters, Won } from './formation.ts'
 import type { OwnHealth } from '../liveness/own-health.ts'
 import type { Outbox } from '../outbox.ts'
@@ -66,6 +66,8 @@ type Role =
 export class Election {
   /** Whether the leader reported an overload in its last heartbeat. */
   isLeaderOverloaded = false
+  /** M6: the voters whose promises came from another history, since this server last had a leader. */
+  diverged: readonly NodeId[] = []
   #role: Role = { kind: 'follower' }
   /** The time at which this server becomes a candidate, unless a leader's message arrives first. */
   #deadline: Millis
@@ -118,6 +120,7 @@ export class Election {
   onLeader(now: Millis, id: NodeId): void {
     this.#leaderIsIdle = now - (this.#lastLeaderContact?.at ?? now) > 2 * this.#host.params.heartbeatMs
     this.#lastLeaderContact = { id, at: now }
+    this.diverged = []
     if (id === this.#host.self.id) return
     this.#follow(now)
   }
@@ -190,7 +193,12 @@ export class Election {
     this.#role.promises.set(from, promised)
     const won = tally(this.#role.promises, this.#host.peers, this.#host.self)
     if (won.kind === 'noVote') return this.#follow(now)
-    if (won.kind === 'waiting') return this.#askMore(now, won.voters)
+    if (won.kind === 'waiting') {
+      const own = this.#role.promises.get(this.#host.self.id)
+      const diverged = own === undefined ? [] : divergedFrom(own, this.#role.promises)
+      if (diverged.length > 0) this.diverged = diverged
+      return this.#askMore(now, won.voters)
+    }
     this.#role = { kind: 'leader', ballot }
     this.#deadline = now
     this.#host.onElected(ballot, won)

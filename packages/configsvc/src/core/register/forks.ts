@@ -1,6 +1,7 @@
 // Recognizes two histories of one group (PROTOCOL M6). They arise only if an outdated copy of a store took part while
 // no server that knew better could be reached.
-import type { Accepted, ConfigState, EpochSummary, Index, NodeId, Report } from '@coppice/protocol'
+import { epochAt, lastOf } from '@coppice/protocol'
+import type { Accepted, ConfigState, EpochSummary, Index, Lineage, NodeId, Report } from '@coppice/protocol'
 import { compareAccepted } from './ballot.ts'
 
 /** Whether `value` cannot have been derived from `earlier`, because one lacks an active epoch of the other. */
@@ -8,8 +9,9 @@ export function lacksEpochOf(value: ConfigState, earlier: ConfigState): boolean 
   if (hasSkippedEpochOf(earlier, value)) return true
   return earlier.history.some((summary) => {
     const same = value.history.find(({ epoch }) => epoch === summary.epoch)
-    if (same !== undefined) return same.start !== summary.start || same.members.join() !== summary.members.join()
-    return wasActive(earlier, summary) && remembers(value, summary.epoch)
+    if (same === undefined) return wasActive(earlier, summary) && remembers(value, summary.epoch)
+    if (same.start !== summary.start) return true
+    return !isGap(same) && !isGap(summary) && same.members.join() !== summary.members.join()
   })
 }
 
@@ -27,7 +29,7 @@ function hasSkippedEpochOf(value: ConfigState, other: ConfigState): boolean {
 export function isBehind(value: ConfigState, other: ConfigState): boolean {
   const votersOf = ({ configServers }: ConfigState): string => configServers.map(({ storeId }) => storeId).join()
   return (
-    other.history.some(({ epoch }) => epoch === value.epoch) &&
+    (other.history.some(({ epoch }) => epoch === value.epoch) || isInGap(other, value.epoch)) &&
     lacksEpochOf(value, other) &&
     !lacksEpochOf(other, value) &&
     votersOf(value) === votersOf(other)
@@ -93,7 +95,8 @@ function committedInOtherEpoch(s: ConfigState, report: Report, reportOf: ReportO
   if (summary.start !== start) return true
   if (summary.members.includes(server.id)) return false
   // Two histories can give an epoch the same number and start. The replica's own epoch shows to which one it belongs.
-  if (report.epoch > s.reservedEpoch) return !s.members.includes(server.id)
+  if (report.epoch > s.reservedEpoch) return !s.members.includes(server.id) && runsWithout(s, report, reportOf)
+  if (!remembers(s, report.epoch)) return false
   return s.history.some((e) => e.epoch === report.epoch && !e.members.includes(server.id))
 }
 
@@ -110,6 +113,27 @@ function wasActive(value: ConfigState, { epoch, writePauseMs }: EpochSummary): b
   return epoch < value.reservedEpoch || writePauseMs !== null
 }
 
-function remembers({ history }: ConfigState, epoch: number): boolean {
-  return history.length > 0 && history[0]!.epoch <= epoch
+function remembers(s: ConfigState, epoch: number): boolean {
+  return s.history.length > 0 && s.history[0]!.epoch <= epoch && !isInGap(s, epoch)
+}
+
+/**
+ * The entry that the history needs before an epoch that continues this log, if the log has entries of epochs that a
+ * rolled-back register lacks. Without it, the register would seem to have passed over those epochs.
+ */
+export function gapBefore(s: ConfigState, lineage: Lineage, end: Index): EpochSummary[] {
+  if (s.epoch === 0 || epochAt(lineage, end - 1) <= s.epoch) return []
+  const [epoch, start] = lastOf(lineage)
+  const detail = `the config servers had lost the epochs after ${s.epoch}, but a replica had their log`
+  return [{ epoch, members: [], start, cause: 'failover', detail, catchUp: [], writePauseMs: null, readPauseMs: null }]
+}
+
+/** A gap stands for its own epoch and all since the entry before it. Their members are unknown. */
+function isGap({ members }: EpochSummary): boolean {
+  return members.length === 0
+}
+
+function isInGap({ history }: ConfigState, epoch: number): boolean {
+  const next = history.find((summary) => summary.epoch >= epoch)
+  return next !== undefined && isGap(next)
 }

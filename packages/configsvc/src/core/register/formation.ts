@@ -99,6 +99,11 @@ export function tally(
   return count(agreeing, peers, self)
 }
 
+/** M6: the servers whose promises do not count, because they belong to another history than the candidate's. */
+export function divergedFrom(own: Promised, promises: ReadonlyMap<NodeId, Promised>): NodeId[] {
+  return [...promises].flatMap(([id, { accepted }]) => (areForked(own.accepted, accepted, hasDiverged) ? id : []))
+}
+
 function count(
   promises: ReadonlyMap<NodeId, Promised>,
   peers: readonly { id: NodeId; address: string }[],

@@ -29,7 +29,9 @@ export function showEpochs({ atMs, epochs }: ClusterLook): void {
         make('time'),
         ' ',
         make('strong', {}, `epoch ${epoch}`),
-        `: primary ${members[0]}${members.length > 1 ? ` with ${names(members.slice(1))}` : ''}, because ${CAUSES[cause] ?? cause}${detail === '' ? '' : `: ${detail}`}`,
+        members.length === 0
+          ? `: ${detail}`
+          : `: primary ${members[0]}${members.length > 1 ? ` with ${names(members.slice(1))}` : ''}, because ${CAUSES[cause] ?? cause}${detail === '' ? '' : `: ${detail}`}`,
         make('span', { class: 'pause' }),
         make('span', { class: 'bar', 'aria-hidden': 'true' }),
       ),

@@ -139,11 +139,8 @@ export function silentReplicas(seen: readonly ServerSummary[], context: Context)
 function stopped({ group, members, eligible, seen, waiting }: GroupHealth, needed: number, context: Context): Finding {
   const { up, gone, empty } = members
   const isCuredBySpares = context.hasQuorum && up.length > 0 && up.length + eligible.length >= needed
-  const kept =
-    up.length === 0 && gone.length === 0
-      ? 'No member has its data any more'
-      : `Every member ${empty.length === 0 ? '' : 'that still has its data '}holds all acknowledged writes` +
-        (context.hasQuorum ? '' : ', unless the servers that do not answer here have continued without it')
+  // A member that answers may run on an outdated disk, so this promises nothing about its data.
+  const effect = up.length === 0 && gone.length === 0 ? 'No member has its data any more' : 'It accepts no writes'
   const cure =
     leaderSays(waiting) || (isCuredBySpares ? `. The group resumes automatically when ${haveCopied(eligible)}` : '')
   // Do not suggest removing hosts if a member has lost its data, because a separate finding gives the remedy for that
@@ -162,7 +159,7 @@ function stopped({ group, members, eligible, seen, waiting }: GroupHealth, neede
   return {
     name: NAME,
     cause: `group ${group} is stopped: ${describeCount(members, 'member')}, and ${needs}. ${describeMissing(members, seen)}`,
-    effect: `${kept}${cure}`,
+    effect: `${effect}${cure}`,
     ...together(bringBack(gone, needed - up.length, 'replica', context, seen), giveUp, without),
   }
 }

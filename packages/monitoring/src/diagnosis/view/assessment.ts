@@ -36,7 +36,8 @@ export function assess(
   const empty = seen.filter((each) => findCondition(each, 'unknown-store') !== undefined).map(({ id }) => id)
   const configServers = countOf(ids, reconciled(seen, liveness?.configServers), empty)
   const groups = state === undefined ? [] : healthOfGroups([{ state, seen }, ...others], liveness)
-  const hasQuorum = state !== undefined && configServers.up.length >= quorumOf(configServers)
+  const isSplit = seen.some((each) => findCondition(each, 'split-history') !== undefined)
+  const hasQuorum = state !== undefined && !isSplit && configServers.up.length >= quorumOf(configServers)
   return {
     state,
     seen,
