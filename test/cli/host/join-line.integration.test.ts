@@ -1,9 +1,11 @@
 // The line with which a machine joins, and what people paste instead.
+import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { joinLineFrom } from '../../../packages/cli/src/host/join-line.ts'
+import { endOf, withoutSettings } from '../../kit/command.mjs'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-join-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
@@ -30,4 +32,13 @@ test('another line of init is refused, and the error describes the right one', a
   for (const text of [`COPPICE_URL='${URL}' COPPICE_TOKEN='cop_secret'`, URL, 'coppice://10.0.0.1:7101#join-secret'])
     await expect(pasted(text)).rejects.toMatchObject(refused)
   await expect(pasted(`COPPICE_TOKEN='cop_secret'`)).rejects.toThrow(/^(?!.*cop_secret)/)
+})
+
+test('the process can exit after the line was pasted, although stdin stays open as on a terminal', async () => {
+  const module = import.meta.resolve('../../../packages/cli/src/host/join-line.ts')
+  const program = `import { joinLineFrom } from '${module}'; console.log((await joinLineFrom()).secret)`
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { env: withoutSettings() })
+  onTestFinished(() => void child.kill())
+  child.stdin.write(`\n${URL}#join-secret\n`)
+  expect(await endOf(child)).toMatchObject({ code: 0, out: 'join-secret\n' })
 })

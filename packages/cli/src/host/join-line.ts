@@ -34,7 +34,8 @@ function parsed(text: string, source: string): JoinLine {
 }
 
 async function firstLine(): Promise<string> {
-  const lines = createInterface({ input: process.stdin })
+  // Leaving the loop does not close the interface, and an open one keeps the process alive on a terminal.
+  using lines = createInterface({ input: process.stdin })
   for await (const line of lines) if (line.trim() !== '') return line
   return ''
 }
