@@ -11,9 +11,11 @@ export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.i
   try {
     text = readFileSync(path, 'utf8')
   } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
     // Only a missing file means that there is no cluster. Any other error is reported, because the file may exist.
-    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code!)) return undefined
-    throw new ExitError(EXIT.error, `${path} cannot be read: ${(error as Error).message}`)
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
+    const advice = code === 'EACCES' ? `. Run the command as the servers' user, as in "sudo -u coppice coppice …"` : ''
+    throw new ExitError(EXIT.error, `${path} cannot be read: ${message}${advice}`)
   }
   try {
     return schema.parse(JSON.parse(text))
