@@ -13,6 +13,9 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'majority-of-a-split-has-the-lower-ballot': 'stop1 stop3 stop2 rollback2 start1 crash1+0 start3 start1',
   'register-continues-epochs-that-it-has-lost':
     'hosts=4 crash2 crash3 start3 stop3 stop1 rollback1 start2 crash2+600 start3',
+  'one-group-forks-while-another-needs-the-host': 'groups=3 primary=2 stop3 crash1 crash2 rollback2 start3+1710 start1',
+  'other-history-has-the-higher-epoch':
+    'groups=2 crash3 crash1 start1 crash2 stop1 rollback2 start3 stop3+734 start1 start3',
   'evicted-host-completes-the-majority': 'crash3 crash1+ crash2 start2+ start3',
   'two-hosts-return-at-new-addresses': 'crash1+ crash2+ crash3 move1+ move2+ start3',
   'moved-host-completes-the-majority': 'crash1+ crash2 move1',

@@ -170,6 +170,26 @@ export const MAJORITY_MUTANTS: readonly Mutant[] = [
     seeds: 8,
   },
   {
+    name: 'a fence stops a host that another group needs',
+    rule: 'M6',
+    edits: [
+      {
+        file: 'configsvc/src/core/group/registration.ts',
+        find: 'host.isNeededToResume(report.server.id)',
+        replace: 'false',
+      },
+    ],
+    scenario: 'one-group-forks-while-another-needs-the-host',
+    seeds: 24,
+  },
+  {
+    name: 'a replica of another history becomes the source',
+    rule: 'M6',
+    edits: [{ file: 'configsvc/src/core/attempt/ahead.ts', find: 'members.length > 0 &&', replace: 'true ||' }],
+    scenario: 'other-history-has-the-higher-epoch',
+    seeds: 24,
+  },
+  {
     name: 'a fork is never reported',
     rule: 'M6',
     edits: [
