@@ -101,6 +101,8 @@ export const WINDOW = {
    * then, and a renewal cannot overtake them. With fewer, the backups would wait for work.
    */
   maxUnapplied: 128,
+  /** The same for their size, because a request of this size may be a transaction with thousands of steps. */
+  maxUnappliedBytes: MiB / 4,
   /** Measurements of the cost of an operation lose half their weight in this time. */
   halfLifeMs: 200,
   /** Less processor time than this is too little to tell a cost. */
@@ -198,6 +200,8 @@ export const SLICE = {
   /** A replica that is further behind than this takes no more records until it has caught up. */
   maxBehindEntries: 16_384,
   maxBehindBytes: 16 * MiB,
+  /** The same for 64 slices of work. All writes wait while a backup catches up, and one entry may have thousands of steps. */
+  maxBehindWork: 64 * 16_384,
 } as const
 
 /** The primary's periodic work (PROTOCOL 6). */

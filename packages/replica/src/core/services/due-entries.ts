@@ -46,6 +46,8 @@ export class DueEntries {
   /** The size of the records that were queued since the list was last empty. They may contain entries of any clerk. */
   #recordEntries = 0
   #recordBytes = 0
+  /** The work that those records have taken so far. */
+  #recordWork = 0
 
   constructor(applier: Applier, sliceWork: number = SLICE.work) {
     this.#applier = applier
@@ -70,7 +72,8 @@ export class DueEntries {
 
   /** Whether records have arrived faster than they are applied, for too long. */
   get isOverfull(): boolean {
-    return (this.#recordEntries > SLICE.maxBehindEntries || this.#recordBytes > SLICE.maxBehindBytes) && this.isBehind
+    const isLarge = this.#recordEntries > SLICE.maxBehindEntries || this.#recordBytes > SLICE.maxBehindBytes
+    return (isLarge || this.#recordWork > SLICE.maxBehindWork) && this.isBehind
   }
 
   /** Starts a new slice. Other inputs must have had their turn since the last one. */
@@ -179,7 +182,7 @@ export class DueEntries {
     this.#list = []
     this.any = false
     this.#clerks.clear()
-    this.#next = this.#recordEntries = this.#recordBytes = 0
+    this.#next = this.#recordEntries = this.#recordBytes = this.#recordWork = 0
   }
 
   /**
@@ -221,7 +224,11 @@ export class DueEntries {
     this.runs++
     try {
       do {
-        if (list[this.#next]!.job.next().done !== true) continue
+        const { job, record } = list[this.#next]!
+        const workBefore = applier.work
+        const { done } = job.next()
+        if (record !== undefined) this.#recordWork += applier.work - workBefore
+        if (done !== true) continue
         this.#next++
         this.#finishedJobs++
         if (withTasks) this.#runDueTasks()
