@@ -74,7 +74,10 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
     'urgent.lanes === 0 || ',
     'urgent.lanes === 0 || this.#queue.waiting.window.lanes > 0 || ',
   ),
-  mutant('a burst enters the log before its cost is known', ADMITTED, PRIMARY, ' || this.#isAhead', ''),
+  {
+    ...mutant('a burst enters the log before its cost is known', ADMITTED, PRIMARY, ' || this.#isAhead', ''),
+    seeds: 3,
+  },
   mutant(
     'registration waits for admitted writes',
     ADMITTED,
