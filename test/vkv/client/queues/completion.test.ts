@@ -121,6 +121,21 @@ test("a handler whose own call fails in an outage uses no attempt, even within t
   expect(await run(queue.counts())).toEqual(NONE)
 })
 
+test('handlers that compute for ten seconds and then throw use their attempts', async () => {
+  const { world, db, run } = setUp()
+  const queue = db.queue('mail', { attempts: 1 })
+  let runs = 0
+  const compute = (): never => {
+    runs++
+    world.now += 10_000
+    throw new Error('no')
+  }
+  await run(Promise.all([1, 2, 3].map((data) => queue.enqueue(data))))
+  queue.work(compute)
+  await world.pass(60_000)
+  expect([runs, await run(queue.counts())]).toEqual([3, { ...NONE, dead: 3 }])
+})
+
 test('a timeout waits for a commit that is on its way', async () => {
   const { db, clerk, run, warnings } = setUp()
   const queue = db.queue('mail', { attempts: 1 })

@@ -40,6 +40,17 @@ test('one advance runs all retries of the skipped time, and no later one', async
   expect(jobs.map(({ id, attempt }) => `${id} ${attempt}`).sort()).toEqual(['afterwards 1', 'later 3', 'now 6'])
 })
 
+test('jobs that fail while the time advances with keepAlive use their attempts', async () => {
+  const { cluster, db } = await start(STEADY)
+  const queue = db.queue('mail', { attempts: 2, backoff: '1m' })
+  let runs = 0
+  queue.work(() => Promise.reject(new Error(`run ${++runs}`)), { onError: () => undefined, concurrency: 25 })
+  await Promise.all(Array.from({ length: 40 }, (_, i) => queue.enqueue(i, { delay: (i + 1) * 5_000 })))
+  await cluster.advance('10m', { keepAlive: true })
+  await queue.idle()
+  expect([runs, await queue.counts()]).toEqual([80, { ...NONE, dead: 40 }])
+})
+
 test('the event loop turns between handlers that compute', async () => {
   const { db } = await start({ replicas: 1 })
   const queue = db.queue('thumbnails')

@@ -58,8 +58,8 @@ export interface AttemptOwner {
 
 /** A cancelled handler gets this long to stop. It then loses its place, and a job with its id may start. */
 const CANCELLED_MS = 10_000
-/** A handler that fails after its worker has been cut off for this long has probably failed because of that. */
-const OUTAGE_MS = 8_000
+/** A handler that fails while a keep-alive has had no answer for this long has probably failed because of the outage. */
+const OUTAGE_MS = 4_500
 
 export class Attempt implements JobCalls {
   readonly claim: Claim
@@ -178,7 +178,7 @@ export class Attempt implements JobCalls {
     else if (this.#isRevoked) return this.release()
     else if (this.#isReplaced) this.#tell(error, false, 'has failed after another job had replaced it')
     else if (!isFinal && this.#lacksSpace(refusal?.error)) this.#giveBack(JOB_REFUSED, refusal!.error)
-    else if (!isFinal && (this.#wasInterrupted || this.#owner.session.silentMs > OUTAGE_MS))
+    else if (!isFinal && (this.#wasInterrupted || (this.#owner.session.silence?.ms ?? 0) >= OUTAGE_MS))
       this.#giveBack(JOB_POSTPONED, error)
     else this.#reportFailure(error, isFinal)
     this.release()

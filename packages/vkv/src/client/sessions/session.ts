@@ -11,6 +11,7 @@ import { Hold, type HoldState } from '../calls/hold.ts'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.ts'
 import type { KvPorts } from '../ports.ts'
 import { checkOptions, KNOWN } from '../calls/known-options.ts'
+import type { Silence } from './silence.ts'
 
 const ENDED = { code: 'SESSION_ENDED', outcome: 'unknown' } as const
 
@@ -27,6 +28,8 @@ export class Session {
   readonly ttlMs: Millis
   /** @internal Runs when the session has been closed in this process, and before the store is told. */
   beforeClose: (() => Promise<void>) | undefined
+  /** @internal Present in a worker's session. */
+  silence: Silence | undefined
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   readonly #keeping: Keeping
@@ -98,13 +101,9 @@ export class Session {
     return this.#hold.until - (this.#clerk.clock.doubtMs ?? 0)
   }
 
-  /** @internal The time since the latest answered keep-alive was sent. */
-  get silentMs(): Millis {
-    return this.#clerk.clock.now() - (this.validUntil - this.#safeMs())
-  }
-
   /** Records a keep-alive that was sent no later than `sentAt`. */
   kept(sentAt: Millis): void {
+    this.silence?.end()
     this.#hold.prolong(sentAt, this.#safeMs())
   }
 
