@@ -216,3 +216,23 @@ test('a slow job after a quick one is accepted soon, and the worker takes furthe
   await world.pass(3_000)
   expect(await run(queue.jobs().toArray())).toMatchObject([{ attempt: 1 }, { attempt: 1 }])
 })
+
+test.each(['follows a death', 'has a limit'])('an offer that %s starts only after its acceptance', async (what) => {
+  const { world, connect, queue, run } = await backlog(0)
+  const [dying, { clerk, queue: own }] = [connect(), connect()]
+  if (what === 'has a limit') await run(queue.limit({ running: 5 }))
+  else dying.queue.work(() => undefined, { ttl: '1s' })
+  await world.pass(100)
+  dying.clerk.crash()
+  let runs = 0
+  own.work(() => void runs++)
+  await world.pass(100)
+  clerk.onSubmit = ([kind]) =>
+    kind === OP_WORK ? new CoppiceError('lost', { code: 'TIMEOUT', outcome: 'not-applied' }) : undefined
+  await run(queue.enqueue(1))
+  await world.pass(3_000)
+  expect(runs).toBe(0)
+  clerk.onSubmit = undefined
+  await run(queue.idle())
+  expect(runs).toBe(1)
+})

@@ -399,8 +399,9 @@ export class Claims implements AttemptOwner {
     this.#attempts.add(attempt)
     this.#owner.attempts.add(attempt)
     if (isOffer || claim.extension?.isTentative === true) this.#unaccepted.push(attempt)
-    // An offer uses no attempt until it is accepted, so the last one could otherwise be exceeded.
-    const accepted = isOffer && attempt.isLast ? this.reported() : undefined
+    // An offer uses no attempt until it is accepted, so only a tentative one may start before that.
+    const isTentative = claim.extension?.isTentative ?? !attempt.isLast
+    const accepted = isOffer && !isTentative ? this.reported() : undefined
     const payload = claim.payload ?? this.#read(claim, accepted).catch((error: unknown) => void attempt.fail(error))
     this.#starter.add(payload, (bytes) => {
       if (bytes === undefined || this.#owner.isClosing()) attempt.release()
