@@ -236,3 +236,18 @@ test.each(['follows a death', 'has a limit'])('an offer that %s starts only afte
   await run(queue.idle())
   expect(runs).toBe(1)
 })
+
+test.each(['cancel', 'transact'])('a job that the previous handler has cancelled by %s never starts', async (call) => {
+  const { connect, run } = await backlog(200)
+  const { clerk, queue } = connect()
+  clerk.delayMs = 10
+  const started: number[] = []
+  queue.work(async ({ data, transact }) => {
+    started.push(data)
+    if (data % 5 !== 3) return
+    const next = String(data + 1)
+    await (call === 'cancel' ? queue.cancel(next) : transact((t) => void t.cancel(queue, next)))
+  })
+  await run(queue.idle())
+  expect(started).toEqual(Array.from({ length: 200 }, (_, i) => i).filter((i) => i % 5 !== 4))
+})

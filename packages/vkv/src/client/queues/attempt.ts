@@ -22,7 +22,7 @@ import { invalid } from '../values/codecs.ts'
 import { Completion } from './completion.ts'
 import { errorText } from './error-text.ts'
 import type { FailureLog } from './failure-log.ts'
-import { pauseMs, type QueuePart } from './job-steps.ts'
+import { cancellationsOf, pauseMs, type QueuePart } from './job-steps.ts'
 import { RunningJob, type JobCalls, type JobHandler } from './job.ts'
 import { workerDied } from './retries.ts'
 import type { TimeSkips } from './time-skips.ts'
@@ -69,6 +69,7 @@ export class Attempt implements JobCalls {
   readonly #owner: AttemptOwner
   readonly #rules: AttemptRules
   readonly #skippedMs: Millis
+  readonly #earlierCancellations: number
   #data: unknown
   /** Few handlers use their signal or complete their job themselves, so these are created on demand. */
   #abort: AbortHandle | undefined
@@ -90,6 +91,7 @@ export class Attempt implements JobCalls {
     this.#owner = owner
     this.#rules = owner.rules
     this.#skippedMs = owner.rules.skips.partOf(claim.extension?.waitedMs ?? 0)
+    this.#earlierCancellations = cancellationsOf(owner.rules.part.clerk).count
     this.claim = claim
     this.token = token
     this.placedAt = owner.rules.part.clerk.clock.now()
@@ -103,6 +105,11 @@ export class Attempt implements JobCalls {
   /** Whether the handler has completed the job with a transaction. */
   get hasCommitted(): boolean {
     return this.#completion?.isDone === true
+  }
+
+  /** Whether the connection has been asked to cancel any job since this attempt got its place. */
+  get mayHaveCancelled(): boolean {
+    return cancellationsOf(this.#rules.part.clerk).count > this.#earlierCancellations
   }
 
   get isLast(): boolean {

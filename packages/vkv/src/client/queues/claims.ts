@@ -161,7 +161,8 @@ export class Claims implements AttemptOwner {
     if (attempt.hasCommitted) this.#refusals = 0
     this.#latestJobMs = this.rules.part.clerk.clock.now() - attempt.placedAt
     // If the next job killed the process before this outcome has left, a job without further attempts would die.
-    if (attempt.isLast) this.#reserve.giveUp()
+    // The reply to a handler's cancellation can arrive before the watch tells the worker to drop that job.
+    if (attempt.isLast || attempt.mayHaveCancelled) this.#reserve.giveUp()
     else this.#reserve.onJobEnd(this.#latestJobMs)
     this.#stopAcceptTimer()
     this.#attempts.delete(attempt)

@@ -5,6 +5,7 @@ import { STEP_CANCEL, STEP_COMPLETE, STEP_ENQUEUE, STEP_RETRY } from '../../core
 import type { Step } from '../../core/wire/operations/txn-operations.ts'
 import { generatedId, jobName, MAX_JOB_ID_BYTES, queueOf } from '../../core/wire/queues/job-names.ts'
 import { durationMs } from '../calls/duration.ts'
+import { perClerk } from '../calls/per-clerk.ts'
 import type { StepList } from '../kv/transactions/txn-steps.ts'
 import { invalid, isStoredForm, kindOf, textBytes, type Comparing } from '../values/codecs.ts'
 import { ownEncoding } from '../values/filled-defaults.ts'
@@ -78,6 +79,9 @@ export function addEnqueue<T>(
   )
 }
 
+/** Counts the steps of a connection that cancel a job. */
+export const cancellationsOf = perClerk(() => ({ count: 0 }))
+
 export function addChange<T>(
   list: StepList,
   part: QueuePart<T>,
@@ -85,6 +89,7 @@ export function addChange<T>(
   kind: typeof STEP_CANCEL | typeof STEP_RETRY,
 ): void {
   const step: Step = { kind, key: nameOfJob(part, id) }
+  if (kind === STEP_CANCEL) cancellationsOf(part.clerk).count++
   list.add(step, (existed): JobChange => ({ id, existed }))
 }
 
