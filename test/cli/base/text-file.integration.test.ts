@@ -34,7 +34,7 @@ test('a file in a legacy code page is refused with the line', () => {
 test('the lines of a file do not depend on where its parts end', async () => {
   const read = async (bytes: Buffer, at: number): Promise<string[]> => {
     const lines = []
-    for await (const line of linesOf([bytes.subarray(0, at), bytes.subarray(at)], 'f', Infinity)) lines.push(line)
+    for await (const some of linesOf([bytes.subarray(0, at), bytes.subarray(at)], 'f', Infinity)) lines.push(...some)
     return lines
   }
   const good = Buffer.from('aö\n😀\nb')

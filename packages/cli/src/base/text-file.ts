@@ -36,12 +36,12 @@ export function textOfFile(bytes: Uint8Array, name: string): string {
   return (decoder.decode(bytes) + decoder.decode()).replace(/\r\n?/g, '\n')
 }
 
-/** Yields the lines of a file of any size, and refuses one above `maxChars`. A line may end with a carriage return. */
+/** Yields the lines of a file of any size in batches, and refuses one above `maxChars`. A line may end with a carriage return. */
 export async function* linesOf(
   parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   name: string,
   maxChars: number,
-): AsyncGenerator<string> {
+): AsyncGenerator<string[]> {
   const decoder = new FileDecoder(name)
   let [rest, number] = ['', 1]
   for await (const part of parts) {
@@ -51,9 +51,9 @@ export async function* linesOf(
       throw new ExitError(EXIT.usage, `${name}, line ${number}: a line has at most ${maxChars} characters`)
     rest = lines.pop()!
     number += lines.length
-    yield* lines
+    yield lines
   }
-  yield rest + decoder.decode()
+  yield [rest + decoder.decode()]
 }
 
 function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {

@@ -2,6 +2,7 @@
 import { closeSync, constants, createReadStream, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
 import { basename } from 'node:path'
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '@coppice/protocol'
+import { nodeBytes } from '@coppice/runtime'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import type { KeyRecord } from '@coppice/vkv/internal'
@@ -44,7 +45,7 @@ export async function prepareImport(options: ImportOptions): Promise<(db: Db) =>
   const { total, records, samples } = await check(bytesOf(path, kept), options)
   return async (db) => {
     for (const sample of samples) await refuseUnknownKind(db, sample)
-    return importRecords(db, records ?? recordsIn(kept ?? bytesOf(path), fileName(path)), total, options)
+    return importRecords(db, records ?? readAgain(kept ?? bytesOf(path), options), total, options)
   }
 }
 
@@ -69,7 +70,7 @@ async function* bytesOf(path: string, kept?: Buffer[]): AsyncGenerator<Buffer> {
 }
 
 function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {
-  return prefix.equals(key.subarray(0, prefix.length))
+  return prefix.length === 0 || prefix.equals(key.subarray(0, prefix.length))
 }
 
 /** The keys of a file that have the prefix. */
@@ -88,7 +89,7 @@ async function check(parts: AsyncIterable<Uint8Array>, { path, prefix, keepExpir
   let [total, undated, bytes, isExport] = [0, 0, 0, false]
   for await (const record of recordsIn(parts, name, () => (isExport = true))) {
     const { key, value, ttlMs, expiresAt } = record
-    const id = Buffer.from(key).toString('latin1')
+    const id = nodeBytes.latin1(key, 0, key.length)
     if (seen.has(id)) throw new ExitError(EXIT.usage, `${name} has the key ${shownName(key)} twice`)
     seen.add(id)
     if (!hasPrefix(key, wanted)) continue
@@ -109,6 +110,14 @@ async function check(parts: AsyncIterable<Uint8Array>, { path, prefix, keepExpir
   return { total, records, samples: [...samples.values()] }
 }
 
+async function* readAgain(
+  parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  { path, prefix }: ImportOptions,
+): AsyncGenerator<ImportedRecord> {
+  const wanted = Buffer.from(prefix)
+  for await (const record of recordsIn(parts, fileName(path))) if (hasPrefix(record.key, wanted)) yield record
+}
+
 async function importRecords(
   db: Db,
   records: AsyncIterable<ImportedRecord> | Iterable<ImportedRecord>,
@@ -116,11 +125,7 @@ async function importRecords(
   options: ImportOptions,
 ): Promise<number> {
   const transfer = new Transfer('keys')
-  const prefix = Buffer.from(options.prefix)
-  async function* selected(): AsyncGenerator<ImportedRecord> {
-    for await (const record of records) if (hasPrefix(record.key, prefix)) yield record
-  }
-  await store(db, selected(), total, options, transfer, ({ key, loss }) => loss && transfer.leave(key, loss))
+  await store(db, records, total, options, transfer, ({ key, loss }) => loss && transfer.leave(key, loss))
   return transfer.report(options.json, 'imported')
 }
 

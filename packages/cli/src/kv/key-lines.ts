@@ -99,30 +99,32 @@ export async function* recordsIn(
   onEnd?: () => void,
 ): AsyncGenerator<ImportedRecord> {
   const frame = new Frame(name)
+  const compiledLine = z.compile(lineSchema)
   let array: string | undefined
   let [number, isFirst] = [0, true]
-  for await (const line of linesOf(parts, name, MAX_LINE_CHARS)) {
-    number++
-    if (isFirst && line.trimStart().startsWith('[')) array = '\n'.repeat(number - 1)
-    if (array !== undefined && array.length + line.length >= constants.MAX_STRING_LENGTH)
-      throw new ExitError(EXIT.usage, `${name} is too long for one JSON array; export each prefix by itself`)
-    if (array !== undefined) array += `${line}\n`
-    if (line.trim() === '') continue
-    isFirst = false
-    if (array !== undefined) continue
-    const [json, place] = [parseJsonText(line, name, number), `${name}, line ${number}`]
-    if (json instanceof Object && 'coppiceExport' in json) {
-      const mark = parsed(markSchema, json, place)
-      if (mark.coppiceExport === 'begin') frame.begin()
-      else {
-        frame.end(mark.keys, place)
-        onEnd?.()
+  for await (const lines of linesOf(parts, name, MAX_LINE_CHARS))
+    for (const line of lines) {
+      number++
+      if (isFirst && line.trimStart().startsWith('[')) array = '\n'.repeat(number - 1)
+      if (array !== undefined && array.length + line.length >= constants.MAX_STRING_LENGTH)
+        throw new ExitError(EXIT.usage, `${name} is too long for one JSON array; export each prefix by itself`)
+      if (array !== undefined) array += `${line}\n`
+      if (line.trim() === '') continue
+      isFirst = false
+      if (array !== undefined) continue
+      const [json, place] = [parseJsonText(line, name, number), `${name}, line ${number}`]
+      if (json instanceof Object && 'coppiceExport' in json) {
+        const mark = parsed(markSchema, json, place)
+        if (mark.coppiceExport === 'begin') frame.begin()
+        else {
+          frame.end(mark.keys, place)
+          onEnd?.()
+        }
+      } else {
+        frame.keys++
+        yield recordOf(compiledLine, json, place)
       }
-    } else {
-      frame.keys++
-      yield recordOf(lineSchema, json, place)
     }
-  }
   frame.refuseOpen()
   if (array === undefined) return
   for (const [i, entry] of (parseJsonText(array.trimEnd(), name) as unknown[]).entries())

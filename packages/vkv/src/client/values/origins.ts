@@ -84,10 +84,13 @@ export class Origins {
     try {
       const result = f(this.#marked)
       this.#find(result, [], new Set())
-      const paths = this.#found.map(({ path }) => path)
+      // Only an object that is frozen or sealed must be replaced by a copy.
+      const paths = this.#found
+        .filter(({ object, symbols }) => !symbols.every((symbol) => Reflect.deleteProperty(object, symbol)))
+        .map(({ path }) => path)
       return (this.#result = changedAt(result, paths, unmark)) as T
     } finally {
-      for (const object of [...this.#given, ...this.#found.map((each) => each.object)]) unmark(object)
+      for (const object of this.#given) unmark(object)
     }
   }
 

@@ -145,6 +145,11 @@ export class Attempt {
 
   /** Returns the values that the keys have for the function at the time of this call. */
   async read(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    if (this.#pending.size + this.#updating.size === 0) {
+      const stored = await this.#reads.get(keys)
+      this.#checkSize()
+      return stored.map((found) => found?.value)
+    }
     const known = keys.map((key) => this.#writeOf(byteName(key)))
     const own = known.some((write) => write instanceof Promise)
       ? await Promise.all(known.map((write) => Promise.resolve(write)))

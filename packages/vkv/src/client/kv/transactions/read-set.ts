@@ -70,10 +70,10 @@ export class ReadSet {
   async get(keys: readonly Uint8Array[]): Promise<(Found | undefined)[]> {
     const names = keys.map(byteName)
     let done: Promise<unknown> | undefined
-    for (const [i, name] of names.entries()) {
-      if (this.#has(name)) continue
+    for (let i = 0; i < names.length; i++) {
+      if (this.#has(names[i]!)) continue
       const next = this.#nextRound()
-      next.round.keys.set(name, keys[i]!)
+      next.round.keys.set(names[i]!, keys[i]!)
       done = next.done
     }
     await done

@@ -41,7 +41,8 @@ export function transact<K, V, W, T>(
         const startedAt = clerk.clock.now()
         const attempt = new Attempt(ports, clerk, budget, turn !== undefined, commit)
         const cancel = turn && clerk.clock.after(LONGEST_TURN_MS, turn.pass.bind(turn))
-        const outcome = await attempt.run(() => f(new Transaction(attempt, part))).finally(cancel)
+        const running = attempt.run(() => f(new Transaction(attempt, part)))
+        const outcome = await (cancel === undefined ? running : running.finally(cancel))
         if ('result' in outcome) return outcome.result
         conflict = outcome
         if (conflict.line !== undefined) turn ??= new Turn(clerk, conflict.line, budget)
