@@ -76,6 +76,8 @@ const lineSchema = z
     const mergeable = type === undefined ? undefined : { type, typeVersion, accept }
     return { key: key ?? keyBase64!, value: value ?? valueBase64!, ttlMs, expiresAt, session, mergeable }
   })
+/** The faster form of `lineSchema`. It is built at the first import. */
+let compiledLine: typeof lineSchema | undefined
 const consulSchema = z
   .strictObject({
     key: text,
@@ -99,7 +101,7 @@ export async function* recordsIn(
   onEnd?: () => void,
 ): AsyncGenerator<ImportedRecord> {
   const frame = new Frame(name)
-  const compiledLine = z.compile(lineSchema)
+  compiledLine ??= z.compile(lineSchema)
   let array: string | undefined
   let [number, isFirst] = [0, true]
   for await (const lines of linesOf(parts, name, MAX_LINE_CHARS))
