@@ -207,7 +207,7 @@ export const OF_CLUSTER = /^(size|host|configsvc|group|restart|certs|secure|audi
 export const LOCAL_COMMANDS: readonly string[] = [
   ...['dev', 'init', 'join', 'run', 'server configsvc', 'server replica', 'restore', 'recover', 'reset-cluster-id'],
   ...['backup ls', 'backup inspect', 'backup verify', 'backup extract', 'backup keygen'],
-  ...['chaos kill', 'chaos pause', 'chaos resume', 'sim', 'check-history', 'version', 'completion'],
+  ...['chaos kill', 'chaos pause', 'chaos resume', 'sim', 'check-history', 'version', 'completion', 'help'],
 ]
 
 const ENDLESS = 'it does not end'
