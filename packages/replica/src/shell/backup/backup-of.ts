@@ -14,7 +14,7 @@ import { takeBackup, type BackupPoint } from './take-backup.ts'
 const COMMIT_TIMEOUT_MS = 5_000
 const POLL_MS = 5
 
-interface RunningReplica extends Pick<SnapshotSource, 'requestSnapshot' | 'warn'> {
+interface RunningReplica extends Pick<SnapshotSource, 'isInMemory' | 'requestSnapshot' | 'warn'> {
   /** Returns the current end of the log, or undefined while the replica is loading. */
   readonly endNow: () => ReplicaEnd | undefined
   readonly headerFields: () => Pick<BackupPoint, 'clientTrust' | 'timeline'>
@@ -40,7 +40,7 @@ export async function backupOf(
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
   while (!isCommitted() && monotonicMs() < until) await sleep(POLL_MS)
 
-  const source = { ...replica, end, snapshotIndex, isInMemory: store.journal === undefined }
+  const source = { ...replica, end, snapshotIndex }
   const { from, postponed, hasOldValues } = await cutHistory(source, history)
   const { commitIndex, durableIndex, version, logBytes, lagMs = 0 } = end()
   const committed = isCommitted()

@@ -7,10 +7,16 @@ import type { HostHealth } from '../../core/host-health.ts'
 import type { ReplicaOptions } from '../../core/options.ts'
 import type { MachineView } from '../monitor/host-monitor.ts'
 import type { HostReplicaOptions } from '../options.ts'
+import type { JournalStorage } from '../store/storage.ts'
 import type { GroupProcess } from './group-process.ts'
 
 /** The heap that the core takes for a range that a gateway watches, at most. */
 const FEED_BYTES = 4_096
+
+/** Returns undefined if the history and the values stay in memory. */
+export function journalFilesOf({ store, hasJournalFiles }: HostReplicaOptions): JournalStorage | undefined {
+  return hasJournalFiles === false ? undefined : store.journal
+}
 
 /** `kept` is what all cores of one replica have in common. */
 export function coreOptionsOf(

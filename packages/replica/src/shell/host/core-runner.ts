@@ -15,7 +15,7 @@ import { BulkReads } from '../store/bulk-reads.ts'
 import { executeJournal } from '../store/journal/execute-journal.ts'
 import { TimeFile, TimeKeeper } from '../store/time/time-notes.ts'
 import { TimelineFile } from '../store/time/timeline-file.ts'
-import { coreOptionsOf, healthOf } from './core-inputs.ts'
+import { coreOptionsOf, healthOf, journalFilesOf } from './core-inputs.ts'
 import { FinalSnapshot } from './final-snapshot.ts'
 import type { GroupProcess } from './group-process.ts'
 import { loadCore } from './load-core.ts'
@@ -134,7 +134,7 @@ export class CoreRunner {
       })
     const loaded = loadCore({
       store: this.#options.store,
-      journal: this.#options.hasJournalFiles === false ? undefined : this.#options.store.journal,
+      journal: journalFilesOf(this.#options),
       options: coreOptionsOf(this.#options, this.#host.process, this.#kept),
       machine,
       thread: this.#thread,

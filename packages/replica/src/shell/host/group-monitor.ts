@@ -14,6 +14,7 @@ import { backupOf } from '../backup/backup-of.ts'
 import { readMachineCode } from '../backup/machine-code.ts'
 import type { GroupAccess, HostReplicaOptions } from '../options.ts'
 import { rightsAt, tokenAt, type CallersAccess } from './callers-access.ts'
+import { journalFilesOf } from './core-inputs.ts'
 import type { CoreRunner } from './core-runner.ts'
 import { isCutOffBy } from './cut-off.ts'
 import type { GroupProcess } from './group-process.ts'
@@ -44,6 +45,7 @@ export function monitorOf(options: HostReplicaOptions, replica: ObservedReplica,
     headerFields: () => ({ clientTrust: transport.clientTrust?.current, timeline: runner()?.timeline?.spans }),
     requestSnapshot: (index: number) => runner()?.driver.input({ kind: 'snapshotWanted', index }),
     warn: replica.warn,
+    isInMemory: journalFilesOf(options) === undefined,
   }
   const shared = {
     authMode: () => wire().authMode,
