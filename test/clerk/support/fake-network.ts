@@ -31,7 +31,7 @@ export class FakeLink implements ClientLink<Message, Message> {
   constructor(network: FakeNetwork, address: string) {
     this.#network = network
     this.address = address
-    this.version = network.version
+    this.version = network.versions.get(address) ?? network.version
   }
 
   get isQueued(): boolean {
@@ -89,6 +89,8 @@ export class FakeNetwork {
   delays: Delays = () => [1]
   /** The protocol version of links that are dialed from now on. */
   version = NEWEST_PROTOCOL
+  /** The exceptions to `version`, by address. */
+  readonly versions = new Map<string, number>()
   readonly #time: FakeTime
 
   constructor(time: FakeTime) {

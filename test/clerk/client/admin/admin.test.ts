@@ -108,6 +108,26 @@ test('an unanswered reconfiguration request has an unknown outcome', async () =>
   admin.close()
 })
 
+test('a change fails at once if the leader is too old for it, although another server is not', async () => {
+  const cluster = new FakeCluster()
+  for (const address of cluster.configAddresses)
+    serve(cluster, address, (m) => {
+      if (m.kind === 'getConfig')
+        return { kind: 'config', requestId: m.requestId, leader: 'c2', configuration: cluster.configuration }
+      return m.kind === 'admin'
+        ? { kind: 'adminAnswer', requestId: m.requestId, leader: 'c2', result: null }
+        : undefined
+    })
+  cluster.network.versions.set('c2:1', 16)
+  const admin = newAdmin(cluster, 120_000)
+  const startedAt = cluster.time.clock.now()
+  const error = await cluster.time.until(errorOf(admin.setLeaseReads(false, 'x')))
+  expect(error.code).toBe('PROTOCOL_VERSION')
+  expect(error.message).toContain('c2:1: runs an older version')
+  expect(cluster.time.clock.now() - startedAt).toBeLessThan(2_000)
+  admin.close()
+})
+
 test('getConfig accepts the answer of any server', async () => {
   const cluster = new FakeCluster()
   cluster.network.kill('c1:1')
