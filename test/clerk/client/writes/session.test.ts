@@ -207,6 +207,22 @@ test('a registration is repeated with the same nonce', async () => {
   await clerk.close()
 })
 
+test.each(['moved', 'overloaded'] as const)(
+  'a large request follows without a timeout when the probe before it is refused as %s',
+  async (reason) => {
+    const cluster = new FakeCluster()
+    const clerk = await connected(cluster)
+    const refusals: Record<string, (typeof reason)[]> = { requests: ['moved'], register: [reason] }
+    cluster.refuse = (_, { kind }) => refusals[kind]?.shift()
+    const call = clerk.submit(new Uint8Array(100_000))
+    // Large reads on the same link would postpone the timeout for as long as they last.
+    await cluster.time.run(900)
+    expect([cluster.receivedOf('register').length, cluster.primaryModel.executed.length]).toEqual([2, 2])
+    await call
+    await clerk.close()
+  },
+)
+
 function ids(frame: { firstRequestId: number; count: number }): number[] {
   return Array.from({ length: frame.count }, (_, i) => frame.firstRequestId + i)
 }
