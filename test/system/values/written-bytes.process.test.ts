@@ -1,6 +1,6 @@
 // How often a replica writes each byte of a large put, counted over all system calls of its process.
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.ts'
 import { upTo } from '../support/large-values.ts'
@@ -31,3 +31,16 @@ test('a large put is written to the log and to the value files, and a new log fi
   for (let round = 0; round < 16 && least >= 2.5; round++) least = await put(48 * MiB, MiB)
   expect(least).toBeLessThan(2.5)
 }, 240_000)
+
+test('a small store that overwrites values of a few KB uses no value files', async () => {
+  const cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
+  onTestFinished(() => cluster.stop())
+  const { kv } = await cluster.connect({ timeout: '60s' })
+  const filesAfter = async (valueBytes: number): Promise<string[]> => {
+    const entries = upTo(MiB / valueBytes).map((key) => ({ key: `k${key}`, value: 'x'.repeat(valueBytes) }))
+    for (let i = 0; i < 24; i++) await kv.putMany(entries)
+    return globSync('**/values/*', { cwd: cluster.replicas[0]!.dataDir })
+  }
+  expect(await filesAfter(4_096)).toEqual([])
+  expect(await filesAfter(32_768)).not.toEqual([])
+})

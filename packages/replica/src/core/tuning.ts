@@ -601,8 +601,10 @@ export const VALUES = {
   /** A shorter value stays in memory, where its key takes about a third as much anyway. */
   minBytes: 512,
   cacheBytes: 64 * MiB,
-  /** A store begins to use value files when the large values that it holds, or has been given, exceed this size or the cache. */
+  /** A store begins to use value files when the large values that it holds exceed this size or the cache. */
   startBytes: 16 * MiB,
+  /** Values of this size also count after they are overwritten. For smaller ones, a write to another file costs more than it saves. */
+  bulkyBytes: 16 * 1024,
   /** Values are moved from memory only while this much of the disk stays free. It is less than the history leaves. */
   reservedBytes: 1.5 * FREE_DISK_WATERMARK_BYTES,
   /** Values are written in buffers of the cache's size, within these limits. A few of them are reused. */
