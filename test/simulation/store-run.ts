@@ -47,7 +47,7 @@ class StoreRun {
   readonly kernel = new Kernel()
   readonly random: Prng
   readonly focus: Focus
-  /** What the store has promised. */
+  /** The writes that the store has acknowledged. */
   readonly model = new ReplicaStore('r1', 'main', 'store', () => undefined)
   readonly store: RealStore
   /** Gives names to snapshots and journals, and distinct bytes to everything. */
@@ -74,7 +74,7 @@ class StoreRun {
       this.#checkOverlaps()
       process.start(found)
     })
-    // What a killed process has left unsynced is at risk only until its successor syncs it.
+    // The unsynced data of a killed process is at risk only until its successor syncs it.
     const isBrief = this.#wasKilled && random.chance(0.5)
     let lastStep = kernel.steps + random.exponential(isBrief ? 40 : random.pick([30, 300, 1_500]))
     const [watched, endsAtChange] = [random.pick(this.focus.directories), random.pick([0, 0.1, 0.5])]

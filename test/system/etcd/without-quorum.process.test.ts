@@ -1,4 +1,4 @@
-// What a member's etcd API still does while the other members are paused.
+// The calls that a member's etcd API still answers while the other members are paused.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.ts'
 import type { Host } from '../../kit/host.ts'

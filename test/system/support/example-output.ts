@@ -1,4 +1,4 @@
-// What the programs directly in examples/ print.
+// The output of the programs directly in examples/.
 import { basename } from 'node:path'
 import { expect } from 'vitest'
 import { runNode } from '../../kit/command.mjs'

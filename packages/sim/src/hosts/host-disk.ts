@@ -1,4 +1,4 @@
-// What a simulated replica host needs from its disk. Random seeds run production's store on files in memory
+// The interface of a simulated replica host's disk. Random seeds run production's store on files in memory
 // (shell/real-store.ts). Directed scenarios run a model (model/), whose content they can read and edit.
 import type { Index } from '@coppice/protocol'
 import type {
@@ -13,7 +13,7 @@ import type { Kernel } from '../kernel/kernel.ts'
 import type { Prng } from '../kernel/prng.ts'
 import type { ReplicaStore } from '../model/replica-store.ts'
 
-/** What a store gives to a new core. */
+/** The data from which a new core is loaded. */
 export interface Recovered {
   readonly meta: ReplicaMeta
   readonly commitIndex: Index

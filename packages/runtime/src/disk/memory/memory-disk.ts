@@ -8,7 +8,7 @@ export class MemoryInode {
   content = new FileContent()
   /** The size without holes. */
   usedBytes = 0
-  /** What a power failure cannot undo. A disk without power failures does not keep it. */
+  /** The state that a power failure cannot undo. A disk without power failures does not keep it. */
   durable: FileContent | undefined
   /** The tables of the environment whose file this is. They are durable. */
   tables: MemoryTables | undefined
