@@ -77,6 +77,6 @@ export const COUNT_MUTANTS: readonly Mutant[] = [
     rule: 'PROTOCOL 9 transactions',
     edits: [{ file: 'vkv/src/client/kv/transactions/scan.ts', find: 'at ?? Infinity', replace: 'Infinity' }],
     scenario: SCENARIO,
-    seeds: 2,
+    seeds: 6,
   },
 ]

@@ -234,7 +234,7 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     const db = new Db(clerk, { text: s.c.text })
     await db.kv.put('known', 'v')
     const asked = db.lock(LOCK, { ttl: 3_000 })
-    host.pause(1_400)
+    host.pause(2_200)
     const lock = await asked
     await s.sleep(1_500)
     check(lock.valid, 'lock', () => 'a lock is lost in a healthy cluster')
