@@ -195,20 +195,22 @@ test.each([
   ['a slower job', 20, {}, 3],
   ['a last attempt', 0, { attempts: 1 }, 3],
 ])('%s that comes alone takes a fixed number of log entries', async (_, handlerMs, options, entries) => {
-  const { world, connect, queue, run, sleep } = await backlog(1, options)
+  const { world, connect, queue, run, sleep } = await backlog(0, options)
   connect().queue.work(() => handlerMs && sleep(handlerMs), { ttl: '1h' })
   await world.pass(200)
+  await run(Promise.all([queue.enqueue(0), sleep(100)]))
   const before = world.driven.index
   for (let i = 0; i < 10; i++) await run(Promise.all([queue.enqueue(i), sleep(100)]))
   expect([world.driven.index - before, await run(queue.counts())]).toEqual([10 * entries, NONE])
 })
 
 test('a slow job after a quick one is accepted soon, and the worker takes further jobs', async () => {
-  const { world, connect, queue, run, sleep } = await backlog(1)
+  const { world, connect, queue, run, sleep } = await backlog(0)
   const { clerk, queue: own } = connect()
   const started: number[] = []
   own.work(({ data }) => (started.push(data), data && sleep(60_000)), { concurrency: 2, ttl: '1s' })
   await world.pass(200)
+  await run(Promise.all([queue.enqueue(0), sleep(100)]))
   await run(Promise.all([1, 2].map((data) => queue.enqueue(data, { id: String(data) }))))
   await world.pass(15)
   expect(started.toSorted()).toEqual([0, 1, 2])

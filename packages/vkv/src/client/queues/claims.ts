@@ -58,7 +58,7 @@ const BLOCKED_MS = 100
 /** After a completion has lacked space, its place rests this long for each such refusal in a row. */
 const REST_MS = 5
 const MAX_REST_MS = 30_000
-/** If the latest job has ended within this time, the acceptance of an offer waits this long for the job's outcome. */
+/** If the latest job came alone and ended within this time, the acceptance of an offer waits this long for the job's outcome. */
 const ACCEPT_MS = 5
 
 const nothingUnsent = (): Unsent => ({ reports: [], done: [], waiters: [] })
@@ -76,6 +76,8 @@ export class Claims implements AttemptOwner {
   /** Present while the acceptance of an offer waits. */
   #cancelAcceptTimer: (() => void) | undefined
   #latestJobMs = Infinity
+  /** Whether the latest job was an offer. If others have followed it, more are probably ready behind the next one too. */
+  #cameAlone = false
   #unsent = nothingUnsent()
   /** Whether the store may know the worker's claims differently, because a reply or a change may have been missed. */
   #isInDoubt = true
@@ -344,7 +346,7 @@ export class Claims implements AttemptOwner {
     const claim = readClaim(r)
     this.#isWaiting = false
     if (this.#wanted === 0) return this.#release(claim, index)
-    if (claim.extension?.isTentative === true && this.#latestJobMs < ACCEPT_MS)
+    if (claim.extension?.isTentative === true && this.#cameAlone && this.#latestJobMs < ACCEPT_MS)
       this.#cancelAcceptTimer = this.rules.part.clerk.clock.after(ACCEPT_MS, () => {
         this.#cancelAcceptTimer = undefined
         this.#exchange()
@@ -399,6 +401,7 @@ export class Claims implements AttemptOwner {
     const attempt = new Attempt(this, claim, token)
     this.#attempts.add(attempt)
     this.#owner.attempts.add(attempt)
+    this.#cameAlone = isOffer
     if (isOffer || claim.extension?.isTentative === true) this.#unaccepted.push(attempt)
     // An offer uses no attempt until it is accepted, so only a tentative one may start before that.
     const isTentative = claim.extension?.isTentative ?? !attempt.isLast
