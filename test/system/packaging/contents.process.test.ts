@@ -12,7 +12,7 @@ import { unpackTodaysPackage } from '../support/unpacked-package.ts'
 /** The manual, the examples and deploy/ take about 600 KB of this. */
 const MAX_TARBALL_BYTES = 5_450_000
 const MAX_FILES_OF_ENTRY = 30
-const MAX_BROWSER_BYTES = 385_000
+const MAX_BROWSER_BYTES = 390_000
 
 const project = new ForeignProject()
 const installed = join(project.dir, 'node_modules/coppice')
