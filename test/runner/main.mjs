@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { build } from '../../scripts/build.mjs'
 import { root } from '../../scripts/setup.mjs'
 import { firstNewSeed } from '../kit/seeds.mjs'
 import { changedFiles } from './git.mjs'
@@ -17,8 +18,14 @@ import { touchedStages } from './touched.mjs'
 const USAGE = `usage: node test/runner/main.mjs ${Object.keys(TIERS).join('|')} [STAGE…] [options]
   --keep-going     go on after a failed stage
   --list           print the names of the stages that would run, as JSON
-  --since COMMIT   with "changed": the base of the diff (default: main)`
-const OPTIONS = { 'keep-going': { type: 'boolean' }, list: { type: 'boolean' }, since: { type: 'string' } }
+  --since COMMIT   with "changed": the base of the diff (default: main)
+  --verdict        with "release": run nothing, and exit with 0 only if the commit has passed every stage`
+const OPTIONS = {
+  'keep-going': { type: 'boolean' },
+  list: { type: 'boolean' },
+  since: { type: 'string' },
+  verdict: { type: 'boolean' },
+}
 
 const print = (line) => process.stdout.write(`${line}\n`)
 
@@ -27,6 +34,7 @@ function plan() {
   const { values: flags, positionals } = parseArgs({ options: OPTIONS, allowPositionals: true })
   const [name, ...wanted] = positionals
   if (!Object.hasOwn(TIERS, name) || (flags.since !== undefined && name !== 'changed')) throw new Error(USAGE)
+  if (flags.verdict && (name !== 'release' || wanted.length > 0 || flags.list)) throw new Error(USAGE)
   const tier = TIERS[name]
   const known = tier.stages.map((stage) => stage.name)
   const unknown = wanted.find((each) => !known.includes(each))
@@ -43,13 +51,15 @@ function plan() {
     stopsAtFailure: tier.stopsAtFailure && !flags['keep-going'],
     skipsFail: !tier.allowsSkips || process.env.CI === 'true',
     seed: tier.hasNewSeeds ? (record?.seed ?? firstNewSeed()) : undefined,
+    buildsFirst: tier.buildsFirst,
     record,
     onlyLists: flags.list,
+    onlyJudges: flags.verdict,
     timesFile: join(root, 'test-results', `${label.replaceAll('/', '-')}.tsv`),
   }
 }
 
-async function run({ stages, stopsAtFailure, skipsFail, seed, record, timesFile }) {
+async function run({ stages, stopsAtFailure, skipsFail, seed, buildsFirst, record, timesFile }) {
   // Without a handler, a signal would skip the exit handlers that stop vitest and remove the run's directory.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.once(signal, () => process.exit(128 + constants.signals[signal]))
@@ -62,6 +72,7 @@ async function run({ stages, stopsAtFailure, skipsFail, seed, record, timesFile 
   const report = new TestReport({ skipsFail })
   try {
     await prepareRun()
+    if (buildsFirst && stages.length > 0) await build()
     mkdirSync(join(root, 'test-results'), { recursive: true })
     await runStages({ stages, stopsAtFailure }, report, (result) => {
       writeFileSync(timesFile, report.table())
@@ -70,13 +81,15 @@ async function run({ stages, stopsAtFailure, skipsFail, seed, record, timesFile 
   } catch (error) {
     report.fail(error.message)
   }
-  if (record !== undefined) {
-    const missing = record.missing(TIERS.release.stages).map(({ name }) => name)
-    const verdict = missing.length === 0 ? 'has passed every stage' : `has yet to pass ${missing.join(', ')}`
-    print(`commit ${record.commit} ${verdict}`)
-  }
+  if (record !== undefined) print(record.verdict(TIERS.release.stages).text)
   process.stdout.write(seedLine + report.summary())
   process.exitCode = report.failed === 0 ? 0 : 1
+}
+
+function judge({ record }) {
+  const { ok, text } = record.verdict(TIERS.release.stages)
+  print(text)
+  process.exitCode = ok ? 0 : 1
 }
 
 let planned
@@ -87,4 +100,5 @@ try {
   process.exit(2)
 }
 if (planned.onlyLists) print(JSON.stringify(planned.stages.map(({ name }) => name)))
+else if (planned.onlyJudges) judge(planned)
 else await run(planned)

@@ -1,10 +1,12 @@
-// The record of the release gate: one line of tab-separated values for each stage that has passed on a commit.
-import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
+// The record of the release gate: one line of tab-separated values for each stage that has passed on a commit. The
+// records of other machines count too, if they are copied into folders below test-results.
+import { appendFileSync, existsSync, globSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { firstNewSeed } from '../kit/seeds.mjs'
 import { cleanCommit } from './git.mjs'
 
 const RECORD = 'test-results/release-record.tsv'
+const ALL_RECORDS = 'test-results/**/release-record.tsv'
 const COLUMNS = ['commit', 'stage', 'seed', 'tests', 'seconds']
 
 export class ReleaseRecord {
@@ -26,8 +28,22 @@ export class ReleaseRecord {
    * @param {readonly Stage[]} stages
    */
   missing(stages) {
-    const record = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : ''
-    return stages.filter(({ name }) => !record.includes(`${this.commit}\t${name}\t`))
+    const files = globSync(ALL_RECORDS, { cwd: this.#repository })
+    const records = files.map((file) => readFileSync(join(this.#repository, file), 'utf8'))
+    return stages.filter(({ name }) => !records.some((record) => record.includes(`${this.commit}\t${name}\t`)))
+  }
+
+  /**
+   * Says whether this commit has passed all of these stages.
+   * @param {readonly { name: string }[]} stages
+   */
+  verdict(stages) {
+    const missing = this.missing(stages).map(({ name }) => name)
+    const ok = missing.length === 0
+    return {
+      ok,
+      text: `commit ${this.commit} ${ok ? 'has passed every stage' : `has yet to pass ${missing.join(', ')}`}`,
+    }
   }
 
   /**

@@ -1,6 +1,6 @@
-// The test runner stops where its tier says, reports each fault once, and resumes the release gate.
+// The test runner stops where its tier says, reports each fault once, resumes the release gate, and joins its records.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -69,6 +69,26 @@ test('the release gate resumes with the stages that have not passed on this comm
   expect(missing()).toEqual(['b', 'c'])
   commit('fix')
   expect(missing()).toEqual(['a', 'b', 'c'])
+})
+
+test('the release gate joins the records of several machines, but counts no failure and no other commit', async () => {
+  hideOutput()
+  const { dir, git, commit } = newRepository()
+  const verdict = () => new ReleaseRecord(dir).verdict([{ name: 'a' }, { name: 'b' }, { name: 'c' }])
+  const runOn = async (machine: string, ...stages: ReturnType<typeof exitingWith>[]) => {
+    const clone = join(newRepository().dir, machine)
+    git('clone', '-q', '.', clone)
+    const record = new ReleaseRecord(clone)
+    await runStages({ ...TIERS.release, stages }, new TestReport({ skipsFail: true }), (result) => record.add(result))
+    cpSync(join(clone, 'test-results'), join(dir, 'test-results', machine), { recursive: true })
+  }
+  await runOn('early', exitingWith(0, 'c'))
+  commit('fix')
+  await runOn('first', exitingWith(0, 'a'))
+  await runOn('second', exitingWith(0, 'b'), exitingWith(1, 'c'))
+  expect(verdict()).toEqual({ ok: false, text: expect.stringMatching(/has yet to pass c$/) })
+  await runOn('third', exitingWith(0, 'c'))
+  expect(verdict()).toEqual({ ok: true, text: expect.stringMatching(/has passed every stage$/) })
 })
 
 test.each([

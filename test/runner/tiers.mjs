@@ -78,10 +78,11 @@ const ALL = Object.entries({ ci: CI, nightly: NIGHTLY }).flatMap(([tier, stages]
   stages.map((stage) => ({ ...stage, name: `${tier}/${stage.name}` })),
 )
 
+/** With `buildsFirst`, the bundle is built before the first stage, because any stage may run alone in a new clone. */
 export const TIERS = {
   quick: { stages: QUICK, stopsAtFailure: true, allowsSkips: false },
   ci: { stages: CI, stopsAtFailure: true, allowsSkips: true },
-  nightly: { stages: NIGHTLY, stopsAtFailure: false, allowsSkips: true, hasNewSeeds: true },
-  release: { stages: ALL, stopsAtFailure: false, allowsSkips: false, hasNewSeeds: true },
+  nightly: { stages: NIGHTLY, stopsAtFailure: false, allowsSkips: true, hasNewSeeds: true, buildsFirst: true },
+  release: { stages: ALL, stopsAtFailure: false, allowsSkips: false, hasNewSeeds: true, buildsFirst: true },
   changed: { stages: ALL, stopsAtFailure: true, allowsSkips: true, hasNewSeeds: true },
 }
