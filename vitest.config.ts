@@ -29,8 +29,11 @@ function project(name: string, files: string, options: Options = {}): TestProjec
   return { test: { ...common, name, include: [`test/**/${files}.test.ts`], ...options } }
 }
 
-/** Node itself loads the packages, once for each worker. The simulator is slower through vitest's module loader. */
+/** Node itself loads the packages, once for each worker. Pure code is slower through vitest's module loader. */
 const loadedByNode: Options = { isolate: false, server: { deps: { external: [/\/packages\/[^/]+\/src\//] } } }
+
+/** In the background, a test may get little CPU time for a long while. */
+const inBackground = timeouts(90)
 
 export default defineConfig({
   test: {
@@ -39,10 +42,10 @@ export default defineConfig({
     maxWorkers: 2,
     projects: [
       // Most pure tests take less time than loading the sources does, so their files share a worker's modules.
-      project('unit', '{+([^.]),*.slow}', { isolate: false, restoreMocks: true }),
+      project('unit', '+([^.])', { ...loadedByNode, restoreMocks: true }),
+      project('slow', '*.slow', { ...loadedByNode, ...inBackground, restoreMocks: true }),
       project('smoke', '*.smoke', { ...loadedByNode, ...withServers }),
-      // In the background, a test may get little CPU time for a long while.
-      project('sim', '*.sim{,.nightly}', { ...loadedByNode, ...timeouts(90) }),
+      project('sim', '*.sim{,.nightly}', { ...loadedByNode, ...inBackground }),
       // A new process needs seconds to load the sources, which is longer than most of these files run.
       project('integration', '*.integration', {
         isolate: false,

@@ -1,5 +1,6 @@
 // Runs the stages of a tier, and adds their results to a report.
 import { spawn } from 'node:child_process'
+import { constants, setPriority } from 'node:os'
 import { setUpAdapters } from '../../scripts/setup-adapters.mjs'
 import { root } from '../../scripts/setup.mjs'
 import { endOf } from '../kit/command.mjs'
@@ -53,9 +54,11 @@ async function runStage(stage, report) {
   report.add(stage.name, { files, ok: failed === 0 })
 }
 
-async function runChecks({ checks }, report) {
+async function runChecks({ checks, background }, report) {
   const check = async ([name, args]) => {
-    const { code, out, err } = await endOf(spawn(process.execPath, args, { cwd: root }))
+    const child = spawn(process.execPath, args, { cwd: root })
+    if (background) setPriority(child.pid, constants.priority.PRIORITY_LOW)
+    const { code, out, err } = await endOf(child)
     print(`  ${name}: ${code === 0 ? 'ok' : `FAILED\n${out}${err}`}`)
     if (code !== 0) report.fail(`the check "${name}"`, out + err)
   }

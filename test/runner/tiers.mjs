@@ -42,12 +42,14 @@ const CI = [
       'API reference': ['scripts/api-docs.mjs', '--check'],
       'unused code': ['node_modules/knip/bin/knip.js', '--no-config-hints'],
     },
+    background: true,
   },
-  { name: 'slow-unit', files: filesWith('slow') },
-  { name: 'integration', files: filesWith('integration', 'isolated'), workers: WAITING_WORKERS },
+  { name: 'slow-unit', files: filesWith('slow'), background: true },
   { name: 'simulation', files: filesWith('sim'), background: true },
-  { name: 'process', files: filesWith('process', 'serial'), workers: WAITING_WORKERS },
+  // These two leave much more CPU time to the background than `process` does, so they come before it.
+  { name: 'integration', files: filesWith('integration', 'isolated'), workers: WAITING_WORKERS },
   { name: 'adapter-data', adapters: ['released'] },
+  { name: 'process', files: filesWith('process', 'serial'), workers: WAITING_WORKERS },
 ]
 
 /** The shards that only simulate. The first one also has the simulated tests of the other features. */

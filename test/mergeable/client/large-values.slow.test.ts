@@ -31,7 +31,7 @@ test('pulls, syncs and saves of a 10 MB document move only the change', async ()
     expect(saved).toBeLessThan(4_000)
   }
   expect((await (await devices[0]!.open()).open('key', ROWS)).view['row 7']!.count).toBe(2)
-}, 120_000)
+})
 
 test('an edit visits only the records that it changes', async () => {
   let visits = 0
@@ -72,7 +72,7 @@ test('a pull after many syncs of others reads their changes, and the saved copy 
   await bob.saved()
   expect([...devices[1]!.disk.values()].join('').length).toBeLessThan(3 * store.text('key')!.length)
   expect((await (await devices[1]!.open()).open('key', ROWS)).view).toEqual(await store.view('key'))
-}, 120_000)
+})
 
 test('a value can have 16 MiB, and a larger one has the outcome tooLarge', async () => {
   const { store, ada, bob } = await twoCopies(map(text()), (m) => m.at('a').set('a'.repeat(15 * MiB)))
@@ -89,7 +89,7 @@ test('a value can have 16 MiB, and a larger one has the outcome tooLarge', async
   const wide = await (await new Device(store).open()).open('wide', text())
   wide.edit((t) => t.set('語'.repeat(6 * MiB)))
   expect(await wide.sync()).toEqual({ tooLarge: true })
-}, 120_000)
+})
 
 test('a restarted workspace syncs every unsent copy, and one failure holds up no other', async () => {
   const store = new DirectStore()

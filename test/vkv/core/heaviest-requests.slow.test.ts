@@ -45,4 +45,4 @@ test('every operation and query does a bounded amount of work and output in each
   console.log(lines.join('\n'))
   expect(Object.keys(NAMES.operations).filter((kind) => !sent.operations.has(kind))).toEqual([])
   expect(Object.keys(NAMES.queries).filter((kind) => !sent.queries.has(kind))).toEqual([])
-}, 600_000)
+})

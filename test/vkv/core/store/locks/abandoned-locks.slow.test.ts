@@ -56,7 +56,7 @@ test('vkv/7 keeps all abandoned locks, and later versions forget the oldest', ()
   const newer = ['last', nameOf(MAX_ABANDONED_LOCKS - KEPT_ABANDONED_LOCKS + 2 * MAX_RUN_REQUESTS), 'bank/alice']
   expect(newer.map(take)).toMatchObject(Array(3).fill({ taken: 'expired' }))
   expect([nameOf(0), 'held'].map(take)).toMatchObject([{ taken: 'free' }, { taken: 'own' }])
-}, 120_000)
+})
 
 test('a store with twenty custom types still reports each of its formats in one message', () => {
   const own = Array.from({ length: 20 }, (_, i) => ({ name: `type${i}`, merge: () => ({}) }) as never)
