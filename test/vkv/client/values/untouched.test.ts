@@ -234,6 +234,19 @@ describe('kv.json()', () => {
     expect(await world.run(kv.get('k'))).toBe(JSON.stringify(value))
   })
 
+  test('stores an object whose own toJSON returns a copy of it', async () => {
+    const { world, kv } = setUp()
+    const user = {
+      name: 'Ada',
+      password: 'secret',
+      toJSON() {
+        return { ...this, password: undefined }
+      },
+    }
+    await world.run(kv.json().put('k', user))
+    expect(await world.run(kv.get('k'))).toBe('{"name":"Ada"}')
+  })
+
   test('reads a field name with an escape after another one in its place', async () => {
     const { world, kv } = setUp()
     for (const view of [kv.json(), kv.typed(z.record(z.string(), z.number()))]) {
@@ -488,6 +501,22 @@ describe('an update', () => {
     const view = kv.typed(z.object({ note: z.string().optional(), role: z.string().default('guest') }))
     expect(await updated(view, '{"note":"a","other":1}', ({ role }) => ({ role }))).toBe('{"other":1,"role":"guest"}')
   })
+
+  test.each(['', ',"hidden":1'])(
+    'stores the defaults that it has read in objects that it leaves alone: %j',
+    async (rest) => {
+      const { world, kv } = setUp()
+      let ids = 0
+      const step = z.object({ text: z.string(), id: z.number().default(() => ++ids), done: z.boolean().default(false) })
+      const view = kv.typed(z.object({ title: z.string(), first: step, lists: z.array(z.array(step)) }))
+      await world.run(kv.put('k', `{"title":"a","first":{"text":"x"${rest}},"lists":[[{"text":"y"${rest}}]]}`))
+      const { value } = (await world.run(view.update('k', (todo) => ({ ...todo!, title: 'b' }))))!
+      const stored = (text: string, id: number) => `{"text":"${text}"${rest},"id":${id},"done":false}`
+      expect(await world.run(kv.get('k'))).toBe(
+        `{"title":"b","first":${stored('x', value.first.id)},"lists":[[${stored('y', value.lists[0]![0]!.id)}]]}`,
+      )
+    },
+  )
 
   test('fails if a field that it keeps would override its change', async () => {
     const { kv, updated } = setUp()

@@ -82,7 +82,9 @@ function lossInData(value: unknown): Loss | undefined {
   for (const name in value) {
     const field = (value as Record<string, unknown>)[name]
     const loss = field === undefined || isJsonAtom(field) ? undefined : lossIn(field, name)
-    if (loss !== undefined && Object.hasOwn(value, name)) return { ...loss, path: [name, ...loss.path] }
+    // The result of `toJSON` may be a copy of its object, with that method.
+    if (loss !== undefined && Object.hasOwn(value, name) && !(name === 'toJSON' && typeof field === 'function'))
+      return { ...loss, path: [name, ...loss.path] }
   }
   return undefined
 }

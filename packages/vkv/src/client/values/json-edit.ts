@@ -88,6 +88,8 @@ class Edit {
   /** Whether both are equal, with their fields in the same order, and each object with hidden content is where it was. */
   #isUntouched(before: unknown, after: unknown): boolean {
     if (!isObject(before) || !isObject(after)) return before === after
+    // A default must be stored, because the schema may compute another one at the next read.
+    if (this.#origins?.isCompleted(before) === true) return false
     if (Array.isArray(before) || Array.isArray(after))
       return (
         Array.isArray(before) &&

@@ -36,6 +36,8 @@ export class Origins {
   readonly #origins = new Map<unknown, Origin>()
   /** The lists of `before` with hidden content in elements that cannot be followed, such as those that a codec puts in a Set. */
   readonly #unfollowed = new Set<unknown>()
+  /** The parts of `before` that hold a field which is not stored, such as a default. */
+  readonly #completed = new Set<unknown>()
   /** The marked objects in the function's result. */
   readonly #found: { readonly path: ValuePath; readonly object: object; readonly symbols: readonly symbol[] }[] = []
   /** The objects that were marked. The function may have kept one, even if it has thrown. */
@@ -46,6 +48,7 @@ export class Origins {
   constructor(stored: unknown, before: unknown, present: unknown, print: Print) {
     this.before = before
     this.#print = print
+    this.#findCompleted(stored, before)
     const isFollowed = aligned(present, before, print)
     for (const path of differencesOf(stored, before, { added: true })) {
       if (dateOf(partAt(stored, path))?.toJSON() === (partAt(before, path) ?? 0)) continue
@@ -125,6 +128,18 @@ export class Origins {
       if (!heirs.has(origin) && isOfKind(added, origin.path, origin.before))
         throw new ValueProblem(REBUILT, origin.path, undefined)
     return origins
+  }
+
+  /** Whether the schema has added a field to this part of `before`, at any depth. */
+  isCompleted(part: unknown): boolean {
+    return this.#completed.has(part)
+  }
+
+  #findCompleted(stored: unknown, before: unknown): boolean {
+    if (!isObject(stored) || !isObject(before)) return false
+    for (const [step, part] of partsIn(before))
+      if (!Object.hasOwn(stored, step) || this.#findCompleted(stored[step], part)) this.#completed.add(before)
+    return this.#completed.has(before)
   }
 
   #marksOf(object: object): symbol[] {
