@@ -253,3 +253,18 @@ test.each(['cancel', 'transact'])('a job that the previous handler has cancelled
   await run(queue.idle())
   expect(started).toEqual(Array.from({ length: 200 }, (_, i) => i).filter((i) => i % 5 !== 4))
 })
+
+test.each(['enqueue', 'transact'])('a job that the previous handler has replaced by %s never starts', async (call) => {
+  const { connect, run } = await backlog(200)
+  const { clerk, queue } = connect()
+  clerk.delayMs = 10
+  const started: number[] = []
+  queue.work(async ({ data, transact }) => {
+    started.push(data)
+    if (data % 5 !== 3) return
+    const later = { id: String(data + 1), delay: '1h' }
+    await (call === 'enqueue' ? queue.enqueue(-1, later) : transact((t) => t.enqueue(queue, -1, later)))
+  })
+  await run(queue.idle())
+  expect(started).toEqual(Array.from({ length: 200 }, (_, i) => i).filter((i) => i % 5 !== 4))
+})

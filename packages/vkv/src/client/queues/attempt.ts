@@ -107,7 +107,7 @@ export class Attempt implements JobCalls {
     return this.#completion?.isDone === true
   }
 
-  /** Whether the connection has been asked to cancel any job since this attempt got its place. */
+  /** Whether the connection has been asked to cancel any job, or has replaced one, since this attempt got its place. */
   get mayHaveCancelled(): boolean {
     return cancellationsOf(this.#rules.part.clerk).count > this.#earlierCancellations
   }

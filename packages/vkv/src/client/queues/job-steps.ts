@@ -74,12 +74,13 @@ export function addEnqueue<T>(
   list.add(
     { kind: STEP_ENQUEUE, key, delayMs, ifAbsent, attempts, value: ownEncoding(value) },
     (existed, version): JobChange => {
+      if (existed && !ifAbsent) cancellationsOf(part.clerk).count++
       return { id: id ?? generatedId(version, position), existed }
     },
   )
 }
 
-/** Counts the steps of a connection that cancel a job. */
+/** Counts the steps of a connection that cancel a job, or have replaced one. */
 export const cancellationsOf = perClerk(() => ({ count: 0 }))
 
 export function addChange<T>(
