@@ -35,7 +35,9 @@ export function Locked(name: string | ((...args: never[]) => string | number), o
     const work = descriptor.value!
     async function underLock(this: Provider, ...args: never[]): Promise<unknown> {
       const lockName = storedKey(typeof name === 'string' ? name : name(...args))
-      const { [DB]: db, [METHODS]: running = unmanaged } = this
+      const { [DB]: db, [METHODS]: injected } = this
+      // A testing module with `useMocker` injects a mock for each token that has no provider.
+      const running = injected?.token === RUNNING ? injected : unmanaged
       const run = (lock: Lock) => held.run(lock, () => work.apply(this, args))
       // As in a drain, a wait for the lock is part of the work unless it has no end.
       if (options.wait === Infinity) return db.withLock(lockName, options, (lock) => running.run(() => run(lock)))

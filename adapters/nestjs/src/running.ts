@@ -7,6 +7,8 @@ import { CoppiceError } from '@coppice/vkv'
 export const RUNNING: unique symbol = Symbol.for('coppice running methods')
 
 export class RunningMethods {
+  /** Tells an instance from a mock. `instanceof` would fail between the ESM and the CommonJS build. */
+  readonly token: symbol = RUNNING
   readonly #calls = new Set<Promise<unknown>>()
   /** Marks the work that may call methods while others are refused. */
   readonly #admitted = new AsyncLocalStorage<{ isRunning: boolean }>()

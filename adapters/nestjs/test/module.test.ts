@@ -56,6 +56,22 @@ describe('@coppice/nestjs', () => {
     await Promise.all(apps.map((app) => app.close()))
   })
 
+  test('a Locked method runs if a test has mocked all that it injects, except for the store', async () => {
+    class Orders {
+      @Locked('mocked')
+      async pay() {
+        return 'paid'
+      }
+    }
+    const tokens = Reflect.getMetadata('self:properties_metadata', Orders).map(({ type }) => type)
+    for (const mock of [{}, { run: vi.fn() }]) {
+      const providers = tokens.map((provide) => ({ provide, useValue: provide === COPPICE ? db : mock }))
+      const app = await appOf([Orders, ...providers], [])
+      expect(await app.get(Orders).pay()).toBe('paid')
+      await app.close()
+    }
+  })
+
   test('Locked keeps the name of its method, and the metadata of the decorators below it', () => {
     class Orders {
       @Locked('orders')
