@@ -1,8 +1,8 @@
 // Decides to whom the entries of earlier releases belong. Their keys are ambiguous: `users:7` may be the key `7` of the
 // namespace `users`, or a key of a Keyv that had no prefix. It belongs to `users` if that namespace is known to exist.
-import { CoppiceError } from '@coppice/vkv'
-import type { AdapterEntry, AdapterStore } from '@coppice/vkv/adapter'
+import type { AdapterStore } from '@coppice/vkv/adapter'
 import { MARKERS, NO_NAMESPACE, prefixOf, type Layout } from './layout.ts'
+import { hasKeyWith, markerOf } from './markers.ts'
 
 const MAX_CACHED_PREFIXES = 1_000
 /** The search for a key without a colon takes one request for each namespace. */
@@ -10,6 +10,8 @@ const MAX_SKIPPED_NAMESPACES = 32
 
 /** The namespaces that this process has given to an adapter, each after that adapter's prefix in the store. */
 const inThisProcess = new Set<string>()
+/** Further namespaces are known only by their markers. */
+const MAX_IN_THIS_PROCESS = 10_000
 
 export class FormerEntries {
   readonly #store: AdapterStore
@@ -21,17 +23,8 @@ export class FormerEntries {
     this.#store = store
     this.#layout = layout
     // An adapter also has no namespace until Keyv sets one.
-    if (layout.prefix !== NO_NAMESPACE) inThisProcess.add(store.kv.view.prefix + layout.prefix)
-  }
-
-  /** The entries that make this namespace known to other processes. They must be stored with the first of its entries. */
-  async markers(): Promise<AdapterEntry[]> {
-    const { prefix, formerPrefix } = this.#layout
-    // The namespace `a` may be given the key `b:k`, which the namespace `a:b` must not take for a former entry.
-    const isNew = prefix !== NO_NAMESPACE && (await this.#isEmpty(prefix))
-    const keys = [markerOf(isNew ? 'new' : 'exists', prefix)]
-    if (formerPrefix !== undefined && (await this.#isEmpty(formerPrefix))) keys.push(markerOf('new', formerPrefix))
-    return keys.map((key) => ({ key, value: '' }))
+    if (layout.prefix !== NO_NAMESPACE && inThisProcess.size < MAX_IN_THIS_PROCESS)
+      inThisProcess.add(store.kv.view.prefix + layout.prefix)
   }
 
   /** Whether the key is known, without a request, to have no former entry. That is the usual case. */
@@ -51,7 +44,7 @@ export class FormerEntries {
 
   /** Whether the stored keys with this prefix are former entries of this namespace. */
   async isOwn(prefix: string): Promise<boolean> {
-    // The keys are checked before the markers, because a namespace's first key is written together with its marker.
+    // The keys are checked before the markers, because a namespace's first key is written after its marker.
     const mayBeOwn = !inThisProcess.has(this.#store.kv.view.prefix + prefix) && (await this.#hasKeys(prefix))
     const markers = [
       markerOf('exists', prefix),
@@ -66,8 +59,10 @@ export class FormerEntries {
   /** Hides all former entries from this namespace. Those of an unknown owner cannot be deleted. */
   async clear(): Promise<void> {
     const { prefix, formerPrefix } = this.#layout
-    if (formerPrefix === undefined && prefix !== NO_NAMESPACE) return
-    if (formerPrefix !== undefined && (await this.isOwn(formerPrefix))) await this.#store.clear(formerPrefix)
+    if (prefix !== NO_NAMESPACE) {
+      if (formerPrefix === undefined || !(await this.isOwn(formerPrefix))) return
+      await this.#store.clear(formerPrefix)
+    }
     await this.#store.set(markerOf('cleared', prefix), '')
   }
 
@@ -79,27 +74,12 @@ export class FormerEntries {
   #hasKeys(prefix: string): Promise<boolean> | false {
     if (this.#hasKeysByPrefix.size > MAX_CACHED_PREFIXES) this.#hasKeysByPrefix.clear()
     return this.#hasKeysByPrefix.getOrInsertComputed(prefix, () => {
-      const search = prefix === NO_NAMESPACE ? this.#mayHaveKeyWithoutColon() : this.#hasKeyWith(prefix)
+      const search = prefix === NO_NAMESPACE ? this.#mayHaveKeyWithoutColon() : hasKeyWith(this.#store, prefix)
       return search.catch((error: unknown) => {
         this.#hasKeysByPrefix.delete(prefix)
         throw error
       })
     })
-  }
-
-  /** A token without the scope `read` may still write, and cannot tell. */
-  async #isEmpty(prefix: string): Promise<boolean> {
-    try {
-      return !(await this.#hasKeyWith(prefix))
-    } catch (error) {
-      if (error instanceof CoppiceError && error.code === 'UNAUTHORIZED') return false
-      throw error
-    }
-  }
-
-  async #hasKeyWith(prefix: string): Promise<boolean> {
-    for await (const _ of this.#store.keys(prefix)) return true
-    return false
   }
 
   async #mayHaveKeyWithoutColon(): Promise<boolean> {
@@ -113,13 +93,4 @@ export class FormerEntries {
     }
     return true
   }
-}
-
-/**
- * - `exists`: a namespace has this prefix.
- * - `new`: the same, and no key had the prefix before.
- * - `cleared`: the namespace with this prefix has no former entries any more.
- */
-function markerOf(kind: 'exists' | 'new' | 'cleared', prefix: string): string {
-  return `${MARKERS}${kind}/${prefix}`
 }

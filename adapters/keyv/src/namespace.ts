@@ -2,6 +2,7 @@
 import type { AdapterEntry, AdapterStore } from '@coppice/vkv/adapter'
 import { FormerEntries } from './former-entries.ts'
 import { NO_NAMESPACE, prefixOf, type Layout } from './layout.ts'
+import { Markers } from './markers.ts'
 
 const DELETES_PER_BATCH = 1_000
 
@@ -9,8 +10,7 @@ export class Namespace {
   readonly #store: AdapterStore
   readonly #layout: Layout
   readonly #former: FormerEntries
-  #markers: Promise<AdapterEntry[]> | undefined
-  #hasStoredMarkers = false
+  readonly #markers: Markers
   /** Resolves when all writes so far have been sent. It is undefined if none is waiting. */
   #unsent: Promise<void> | undefined
 
@@ -18,6 +18,7 @@ export class Namespace {
     this.#store = store
     this.#layout = layout
     this.#former = new FormerEntries(store, layout)
+    this.#markers = new Markers(store, layout)
   }
 
   async get(key: string): Promise<string | undefined> {
@@ -44,22 +45,22 @@ export class Namespace {
     if (first === undefined) return
     if (
       entries.length === 1 &&
-      this.#hasStoredMarkers &&
+      this.#markers.outlive(first.ttlMs) &&
       this.#unsent === undefined &&
       this.#former.isSettled(first.key)
     )
       return this.#store.set(this.#layout.stored(first.key), first.value, first.ttlMs)
     const keys = entries.map(({ key }) => key)
-    const search = Promise.all([this.#former.keysOf(keys), this.#hasStoredMarkers ? [] : this.#markersOnce()])
-    await this.#inOrder(search, ([former, markers]) => {
+    const longestMs = entries.reduce((longest, { ttlMs }) => Math.max(longest, ttlMs ?? Infinity), 0)
+    const search = Promise.all([this.#former.keysOf(keys), this.#markers.extend(longestMs)])
+    await this.#inOrder(search, ([former]) => {
       const writes = entries.flatMap((entry, i) => [
         { ...entry, key: this.#layout.stored(entry.key) },
         // Delete the former entry. Otherwise its value would reappear when the new one expires.
         ...former[i]!.map((key) => ({ key, value: '', ttlMs: 0 })),
       ])
-      return this.#store.setMany([...markers, ...writes])
+      return this.#store.setMany(writes)
     })
-    this.#hasStoredMarkers = true
   }
 
   /** Returns for each key whether it existed. */
@@ -98,14 +99,6 @@ export class Namespace {
       resolve()
     }
     return writing
-  }
-
-  /** The first writes share one search. */
-  #markersOnce(): Promise<AdapterEntry[]> {
-    return (this.#markers ??= this.#former.markers().catch((error: unknown) => {
-      this.#markers = undefined
-      throw error
-    }))
   }
 
   async #deleteKeysWithoutColon(): Promise<void> {

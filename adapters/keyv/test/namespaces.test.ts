@@ -1,9 +1,10 @@
 // A Keyv reaches only its own entries, also among those that earlier releases stored under ambiguous keys.
+import { startEmbedded } from '@coppice/embedded'
 import { KeyvCoppice } from '@coppice/keyv'
 import { connect } from '@coppice/vkv'
 import { Keyv } from 'keyv'
 import { Keyv as Keyv6 } from 'keyv-6'
-import { afterAll, describe, expect, test } from 'vitest'
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { fresh } from '../../harness/differential.ts'
 
 const db = await connect()
@@ -98,6 +99,56 @@ describe('an entry under a former key', () => {
     await one.clear()
     expect(await other.get('user:7')).toBe(undefined)
     expect(await new Keyv6({ store: new KeyvCoppice(db, { prefix }), namespace: 'user' }).get('7')).toBe('old')
+  })
+})
+
+describe('the markers of a namespace', () => {
+  const HOUR_MS = 3_600_000
+
+  async function setUp() {
+    const cluster = await startEmbedded({ replicas: 1 })
+    const own = await cluster.connect()
+    vi.useFakeTimers({ toFake: ['Date'] })
+    onTestFinished(() => (vi.useRealTimers(), cluster.close()))
+    return {
+      open: (Version, namespace: string) =>
+        new Version({ store: new KeyvCoppice(own), namespace, throwOnErrors: true }),
+      keys: () => Array.fromAsync(own.kv.prefix('keyv/').keys()),
+      advance: (ms: number) => (vi.setSystemTime(Date.now() + ms), cluster.advance(ms)),
+    }
+  }
+
+  test('expire after its entries, also if it was cleared', async () => {
+    const { open, keys, advance } = await setUp()
+    for (const [i, Version] of [Keyv, Keyv6].entries())
+      for (const namespace of [`cart-${i}`, `cart:${i}`]) {
+        for (const key of ['a', 'b']) await open(Version, namespace).set(key, 1, 60_000)
+        const cleared = open(Version, `${namespace}-cleared`)
+        await cleared.set('a', 1, 60_000)
+        await cleared.clear()
+      }
+    await advance(HOUR_MS)
+    expect(await keys()).toEqual([])
+  })
+
+  test('outlive a later entry, a longer one and a permanent one, whichever adapter writes next', async () => {
+    const { open, keys, advance } = await setUp()
+    const keyv = open(Keyv6, 'a')
+    for (let round = 0; round < 8; round++) {
+      await keyv.set('later', 1, HOUR_MS)
+      await advance(0.9 * HOUR_MS)
+      expect(await keys()).toEqual(['%=new/a:', 'a:later'])
+    }
+    for (const ttlMs of [100 * HOUR_MS, undefined]) {
+      await Promise.all([
+        keyv.set('short', 1, 1_000),
+        keyv.set('long', 1, ttlMs),
+        open(Keyv6, 'a').set('short', 1, 1_000),
+      ])
+      await open(Keyv6, 'a').set('short', 1, 1_000)
+      await advance((ttlMs === undefined ? 1_000 : 99) * HOUR_MS)
+      expect(await keys()).toEqual(['%=new/a:', 'a:long'])
+    }
   })
 })
 
