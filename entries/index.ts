@@ -44,6 +44,7 @@ export type {
   Duration,
   Elected,
   ElectOptions,
+  EnqueueOptions,
   ErrorCode,
   Expiring,
   FailedJob,

@@ -36,6 +36,7 @@ export type {
   DeleteOptions,
   Duration,
   ElectOptions,
+  EnqueueOptions,
   Expiring,
   Found,
   GetOptions,

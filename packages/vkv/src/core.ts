@@ -76,7 +76,7 @@ export type { ReleaseOptions } from './client/locks/take-over.ts'
 export type { Session } from './client/sessions/session.ts'
 export type { FailedJob, Job, JobHandler } from './client/queues/job.ts'
 export type { QueueLimit } from './client/queues/queue-limit.ts'
-export type { JobChange, JobOptions, QueuePart } from './client/queues/job-steps.ts'
+export type { EnqueueOptions, JobChange, JobOptions, QueuePart } from './client/queues/job-steps.ts'
 export type {
   ClearOptions,
   JobCounts,

@@ -63,7 +63,7 @@ export type {
 } from './client/kv/kv.ts'
 export type { FailedJob, JobHandler } from './client/queues/job.ts'
 export type { QueueLimit } from './client/queues/queue-limit.ts'
-export type { JobChange, JobOptions, QueuePart } from './client/queues/job-steps.ts'
+export type { EnqueueOptions, JobChange, JobOptions, QueuePart } from './client/queues/job-steps.ts'
 export type {
   ClearOptions,
   JobCounts,

@@ -1,8 +1,8 @@
 // The queue's client and core together, in virtual time.
 import { CompactedError, CoppiceError } from '@coppice/protocol'
-import type { Job } from '@coppice/vkv/core'
+import type { EnqueueOptions, Job, JobOptions, Queue } from '@coppice/vkv/core'
 import { encodeTxn, OP_TXN, OP_WORK, STEP_CANCEL, workDone } from '@coppice/vkv/internal'
-import { expect, test } from 'vitest'
+import { expect, expectTypeOf, test } from 'vitest'
 import * as z from 'zod'
 import { all, NONE, setUp, untilAborted } from '../../support/queues.ts'
 
@@ -403,4 +403,11 @@ test('bad names, options and data are refused before anything is sent', async ()
   ]
   for (const [call, message] of calls) await expect((async () => call())()).rejects.toThrow(message)
   expect(clerk.submitted).toBe(0)
+})
+
+test('the result of enqueue has the type string, unless its options can have ifAbsent', () => {
+  const send = (queue: Queue, options?: JobOptions) => queue.enqueue(1, options)
+  const offer = (queue: Queue, options: EnqueueOptions) => queue.enqueue(1, options)
+  expectTypeOf(send).returns.resolves.toEqualTypeOf<string>()
+  expectTypeOf(offer).returns.resolves.toEqualTypeOf<string | undefined>()
 })

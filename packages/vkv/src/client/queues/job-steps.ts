@@ -20,6 +20,10 @@ export interface JobOptions {
   readonly id?: string | undefined
   /** The job does not start before this much of the store's time has passed. Up to ten years. A negative one means now. */
   readonly delay?: Duration | undefined
+}
+
+/** Options of `enqueue`, which may add no job. */
+export interface EnqueueOptions extends JobOptions {
   /** If true, nothing changes while a ready, delayed or running job has this id. */
   readonly ifAbsent?: boolean | undefined
 }
@@ -59,7 +63,7 @@ export function addEnqueue<T>(
   list: StepList,
   part: QueuePart<T>,
   data: T,
-  { id, delay, ifAbsent = false }: JobOptions,
+  { id, delay, ifAbsent = false }: EnqueueOptions,
 ): void {
   const { view, attempts } = part
   if (typeof ifAbsent !== 'boolean') throw invalid(`enqueue: ifAbsent must be true or false, not ${kindOf(ifAbsent)}`)

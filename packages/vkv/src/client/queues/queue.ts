@@ -22,7 +22,14 @@ import { submitOperation } from '../kv/writes/write-call.ts'
 import type { KvPorts } from '../ports.ts'
 import { invalid, textBytes } from '../values/codecs.ts'
 import type { Schema, StandardSchema, WithOptionalDefaults } from '../values/schema.ts'
-import { JOB_OPTIONS, nameOfJob, withinLimit, type JobOptions, type QueuePart } from './job-steps.ts'
+import {
+  JOB_OPTIONS,
+  nameOfJob,
+  withinLimit,
+  type EnqueueOptions,
+  type JobOptions,
+  type QueuePart,
+} from './job-steps.ts'
 import type { JobHandler } from './job.ts'
 import { changeOf, limitOf, type QueueLimit } from './queue-limit.ts'
 import { Retries } from './retries.ts'
@@ -152,8 +159,8 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
    * write, and an InvalidValueError for bad data.
    */
   enqueue(data: T | W, options?: JobOptions & Options & OnceOptions & { readonly ifAbsent?: false }): Promise<string>
-  enqueue(data: T | W, options: JobOptions & Options & OnceOptions): Promise<string | undefined>
-  async enqueue(data: T | W, options: JobOptions & Options & OnceOptions = {}): Promise<string | undefined> {
+  enqueue(data: T | W, options: EnqueueOptions & Options & OnceOptions): Promise<string | undefined>
+  async enqueue(data: T | W, options: EnqueueOptions & Options & OnceOptions = {}): Promise<string | undefined> {
     checkOptions(options, ENQUEUE_OPTIONS, 'enqueue')
     const { id, delay, ifAbsent = false, ...call } = options
     const { results } = await this.#txn('enqueue').enqueue<T, W>(this, data, { id, delay, ifAbsent }).commit(call)

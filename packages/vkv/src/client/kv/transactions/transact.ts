@@ -7,7 +7,7 @@ import { blaming, pauseAfterConflict } from '../../calls/contention.ts'
 import { checkNoOptions, checkOptions, KNOWN } from '../../calls/known-options.ts'
 import { Turn } from '../../calls/turns.ts'
 import type { KvPorts } from '../../ports.ts'
-import type { JobOptions, QueuePart } from '../../queues/job-steps.ts'
+import type { EnqueueOptions, QueuePart } from '../../queues/job-steps.ts'
 import { changed, type Change } from '../../values/change.ts'
 import { checkFunction, invalid, kindOf } from '../../values/codecs.ts'
 import { ownEncoding } from '../../values/filled-defaults.ts'
@@ -170,7 +170,7 @@ export class Transaction<K = string, V = string, W = never> {
   enqueue<T, Input = never>(
     queue: { readonly part: QueuePart<T, Input> },
     data: NoInfer<T | Input>,
-    options?: JobOptions,
+    options?: EnqueueOptions,
   ): void {
     this.#attempt.step('enqueue', (txn) => txn.enqueue(queue, data, options))
   }
