@@ -58,9 +58,12 @@ test('links lead to existing files and headings', () => {
   expect(broken).toEqual([])
 })
 
-test('every file that ARCHITECTURE.md names exists', () => {
-  const named = [...read('ARCHITECTURE.md').matchAll(/`([a-z]+\/src\/[^`]+\.ts)`/g)].map(([, file]) => file!)
-  expect(named.length).toBeGreaterThan(20)
+test.each([
+  ['ARCHITECTURE.md', 20],
+  ['docs/grove.md', 10],
+])('every source that %s names exists', (document, atLeast) => {
+  const named = [...read(document).matchAll(/`([a-z]+\/src\/[^`]+\.ts)`/g)].map(([, file]) => file!)
+  expect(named.length).toBeGreaterThan(atLeast)
   expect(named.filter((file) => !existsSync(join(root, 'packages', file)))).toEqual([])
 })
 

@@ -55,16 +55,14 @@ test('the tarball is small', async () => {
   expect(statSync((await packed()).tarball).size).toBeLessThan(MAX_TARBALL_BYTES)
 })
 
-test('the links of the packed README and manual lead to packed files, unless they name sources or tests', () => {
-  const pages = [join(installed, 'README.md'), ...filesIn(join(installed, 'docs'))].filter((file) =>
-    file.endsWith('.md'),
-  )
+test('the links of all packed pages lead to packed files', () => {
+  const pages = filesIn(installed).filter((file) => file.endsWith('.md'))
   const targets = pages.flatMap((page) =>
     [...read(page).matchAll(/\]\((?!https?:)([^)#\s]+)/g)].map(([, path]) => join(dirname(page), path!)),
   )
   expect(targets).toContain(join(installed, 'docs/guide/queues.md'))
   const missing = targets.filter((path) => !existsSync(path)).map((path) => relative(installed, path))
-  expect(missing.filter((path) => !/^(packages|test|bench|scripts)\//.test(path))).toEqual([])
+  expect(missing).toEqual([])
 })
 
 test('no entry point loads more than 30 of our files', async () => {
