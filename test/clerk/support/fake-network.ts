@@ -22,6 +22,7 @@ export class FakeLink implements ClientLink<Message, Message> {
   isPatient: (() => boolean) | undefined
   open = false
   queuedBytes = 0
+  receivedBytes = 0
   readonly version: number
   readonly address: string
   readonly #network: FakeNetwork

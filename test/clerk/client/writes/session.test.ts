@@ -223,6 +223,43 @@ test.each(['moved', 'overloaded'] as const)(
   },
 )
 
+/** Lets large replies arrive on all links, at this rate. */
+function download(cluster: FakeCluster, bytesPerSecond: number): void {
+  for (const link of cluster.network.links) link.receivedBytes += bytesPerSecond / 20
+  cluster.time.clock.after(50, () => download(cluster, bytesPerSecond))
+}
+
+test.each([
+  ['a small write', 'requests', 10],
+  ['a large write', 'requests', 1_000_000],
+  ['the probe before a large write', 'register', 1_000_000],
+])('%s that is lost is repeated although large replies keep arriving', async (_name, kind, bytes) => {
+  const cluster = new FakeCluster()
+  const clerk = await connected(cluster)
+  const refusals = kind === 'register' ? ['moved' as const] : []
+  cluster.refuse = (_, message) => (message.kind === 'requests' ? refusals.shift() : undefined)
+  let losses = 1
+  cluster.network.delays = (message) => (message.kind === kind && losses-- > 0 ? [] : [1])
+  download(cluster, 20_000_000)
+  await cluster.time.until(clerk.submit(new Uint8Array(bytes)))
+  expect([losses < 0, cluster.primaryModel.executed.length]).toEqual([true, 2])
+  await clerk.close()
+})
+
+test.each([
+  ['a large write is sent once', 1_000_000, 1],
+  ['a small write is repeated ever more rarely', 10, 5],
+])('on a slow link that is busy with large replies, %s, and the link stays open', async (_name, bytes, frames) => {
+  const cluster = new FakeCluster()
+  const clerk = await connected(cluster)
+  const link = [...cluster.network.links].find(({ address }) => address === 'r1:1')!
+  cluster.network.delays = ({ kind }) => [kind === 'replies' ? 50_000 : 1]
+  download(cluster, 400_000)
+  await cluster.time.until(clerk.submit(new Uint8Array(bytes), { timeoutMs: 60_000 }), 60_000)
+  expect([cluster.receivedOf('requests').length, link.open]).toEqual([frames, true])
+  await clerk.close()
+})
+
 function ids(frame: { firstRequestId: number; count: number }): number[] {
   return Array.from({ length: frame.count }, (_, i) => frame.firstRequestId + i)
 }

@@ -5,6 +5,11 @@ import type { Clock, Millis, RefusalReason } from '@coppice/protocol'
 const MAX_SILENCE_DOUBLINGS = 3
 /** The fraction of the timeout after which the group may have replaced a frozen primary. */
 const SUSPICIOUS_PART = 1 / 3
+/**
+ * Large replies postpone a retransmission until they have this many times its size. It then costs little at any
+ * bandwidth, so a large request that is still crossing a slow link is not sent again.
+ */
+const POSTPONING_BYTES_FACTOR = 64
 
 /** The time by which a clerk judges whether the cluster still knows its session. */
 export const sessionTimeOf = (clock: Clock): Millis => latestOf(clock) - (clock.skippedMs ?? 0)
@@ -14,6 +19,10 @@ export class Contact {
   #provenAt: Millis = 0
   #progressAt: Millis = 0
   #silences = 0
+  /** The time and the link's count of received bytes when large replies began to postpone the timeout. */
+  #postponement: { readonly since: Millis; readonly receivedBytes: number } | undefined = undefined
+  /** The number of postponements that have ended with a retransmission since the last answer. */
+  #expiredPostponements = 0
   #lastRefusal = ''
   #lastReason: RefusalReason | undefined = undefined
 
@@ -42,14 +51,15 @@ export class Contact {
   /** Records a reply that proves that the cluster knows this session. */
   onAnswer(now: Millis, latest: Millis): void {
     this.#provenAt = latest
-    this.#progressAt = now
+    this.moved(now)
     this.forgetRefusal()
     this.#silences = 0
+    this.#expiredPostponements = 0
   }
 
   /** `message` is the server's message, or '' if it sent only the reason. */
   onRefusal(reason: RefusalReason, message: string, now: Millis): void {
-    this.#progressAt = now
+    this.moved(now)
     // An `outOfOrder` rejection is only the consequence of an earlier rejection. Keep the earlier one for the error
     // message.
     if (reason === 'outOfOrder') return
@@ -67,6 +77,21 @@ export class Contact {
    */
   moved(now: Millis): void {
     this.#progressAt = now
+    this.#postponement = undefined
+  }
+
+  /**
+   * Restarts the timeout while large messages arrive, because the awaited reply may be behind them. They do not show that
+   * the primary has the `pendingBytes` of requests, so this returns true when those are due for a retransmission.
+   */
+  postpone(now: Millis, receivedBytes: number, pendingBytes: number): boolean {
+    this.#progressAt = now
+    this.#postponement ??= { since: now, receivedBytes }
+    if (now - this.#postponement.since < backoffMs(this.#expiredPostponements + 1, this.#silenceMs)) return false
+    if (receivedBytes - this.#postponement.receivedBytes < POSTPONING_BYTES_FACTOR * pendingBytes) return false
+    this.#postponement = undefined
+    this.#expiredPostponements++
+    return true
   }
 
   /** Whether replies are late, although the first timeout has not expired yet. */

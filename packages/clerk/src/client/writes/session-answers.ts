@@ -144,12 +144,13 @@ export class SessionAnswers {
     const member = routing.primary()
     if (member === undefined || !this.#sender.owedBy(member.link)) return
     const queuedBytes = member.link?.queuedBytes ?? 0
-    if (queuedBytes !== this.#queuedBytes || member.arrivingAt === now) {
-      // The transfer of a large operation or a large reply counts as progress.
+    if (queuedBytes !== this.#queuedBytes) {
+      // The upload of a large operation counts as progress.
       this.#queuedBytes = queuedBytes
       this.#contact.moved(now)
       return
     }
+    if (member.arrivingAt === now) return this.#onArriving(member, now)
     const silences = this.#contact.silence(now)
     if (silences === 0) return this.#contact.isSuspicious(now) ? routing.askMembers(member) : undefined
     this.#registration.forgetQuestion()
@@ -166,6 +167,16 @@ export class SessionAnswers {
   close(): void {
     this.#cancelRecheck?.()
     this.#cancelRecheck = undefined
+  }
+
+  // The link is alive, so it is never restarted here. The reply to a duplicate cannot overtake the first one (rule O1).
+  #onArriving(member: Member, now: Millis): void {
+    const { firstIncomplete, liveBytes } = this.#window
+    const pendingBytes = this.#sender.hasSent(firstIncomplete) ? liveBytes : 0
+    if (!this.#contact.postpone(now, member.receivedBytes, pendingBytes)) return
+    this.#registration.forgetQuestion()
+    this.#sender.restartWindow()
+    this.#sender.rewind(0)
   }
 
   #progress(member: Member): void {
