@@ -79,13 +79,12 @@ export function configServerFindings(assessment: Assessment): Finding[] {
 }
 
 /** M6: reports config servers that cannot elect a leader, because they hold different histories. */
-export function splitHistoryFinding({ configServers, seen, context }: Assessment): Finding | undefined {
-  const [split] = seen.flatMap((each) => findCondition(each, 'split-history') ?? [])
-  if (split === undefined) return undefined
+export function splitHistoryFinding({ configServers, splitHistory, seen, context }: Assessment): Finding | undefined {
+  if (splitHistory === undefined) return undefined
   const { gone } = configServers
   return {
     name: 'split-history',
-    cause: `the config service has no leader, because ${split.message}. A host has run from an outdated copy of its disk`,
+    cause: `the config service has no leader, because ${splitHistory}. A host has run from an outdated copy of its disk`,
     effect:
       'Each history may have acknowledged writes that the other lacks. Once a majority of the config servers holds one of them, ' +
       'that history continues, and the hosts of the other are fenced and keep their writes',

@@ -12,6 +12,8 @@ export interface Assessment {
   readonly liveness: Liveness | undefined
   readonly isGroupUnknown: boolean
   readonly configServers: Count
+  /** Says which config servers hold different histories, if one of them reports that. */
+  readonly splitHistory: string | undefined
   readonly groups: readonly GroupHealth[]
   readonly context: Context
 }
@@ -36,14 +38,16 @@ export function assess(
   const empty = seen.filter((each) => findCondition(each, 'unknown-store') !== undefined).map(({ id }) => id)
   const configServers = countOf(ids, reconciled(seen, liveness?.configServers), empty)
   const groups = state === undefined ? [] : healthOfGroups([{ state, seen }, ...others], liveness)
-  const isSplit = seen.some((each) => findCondition(each, 'split-history') !== undefined)
-  const hasQuorum = state !== undefined && !isSplit && configServers.up.length >= quorumOf(configServers)
+  const [splitHistory] = seen.flatMap((each) => findCondition(each, 'split-history')?.message ?? [])
+  const hasQuorum =
+    state !== undefined && splitHistory === undefined && configServers.up.length >= quorumOf(configServers)
   return {
     state,
     seen,
     liveness,
     isGroupUnknown,
     configServers,
+    splitHistory,
     groups,
     context: { ...targetOf({ options, state }), by, hasQuorum, size: liveness?.size ?? state?.size },
   }
