@@ -146,9 +146,23 @@ export class KeyvCoppice extends EventEmitter {
     await this.db.waitUntil(this.#entries.clear())
   }
 
-  async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
+  /**
+   * Lists the entries of a namespace. If Keyvs with different namespaces share the adapter, that fails with INVALID_ARGUMENT,
+   * except for the last Keyv if it has a namespace.
+   */
+  get iterator(): <Value>(namespace?: string) => AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
+    // Each Keyv 5 reads this property once, after it has set its namespace. Its calls then pass that of the last Keyv.
+    const ofCaller = this.#namespace
+    return (namespace) => this.#list(namespace, ofCaller)
+  }
+
+  async *#list(namespace: string | undefined, ofCaller: string | undefined): AsyncGenerator<string[], void> {
+    if (this.#isShared && (!namespace || ofCaller !== this.#namespace))
+      throw sharedError('iterator cannot tell which entries to list')
     const isOwn = this.#isKeyv6 || namespace === this.#namespace
-    yield* (isOwn ? this.#entries : new Namespace(this.#store, keyv5Layout(namespace))).entries()
+    for await (const entry of (isOwn ? this.#entries : new Namespace(this.#store, keyv5Layout(namespace))).entries())
+      // A shared adapter stores the entries of the other Keyvs in the last one's namespace too.
+      if (!this.#isShared || entry[0].startsWith(`${namespace}:`)) yield entry
   }
 
   /** Closes the connection if the adapter opened it. */

@@ -55,6 +55,16 @@ test.each(pairs)('%s reaches no entry of %s', async (kind, otherKind) => {
   expect(await other.getMany(keys)).toEqual(keys.map(() => 'theirs'))
 })
 
+test.each(['orders', undefined])('Keyvs 5 on one adapter, the last in %s, list no entry of the other', async (last) => {
+  const store = new KeyvCoppice(db, { prefix: fresh() })
+  const [first, second] = ['users', last].map((namespace) => new Keyv({ store, namespace }))
+  await first.set('orders of ada', 'first')
+  await second.set('7', 'second')
+  const listing = (keyv) => Array.fromAsync(keyv.iterator()).catch((error) => error.code)
+  expect(await listing(first)).toBe('INVALID_ARGUMENT')
+  expect(await listing(second)).toEqual(last === undefined ? 'INVALID_ARGUMENT' : [['7', 'second']])
+})
+
 describe('an entry under a former key', () => {
   const OLD = JSON.stringify({ value: 'old' })
   const FORMER = [
