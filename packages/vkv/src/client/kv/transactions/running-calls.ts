@@ -23,7 +23,9 @@ export class RunningCalls {
     if (this.#state === 'returned') this.#noteOutlived(what)
     // The transaction has reported the mistake, and an error in such a callback would end the process.
     else if (!this.isOutlived)
-      throw invalid('transact: the function has ended; await all that it does through the transaction')
+      throw invalid(
+        `transact: the function has ended before a callback called t.${what}, and its earlier writes may be committed without that call; await the callback, and replace forEach(async …) with for…of or Promise.all`,
+      )
   }
 
   /** Starts an asynchronous call. */
