@@ -1,10 +1,10 @@
 // Cron jobs of providers. Only one of the application's processes executes each scheduled run.
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { CoppiceRunCoordinator } from '../../node-cron/src/index.ts'
 import { CoppiceError, type Db } from '@coppice/vkv'
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common'
 import { DiscoveryService } from '@nestjs/core'
 import cron, { type RunCoordinator, type ScheduledTask, type TaskOptions } from 'node-cron'
+import { nextTurn, sleep } from './real-timers.ts'
 import { RUNNING, type RunningMethods } from './running.ts'
 import { COPPICE } from './tokens.ts'
 

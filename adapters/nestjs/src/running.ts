@@ -1,7 +1,7 @@
 // The running `@Locked` and `@CronOnce` methods of one application, for which its shutdown waits.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CoppiceError } from '@coppice/vkv'
+import { nextTurn } from './real-timers.ts'
 
 /** The injection token of the application's `RunningMethods`. */
 export const RUNNING: unique symbol = Symbol.for('coppice running methods')

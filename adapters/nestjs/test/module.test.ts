@@ -1,10 +1,12 @@
 // Tests the module in real Nest applications. Nest publishes no suite for modules.
 import 'reflect-metadata'
+import { syncBuiltinESMExports } from 'node:module'
+import { mock } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Inject, Injectable, Module, Scope, SetMetadata } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { connect, type Db } from '@coppice/vkv'
-import { afterAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { COPPICE, CoppiceModule, CronOnce, heldLock, InjectCoppice, Locked } from '@coppice/nestjs'
 
 const db = await connect()
@@ -64,8 +66,8 @@ describe('@coppice/nestjs', () => {
       }
     }
     const tokens = Reflect.getMetadata('self:properties_metadata', Orders).map(({ type }) => type)
-    for (const mock of [{}, { run: vi.fn() }]) {
-      const providers = tokens.map((provide) => ({ provide, useValue: provide === COPPICE ? db : mock }))
+    for (const fake of [{}, { run: vi.fn() }]) {
+      const providers = tokens.map((provide) => ({ provide, useValue: provide === COPPICE ? db : fake }))
       const app = await appOf([Orders, ...providers], [])
       expect(await app.get(Orders).pay()).toBe('paid')
       await app.close()
@@ -127,6 +129,27 @@ describe('@coppice/nestjs', () => {
       write() {}
     }
     await expect(appOf([Tenant, Reports])).rejects.toThrow('@CronOnce cannot run a method of Reports')
+  })
+
+  test('an application closes under fake timers after a CronOnce job has run', { timeout: 15_000 }, async () => {
+    const { promise: hasRun, resolve } = Promise.withResolvers<void>()
+    class Reports {
+      @CronOnce('* * * * *', { name: crypto.randomUUID() })
+      send() {
+        resolve()
+      }
+    }
+    mock.timers.enable({ now: 0 })
+    // The package's CommonJS build sees the fake timers, and this call shows them to the sources.
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      mock.timers.reset()
+      syncBuiltinESMExports()
+    })
+    const app = await appOf(Reports)
+    mock.timers.tick(60_000)
+    await hasRun
+    await expect(app.close()).resolves.toBeUndefined()
   })
 
   test('CronOnce runs each tick once across three applications, and none after they close', async () => {
