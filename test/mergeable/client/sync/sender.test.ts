@@ -111,3 +111,32 @@ test('a store before vkv/14 merges the edits of a copy', async () => {
     expect(await till.sync()).toEqual({ merged })
   }
 })
+
+test('a request whose answer was lost before the switch to vkv/14 gets that answer afterwards', async () => {
+  const store = new DirectStore('vkv/13')
+  const device = new Device(store)
+  const { till, sell } = await tillOn(device)
+  await sell(10)
+  store.fault = () => 'answerLost'
+  await expect(till.sync()).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  store.fault = () => undefined
+  store.driven.machine.use('vkv/14')
+  expect(await (await tillOn(device)).till.sync()).toEqual({ merged: 10 })
+})
+
+test('a client without senders gets the answer to a request that had them, unless its edits differ', async () => {
+  const { kv } = new DirectStore()
+  const merge = (value: string, senders: readonly (string | undefined)[]) => {
+    const edits = senders.map((id, i) => ({
+      key: `till/${i}`,
+      type: 'counter',
+      lca: { version: 0 },
+      incoming: { value },
+      sender: id === undefined ? undefined : { id, merges: 0 },
+    }))
+    return kv.merge(edits, { idempotencyKey: 'request' })
+  }
+  const answers = await merge('1', ['ada', undefined, 'ben'])
+  expect(await merge('1', [undefined, undefined, undefined])).toEqual(answers)
+  await expect(merge('2', ['ada', undefined, 'ben'])).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+})

@@ -25,6 +25,7 @@ import { EXPIRY_ONCE, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } fr
 import { hashKey } from '../../table/hash-index.ts'
 import type { Table } from '../../table/table.ts'
 import { withoutJsonMarks } from '../../wire/operations/json-conditions.ts'
+import { OP_MERGE, withoutSenders } from '../../wire/operations/merge-operations.ts'
 import type { ParsedOperation } from '../../wire/operations/operations.ts'
 import { OP_TXN, OP_TXN_TIMED } from '../../wire/operations/txn-operations.ts'
 import { withoutNotes } from '../../wire/queues/job-notes.ts'
@@ -203,6 +204,10 @@ export class IdempotencyTable {
     // value. The first attempt that succeeds wins.
     if (op.anyValue) return this.#fingerprint(b, op.keyStart, op.keyEnd, true)
     const isKnownAsOther = op.knownStart < op.innerStart
+    if (op.kind === OP_MERGE && op.merge.hasSenders && !isKnownAsOther) {
+      const plain = withoutSenders(op.merge, b, op.knownStart, op.knownEnd)
+      return this.#fingerprint(plain, 0, plain.length, false)
+    }
     const hasMarks = op.comparesJson && !isKnownAsOther
     const mayHaveNotes = (op.kind === OP_TXN || op.kind === OP_TXN_TIMED) && (op.txn.hasNotes || isKnownAsOther)
     if (!hasMarks && !mayHaveNotes) return this.#fingerprint(b, op.knownStart, op.knownEnd, false)

@@ -163,6 +163,25 @@ export class ParsedMerge {
   }
 }
 
+/**
+ * Returns the merge in [start, end) without its senders, as a client sends it before vkv/14. That form identifies it under
+ * an idempotency key, so a request can be repeated across the switch.
+ */
+export function withoutSenders({ edits }: ParsedMerge, b: Uint8Array, start: number, end: number): Uint8Array {
+  const w = new Writer(end - start)
+  let from = start
+  for (const { keyStart, sender } of edits) {
+    if (sender === undefined) continue
+    const flagsAt = keyStart - 3
+    w.rawRange(b, from, flagsAt)
+    w.u8(b[flagsAt]! & ~FLAG_SENDER)
+    w.rawRange(b, flagsAt + 1, sender.idStart - 1)
+    from = sender.idEnd + 4
+  }
+  w.rawRange(b, from, end)
+  return w.view()
+}
+
 function parseEdit(b: Uint8Array, start: number, end: number): ParsedEdit | string {
   if (start >= end) return 'edit is truncated'
   const flags = b[start]!
