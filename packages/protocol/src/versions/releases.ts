@@ -11,9 +11,20 @@ export type Release = typeof THIS_RELEASE | typeof PREVIOUS.release
 
 /** Whether the previous release can open a group of the version `name`, such as "vkv/6 log/4". */
 export function previousReads(name: string): boolean {
-  const vkv = Number(/^vkv\/(\d+)/.exec(name)?.[1] ?? 0)
   const log = Number(/ log\/(\d+)$/.exec(name)?.[1] ?? 0)
-  return vkv <= PREVIOUS.vkv && log <= PREVIOUS.log
+  return vkvOf(name) <= PREVIOUS.vkv && log <= PREVIOUS.log
+}
+
+/**
+ * Returns the hold that keeps groups of these versions as they are, if they have the previous release's newest format. No
+ * hold is stored, so only the formats show that a cluster has one.
+ */
+export function holdToKeep(names: readonly string[]): Release | undefined {
+  return names.every(previousReads) && names.some((name) => vkvOf(name) === PREVIOUS.vkv) ? PREVIOUS.release : undefined
+}
+
+function vkvOf(name: string): number {
+  return Number(/^vkv\/(\d+)/.exec(name)?.[1] ?? 0)
 }
 
 /** Returns why the servers cannot be held at this release. A hold at their own release withholds nothing. */

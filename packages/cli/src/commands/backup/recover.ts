@@ -12,6 +12,7 @@ import { note, print, printJson } from '../../base/output.ts'
 import type { Settings } from '../../base/settings.ts'
 import { addServerSettings } from '../../settings/flags.ts'
 import { hostSettingsOf, type HostSettings } from '../../settings/host-settings.ts'
+import { keepingHold, keptHold } from '../../settings/kept-hold.ts'
 
 interface RecoverFlags extends RecoveryFlags {
   readonly start: boolean
@@ -117,16 +118,16 @@ async function ofHost(
     const { recoverHost } = await import('@coppice/server/internal/backup/operations')
     const recovered = await recoverHost(recoveryOf(settings, flags), dataDir, before, save)
     if (recovered === undefined) return
-    const { result, host, keepsCa } = recovered
+    const { result, host, keepsCa, formats } = recovered
+    const hold = keptHold(settings, formats)
     const url = urlOf([before.configServer.address], credentialsIn(dataDir)!)
     if (!flags.start) {
       if (settings.output === 'json') return printJson({ ...result, url })
-      return print(
-        `Start this host with "${printedCommand('run')}". Then "${printedCommand('invite')}" prints the line for new hosts.`,
-      )
+      const run = printedCommand(hold === undefined ? 'run' : `run --hold-version ${hold}`)
+      return print(`Start this host with "${run}". Then "${printedCommand('invite')}" prints the line for new hosts.`)
     }
     await runHost(dataDir, host, {
-      ...runOptions,
+      ...keepingHold(runOptions, hold),
       isNew: true,
       whenReady: async (admin) => {
         const line = await newJoinLine(admin, url)

@@ -18,6 +18,7 @@ import { hostsOf, placeOption, refuseTakenPlace } from '../../host/place.ts'
 import type { Place } from '../../host/place.ts'
 import { addServerSettings } from '../../settings/flags.ts'
 import { hostSettingsOf } from '../../settings/host-settings.ts'
+import { keepingHold, keptHold } from '../../settings/kept-hold.ts'
 
 interface InitFlags {
   readonly listen: Place
@@ -77,10 +78,11 @@ Examples:
         const { listen } = flags
         await refuseTakenPlace(listen, settings.bind)
         const machine = newMachine(listen, FIRST_SERVERS)
+        let formats: readonly string[] = []
         if (flags.restore !== undefined) {
           const { restoreHost } = await import('@coppice/server/internal/backup/operations')
           beginHostRestore(dataDir)
-          await restoreHost(
+          formats = await restoreHost(
             settings,
             dataDir,
             { ...machine, zone: settings.zone },
@@ -104,7 +106,7 @@ Examples:
         const host = save(machine)
         endHostRestore(dataDir)
         await runHost(dataDir, host, {
-          ...runOptions,
+          ...keepingHold(runOptions, keptHold(settings, formats)),
           isNew: true,
           whenReady: async (admin) => {
             const url = urlOf([listen.configServer], credentials!)

@@ -71,6 +71,8 @@ export interface RestoredReplica {
   readonly index: Index
   /** The metadata of the new store. */
   readonly meta: ReplicaMeta
+  /** The data format of the new store, such as "vkv/14 log/4". */
+  readonly format: string
   readonly loss: Loss
   /** The number of keys that have expired since the backup. */
   readonly expired: number
@@ -130,7 +132,7 @@ async function createStore(
     await store.close()
   }
   endRestore(dataDir)
-  return { backup, index, meta, loss: loss ?? NO_LOSS, expired }
+  return { backup, index, meta, format: state.versions.current, loss: loss ?? NO_LOSS, expired }
 }
 
 /**

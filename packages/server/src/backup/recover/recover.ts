@@ -44,6 +44,7 @@ const intentSchema = z.object({
   successor: z.string().optional(),
   createsCa: z.boolean().optional(),
   lost: z.array(missingItemSchema).optional(),
+  formats: z.array(z.string()).optional(),
 })
 
 export interface Recovered {
@@ -52,6 +53,8 @@ export interface Recovered {
   readonly oldDataDir: string
   /** Whether the host needs a new CA; undefined if the intent file does not say. */
   readonly createsCa?: boolean | undefined
+  /** The data formats of the groups; empty if the intent file does not say. */
+  readonly formats: readonly string[]
 }
 
 /** Builds the new data files in staging directories, and commits the recovery. The caller must call `finishRecovery` next. */
@@ -95,7 +98,9 @@ export async function prepareRecovery(
     for (const dir of stagingDirs) writeSuccession(dir, succession)
     const oldDataDir = `before-recovery-${new Date().toISOString().replaceAll(/[-:.]/g, '')}`
     const replaces = { clusterId: plan.clusterId, voters, quorum: quorumSize }
-    writeStateFile(intent, { format: 1, clusterId, oldDataDir, replaces, successor: plan.successor, createsCa, lost })
+    const { successor } = plan
+    const formats = restored.map(({ format }) => format)
+    writeStateFile(intent, { format: 1, clusterId, oldDataDir, replaces, successor, createsCa, lost, formats })
     for (const dir of [...stagingDirs, configDir, replicaDir]) await syncDirectory(dir)
     await whileLocked(plan, () => Promise.resolve(setFence(replicaDir, INTERRUPTED, 'recovery')))
   } catch (error) {
@@ -196,21 +201,22 @@ export async function finishRecovery(
   beforeStart: (recovered: Recovered) => Promise<void>,
 ): Promise<Recovered> {
   const intent = join(survivor.replicaDir, INTENT_FILE)
-  const { clusterId, oldDataDir, createsCa } = readStateFile(intent, intentSchema)!
+  const { clusterId, oldDataDir, createsCa, formats = [] } = readStateFile(intent, intentSchema)!
+  const recovered = { clusterId, oldDataDir, createsCa, formats }
   // The replica's directory comes last, because its fence marks the recovery as pending.
   const dirs = [survivor.configDir, survivor.replicaDir]
   await whileLocked(survivor, async () => {
     setFence(survivor.configDir, INTERRUPTED, 'recovery')
     for (const dir of dirs) await syncDirectory(dir)
     for (const dir of dirs) await exchange(dir, join(dir, oldDataDir))
-    await beforeStart({ clusterId, oldDataDir, createsCa })
+    await beforeStart(recovered)
     for (const dir of dirs) {
       setFence(dir, undefined)
       await syncDirectory(dir)
     }
     rmSync(intent)
   })
-  return { clusterId, oldDataDir, createsCa }
+  return recovered
 }
 
 async function whileLocked({ configDir, replicaDir }: Survivor, work: () => Promise<void>): Promise<void> {

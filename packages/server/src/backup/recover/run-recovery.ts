@@ -49,18 +49,21 @@ export async function recoverHost(
   dataDir: string,
   before: Machine,
   save: (host: Machine) => Machine,
-): Promise<{ result: object; host: Machine; keepsCa: boolean } | undefined> {
+): Promise<{ result: object; host: Machine; keepsCa: boolean; formats: readonly string[] } | undefined> {
   const { configServer, replica } = before
   const survivor = { ...before, configDir: join(dataDir, configServer.id), replicaDir: join(dataDir, replica.id) }
   let host: Machine = { ...before, configServers: [configServer], settled: true, standby: undefined }
   const caOf = (): Promise<RecoveryCa> => chooseCa(recovery.settings, survivor, host, recovery.flags.caFrom)
   let keepsCa = true
-  const result = await recover(recovery, survivor, caOf, async ({ createsCa, oldDataDir }) => {
+  let formats: readonly string[] = []
+  const result = await recover(recovery, survivor, caOf, async (recovered) => {
+    const { createsCa, oldDataDir } = recovered
+    formats = recovered.formats
     keepsCa = createsCa === undefined ? await hasCurrentCa(survivor) : !createsCa
     if (!keepsCa) await createCa(survivor, host, oldDataDir)
     host = save(host)
   })
-  return result && { result, host, keepsCa }
+  return result && { result, host, keepsCa, formats }
 }
 
 async function recover(

@@ -59,6 +59,7 @@ export interface RestoredGroup {
   /** The first index of the new log. */
   readonly index: Index
   readonly meta: ReplicaMeta
+  readonly format: string
   readonly loss: Loss
   readonly expired: number
 }

@@ -24,12 +24,13 @@ export interface RestoreHostOptions {
   readonly yes?: boolean | undefined
 }
 
+/** Returns the data formats of the restored groups. */
 export function restoreHost(
   settings: RestoreSettings,
   dataDir: string,
   host: Machine,
   { paths, above, keepExpired, force, yes }: RestoreHostOptions,
-): Promise<void> {
+): Promise<string[]> {
   const { configServer, replica, zone } = host
   return withBackups(settings, paths, { address: configServer.address }, async (files) => {
     files.sort((a, b) => Number(b.head.group === DEFAULT_GROUP) - Number(a.head.group === DEFAULT_GROUP))
@@ -64,6 +65,7 @@ export function restoreHost(
     storeConfigTrust({ configDir, replicaDir: target.directory }, host, manifest?.authority)
     note(describeRestored(restored))
     note(urlNotice(manifest))
+    return restored.map(({ format }) => format)
   })
 }
 
