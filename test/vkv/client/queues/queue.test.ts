@@ -128,6 +128,37 @@ test('a timeout aborts the signal, uses an attempt and frees the slot', async ()
   await expect(run(jobs[1]!.complete())).rejects.toMatchObject({ code: 'FENCED' })
 })
 
+test.each(['returns', 'throws'])('a retry waits for a timed-out handler that cleans up and then %s', async (end) => {
+  const { world, db, run, sleep } = setUp()
+  const queue = db.queue('mail', { attempts: 2, backoff: 0 })
+  const events: string[] = []
+  const handle = async (job: Job) => {
+    events.push(`start ${job.attempt}`)
+    await untilAborted(job)
+    await sleep(3_000)
+    events.push(`end ${job.attempt}`)
+    if (end === 'throws') throw new Error('aborted')
+  }
+  queue.work(handle, { timeout: '1m', concurrency: 2 })
+  await run(queue.enqueue(1, { id: 'a' }))
+  await world.pass(127_000)
+  expect(events).toEqual(['start 1', 'end 1', 'start 2', 'end 2'])
+  expect(await run(queue.get('a'))).toMatchObject({ state: 'dead', error: expect.stringContaining('timeout') })
+})
+
+test('a timed-out handler that ignores its signal keeps its place for ten seconds, and can commit nothing', async () => {
+  const { world, db, run, warnings } = setUp()
+  const queue = db.queue('mail', { attempts: 1 })
+  const jobs: Job[] = []
+  queue.work((job) => new Promise(() => job.signal.aborted || jobs.push(job)), { timeout: '1m' })
+  await run(queue.enqueue(1))
+  await world.pass(69_000)
+  await expect(run(jobs[0]!.complete())).rejects.toMatchObject({ code: 'FENCED' })
+  expect(await run(queue.counts())).toEqual({ ...NONE, running: 1 })
+  await world.pass(2_000)
+  expect([await run(queue.counts()), warnings]).toEqual([{ ...NONE, dead: 1 }, [expect.stringContaining('timeout')]])
+})
+
 test('a silent worker loses its job after its signal is aborted, and cannot complete it', async () => {
   const { world, db, connect, run } = setUp()
   const frozen = connect()

@@ -1,6 +1,6 @@
 // The jobs that a worker claims ahead, and the acceptance that travels with an outcome.
 import { CoppiceError } from '@coppice/protocol'
-import type { Job, QueueOptions } from '@coppice/vkv/core'
+import type { Job, Queue, QueueOptions } from '@coppice/vkv/core'
 import { OP_WORK } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
 import { NONE, setUp } from '../../support/queues.ts'
@@ -239,32 +239,37 @@ test.each(['follows a death', 'has a limit'])('an offer that %s starts only afte
   expect(runs).toBe(1)
 })
 
-test.each(['cancel', 'transact'])('a job that the previous handler has cancelled by %s never starts', async (call) => {
+test.each<[string, (queue: Queue<number>, id: string, job: Job<number>) => Promise<unknown>]>([
+  ['cancelled', (queue, id) => queue.cancel(id)],
+  ['cancelled with its completion', (queue, id, job) => job.transact((t) => void t.cancel(queue, id))],
+  ['replaced', (queue, id) => queue.enqueue(-1, { id, delay: '1h' })],
+  ['replaced with its completion', (queue, id, job) => job.transact((t) => t.enqueue(queue, -1, { id, delay: '1h' }))],
+])('a job that the previous handler has %s never starts', async (_, change) => {
   const { connect, run } = await backlog(200)
   const { clerk, queue } = connect()
   clerk.delayMs = 10
   const started: number[] = []
-  queue.work(async ({ data, transact }) => {
-    started.push(data)
-    if (data % 5 !== 3) return
-    const next = String(data + 1)
-    await (call === 'cancel' ? queue.cancel(next) : transact((t) => void t.cancel(queue, next)))
+  queue.work(async (job) => {
+    started.push(job.data)
+    if (job.data % 5 === 3) await change(queue, String(job.data + 1), job)
   })
   await run(queue.idle())
-  expect(started).toEqual(Array.from({ length: 200 }, (_, i) => i).filter((i) => i % 5 !== 4))
+  expect(started).toEqual(Array.from({ length: 200 }, (_item, i) => i).filter((i) => i % 5 !== 4))
 })
 
-test.each(['enqueue', 'transact'])('a job that the previous handler has replaced by %s never starts', async (call) => {
-  const { connect, run } = await backlog(200)
-  const { clerk, queue } = connect()
-  clerk.delayMs = 10
-  const started: number[] = []
-  queue.work(async ({ data, transact }) => {
-    started.push(data)
-    if (data % 5 !== 3) return
-    const later = { id: String(data + 1), delay: '1h' }
-    await (call === 'enqueue' ? queue.enqueue(-1, later) : transact((t) => t.enqueue(queue, -1, later)))
-  })
-  await run(queue.idle())
-  expect(started).toEqual(Array.from({ length: 200 }, (_, i) => i).filter((i) => i % 5 !== 4))
+test('no job starts after the previous handler has paused the queue', async () => {
+  const { world, own, run, started, proceed } = await stuck()
+  await run(own.queue.limit({ running: 0 }))
+  proceed()
+  await world.pass(200)
+  expect([started.at(-1), await run(own.queue.counts())]).toEqual([5, { ...NONE, ready: 2 }])
+})
+
+test('a change of another job or queue leaves the reserve alone', async () => {
+  const { world, own, run, running } = await stuck()
+  await run(own.queue.enqueue(70, { id: '7' }))
+  await run(own.queue.enqueue(60, { id: '6', ifAbsent: true }))
+  await run(own.db.queue('other').limit({ running: 0 }))
+  await world.pass(10)
+  expect(await running()).toEqual(['5', '6'])
 })

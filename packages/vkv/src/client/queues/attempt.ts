@@ -22,7 +22,7 @@ import { invalid } from '../values/codecs.ts'
 import { Completion } from './completion.ts'
 import { errorText } from './error-text.ts'
 import type { FailureLog } from './failure-log.ts'
-import { cancellationsOf, pauseMs, type QueuePart } from './job-steps.ts'
+import { pauseMs, type QueuePart } from './job-steps.ts'
 import { RunningJob, type JobCalls, type JobHandler } from './job.ts'
 import { workerDied } from './retries.ts'
 import type { TimeSkips } from './time-skips.ts'
@@ -52,12 +52,12 @@ export interface AttemptOwner {
   report(attempt: Attempt, report: JobReport): void
   /** Resolves when the store has the reports so far, or the session has ended. */
   reported(): Promise<void>
-  /** Called once, when the handler has ended or timed out. */
+  /** Called once, when the handler has ended, or the worker no longer waits for it. */
   onEnd(attempt: Attempt): void
 }
 
-/** A cancelled handler gets this long to stop. It then loses its place, and a job with its id may start. */
-const CANCELLED_MS = 10_000
+/** A cancelled or timed-out handler gets this long to stop. It then loses its place, and a job with its id may start. */
+const STOP_MS = 10_000
 /** A handler that fails while a keep-alive has had no answer for this long has probably failed because of the outage. */
 const OUTAGE_MS = 4_500
 
@@ -69,13 +69,14 @@ export class Attempt implements JobCalls {
   readonly #owner: AttemptOwner
   readonly #rules: AttemptRules
   readonly #skippedMs: Millis
-  readonly #earlierCancellations: number
   #data: unknown
   /** Few handlers use their signal or complete their job themselves, so these are created on demand. */
   #abort: AbortHandle | undefined
   #completion: Completion | undefined
   /** Why the attempt cannot complete its job any more. */
   #reason: unknown
+  /** The failure of a timed-out attempt, whatever its handler throws while it stops. */
+  #timeoutError: CoppiceError | undefined
   /** Whether the store has ended the claim. */
   #isRevoked = false
   /** Whether the session has been suspended, by trouble that is not the job's. */
@@ -91,7 +92,6 @@ export class Attempt implements JobCalls {
     this.#owner = owner
     this.#rules = owner.rules
     this.#skippedMs = owner.rules.skips.partOf(claim.extension?.waitedMs ?? 0)
-    this.#earlierCancellations = cancellationsOf(owner.rules.part.clerk).count
     this.claim = claim
     this.token = token
     this.placedAt = owner.rules.part.clerk.clock.now()
@@ -105,11 +105,6 @@ export class Attempt implements JobCalls {
   /** Whether the handler has completed the job with a transaction. */
   get hasCommitted(): boolean {
     return this.#completion?.isDone === true
-  }
-
-  /** Whether the connection has been asked to cancel any job, or has replaced one, since this attempt got its place. */
-  get mayHaveCancelled(): boolean {
-    return cancellationsOf(this.#rules.part.clerk).count > this.#earlierCancellations
   }
 
   get isLast(): boolean {
@@ -140,7 +135,7 @@ export class Attempt implements JobCalls {
     this.#isRevoked = true
     const error = this.#fenced('it was cancelled or replaced, or its worker has lost it')
     this.#cancelTimer?.()
-    this.#cancelTimer = this.#rules.part.clerk.clock.after(CANCELLED_MS, () => {
+    this.#cancelTimer = this.#rules.part.clerk.clock.after(STOP_MS, () => {
       this.#tell(error, false, 'has a handler that ignores its signal, so the worker no longer waits for it')
       this.release()
     })
@@ -230,7 +225,7 @@ export class Attempt implements JobCalls {
       this.#report(JOB_DONE)
       this.#end()
     } catch (error) {
-      this.fail(error)
+      this.fail(this.#timeoutError ?? error)
     }
   }
 
@@ -280,8 +275,16 @@ export class Attempt implements JobCalls {
     const error = new CoppiceError(message, { code: 'TIMEOUT', outcome: 'unknown' })
     // Earlier trouble does not excuse a handler that has not stopped for it.
     this.#wasInterrupted = !this.#owner.session.valid
+    this.#timeoutError = error
+    // A handler that gets the abort now may clean up, which must not overlap with the next attempt.
+    const isStopping = this.#abort !== undefined && this.#reason === undefined && !this.hasCommitted
+    if (isStopping) this.#cancelTimer = this.#rules.part.clerk.clock.after(STOP_MS, () => this.#stopWaiting(error))
     this.#stop(error)
-    // A commit that is on its way decides the outcome.
+    if (!isStopping) this.#stopWaiting(error)
+  }
+
+  /** Ends an attempt whose handler still runs. A commit that is on its way decides the outcome. */
+  #stopWaiting(error: CoppiceError): void {
     const { committing } = this.#completion ?? {}
     if (committing === undefined) this.fail(error)
     else void committing.then(() => (this.hasCommitted ? this.release() : this.fail(error)))

@@ -8,51 +8,30 @@ import { byteName } from '../../core/wire/byte-name.ts'
 import { STREAM_QUEUES } from '../../core/wire/changes.ts'
 import { jobName, topicOfWorker } from '../../core/wire/queues/job-names.ts'
 import { encodeQueueQuery, QUERY_PAYLOAD } from '../../core/wire/queues/queue-queries.ts'
-import {
-  CHANGE_JOB_OFFERED,
-  CHANGE_JOB_REPLACED,
-  CHANGE_JOB_REVOKED,
-  JOB_DONE,
-  JOB_KEPT,
-  JOB_REFUSED,
-  JOB_RELEASED,
-} from '../../core/wire/queues/work.ts'
-import { decodeWorkReply, encodeWork, readClaim } from '../../core/wire/queues/work.ts'
-import type { Claim, JobReport, WorkReply } from '../../core/wire/queues/work.ts'
+import { CHANGE_JOB_OFFERED, CHANGE_JOB_REPLACED, CHANGE_JOB_REVOKED } from '../../core/wire/queues/work.ts'
+import { JOB_DONE, JOB_KEPT, JOB_REFUSED, JOB_RELEASED, readClaim } from '../../core/wire/queues/work.ts'
+import type { Claim, JobReport } from '../../core/wire/queues/work.ts'
 import { decodeGetReply } from '../../core/wire/replies/replies.ts'
 import { heldResourcesOf } from '../calls/held-resources.ts'
-import { backOff } from '../recipes/waiting.ts'
 import type { Session } from '../sessions/session.ts'
 import { Attempt, type AttemptOwner, type AttemptRules } from './attempt.ts'
+import { recallsOf } from './recalls.ts'
 import { Reserve } from './reserve.ts'
 import { Starter } from './starter.ts'
+import { WorkSender, type Answer, type SenderOwner } from './work-sender.ts'
 
 /** The worker, which outlasts its sessions. */
-export interface ClaimsOwner {
-  readonly rules: AttemptRules
-  readonly hasDefaultAttempts: boolean
+export interface ClaimsOwner extends SenderOwner {
   /** The attempts that have not ended, including those of earlier sessions. */
   readonly attempts: Set<Attempt>
   /** The ids of the jobs that the worker has lost with its latest session, by their `byteName`. */
   readonly lost: Set<string>
   readonly concurrency: number
   isClosing(): boolean
-  /** Reports the first of a series of errors after which the worker tries again. */
-  onTrouble(error: unknown): void
   /** Called when an attempt or a request has ended, and when the session's state has changed. */
   onProgress(): void
 }
 
-/** The parts of a request that must be sent again if it fails. */
-interface Unsent {
-  readonly reports: JobReport[]
-  /** The attempts that have succeeded, which are lost if the session ends first. */
-  readonly done: Attempt[]
-  readonly waiters: (() => void)[]
-}
-
-/** After a group before vkv/14 has refused the extended form, the worker does without it for this long. */
-const PLAIN_MS = 10_000
 /** If a session's deadline is noticed this late, the process has not been running. */
 const BLOCKED_MS = 100
 /** After a completion has lacked space, its place rests this long for each such refusal in a row. */
@@ -61,12 +40,11 @@ const MAX_REST_MS = 30_000
 /** If the latest job came alone and ended within this time, the acceptance of an offer waits this long for the job's outcome. */
 const ACCEPT_MS = 5
 
-const nothingUnsent = (): Unsent => ({ reports: [], done: [], waiters: [] })
-
 export class Claims implements AttemptOwner {
   readonly rules: AttemptRules
   readonly session: Session
   readonly #owner: ClaimsOwner
+  readonly #sender: WorkSender
   readonly #starter: Starter
   /** The attempts of this session that have not ended. */
   readonly #attempts = new Set<Attempt>()
@@ -78,22 +56,18 @@ export class Claims implements AttemptOwner {
   #latestJobMs = Infinity
   /** Whether the latest job was an offer. If others have followed it, more are probably ready behind the next one too. */
   #cameAlone = false
-  #unsent = nothingUnsent()
-  /** Whether the store may know the worker's claims differently, because a reply or a change may have been missed. */
-  #isInDoubt = true
   #isWaiting = false
   #isScheduled = false
   /** Resolves when the request in flight has ended. */
   #sending: Promise<void> | undefined
-  #isSendingReports = false
-  #failures = 0
-  #isPlain = false
   /** In a queue with a rate, the number of claims whose starts the store waits to hear of. */
   #uncounted = 0
   /** The index of the latest answered request, which has taken back all earlier offers. */
   #answeredAt: Index = 0
   /** The changes that have arrived while a request was in flight, and may concern the claims in its reply. */
   #earlyChanges: Change[] = []
+  /** The recalls that have arrived while a request was in flight. */
+  readonly #earlyRecalls: (Uint8Array | undefined)[] = []
   #watch: WatchHandle | undefined
   #wasBlocked = false
   #refusals = 0
@@ -103,7 +77,14 @@ export class Claims implements AttemptOwner {
     this.#owner = owner
     this.rules = owner.rules
     this.session = session
-    const { clock } = owner.rules.part.clerk
+    const { clerk, name } = owner.rules.part
+    const { clock } = clerk
+    this.#sender = new WorkSender(owner, session, {
+      onAnswered: (index) => {
+        if (!session.ended.aborted) this.#watch ??= this.#openWatch(index + 1)
+      },
+      onRequestDue: () => this.schedule(),
+    })
     this.#starter = new Starter(clock, this.#attempts)
     this.#reserve = new Reserve(clock, owner.concurrency, ({ claim, token }) => this.#release(claim, token))
     this.#onHeld()
@@ -113,7 +94,12 @@ export class Claims implements AttemptOwner {
     })
     let last: Promise<void> | undefined
     session.beforeClose = async () => (this.#isConnectionClosing ? (last ??= this.#reportLast()) : undefined)
+    const unsubscribe = recallsOf(clerk).subscribe(name, (id) => {
+      if (this.#sending !== undefined) this.#earlyRecalls.push(id)
+      this.#reserve.recall(id)
+    })
     whenAborted(session.ended, () => {
+      unsubscribe()
       this.#watch?.close()
       if (!this.#isConnectionClosing) void this.#loseAll()
     })
@@ -122,17 +108,17 @@ export class Claims implements AttemptOwner {
 
   /** Whether the store knows the outcomes of all attempts that have ended, and has no claim that the worker does not know. */
   get isReported(): boolean {
-    return this.#sending === undefined && !this.#isInDoubt && this.#unsent.reports.length === 0
+    return this.#sending === undefined && !this.#sender.isInDoubt && !this.#sender.hasUnsent
   }
 
   /** Whether the store has yet to learn of an attempt's outcome. */
   get hasOutcomes(): boolean {
-    return this.#isSendingReports || this.#unsent.reports.length > 0
+    return this.#sender.hasReports
   }
 
   /** Fills the free places from the reserve, and then tells the store what it needs to know. */
   schedule(): void {
-    if (!this.#canRun || this.#isInDoubt) this.#reserve.giveUp()
+    if (!this.#canRun || this.#sender.isInDoubt) this.#reserve.giveUp()
     for (let next; this.#room > 0 && (next = this.#reserve.take());) this.#begin(next.claim, next.token, false)
     this.#scheduleExchange()
   }
@@ -148,23 +134,21 @@ export class Claims implements AttemptOwner {
   }
 
   report(attempt: Attempt, report: JobReport): void {
-    this.#unsent.reports.push(report)
-    if (report.outcome === JOB_DONE) this.#unsent.done.push(attempt)
+    this.#sender.add(report, attempt)
     if (report.outcome === JOB_DONE) this.#refusals = 0
     if (report.outcome === JOB_REFUSED) this.#rest()
     this.#scheduleExchange()
   }
 
   reported(): Promise<void> {
-    return new Promise((resolve) => (this.session.ended.aborted ? resolve() : this.#unsent.waiters.push(resolve)))
+    return this.#sender.reported()
   }
 
   onEnd(attempt: Attempt): void {
     if (attempt.hasCommitted) this.#refusals = 0
     this.#latestJobMs = this.rules.part.clerk.clock.now() - attempt.placedAt
     // If the next job killed the process before this outcome has left, a job without further attempts would die.
-    // The reply to a handler's cancellation can arrive before the watch tells the worker to drop that job.
-    if (attempt.isLast || attempt.mayHaveCancelled) this.#reserve.giveUp()
+    if (attempt.isLast) this.#reserve.giveUp()
     else this.#reserve.onJobEnd(this.#latestJobMs)
     this.#stopAcceptTimer()
     this.#attempts.delete(attempt)
@@ -190,7 +174,7 @@ export class Claims implements AttemptOwner {
   }
 
   #release({ id }: Claim, token: Index): void {
-    this.#unsent.reports.push({ outcome: JOB_RELEASED, token, id })
+    this.#sender.add({ outcome: JOB_RELEASED, token, id })
     this.#scheduleExchange()
   }
 
@@ -221,87 +205,29 @@ export class Claims implements AttemptOwner {
   #exchange(): void {
     if (this.#sending !== undefined || this.session.state === 'ended') return
     const wanted = this.#wanted
-    const hasNews = this.#isInDoubt || this.#unsent.reports.length > 0 || this.#starter.unstarted < this.#uncounted
+    const hasNews = this.#sender.isInDoubt || this.#sender.hasUnsent || this.#starter.unstarted < this.#uncounted
     const hasChanged = this.#unaccepted.some(({ isSettled }) => !isSettled) || wanted > 0 !== this.#isWaiting
     if (hasNews || (hasChanged && this.#cancelAcceptTimer === undefined)) this.#sending = this.#request(wanted)
   }
 
   async #request(wanted: number): Promise<void> {
-    if (this.#isInDoubt) this.#reserve.giveUp()
-    const [unsent, isInDoubt, { unstarted }] = [this.#unsent, this.#isInDoubt, this.#starter]
-    for (const { isSettled, token, claim } of isInDoubt ? this.#attempts : this.#unaccepted)
-      if (!isSettled) unsent.reports.push({ outcome: JOB_KEPT, token, id: claim.id })
+    const [sender, { unstarted }] = [this.#sender, this.#starter]
+    if (sender.isInDoubt) this.#reserve.giveUp()
+    for (const { isSettled, token, claim } of sender.isInDoubt ? this.#attempts : this.#unaccepted)
+      if (!isSettled) sender.add({ outcome: JOB_KEPT, token, id: claim.id })
     this.#unaccepted = []
     this.#stopAcceptTimer()
-    this.#unsent = nothingUnsent()
-    this.#isInDoubt = false
-    this.#isSendingReports = unsent.reports.length > 0
-    const reply = await this.#send(wanted, isInDoubt, unstarted, unsent)
-    this.#isSendingReports = false
-    if (reply !== undefined) {
-      this.#uncounted = reply.countsStarts ? unstarted + reply.claims.length : 0
-      for (const resolve of unsent.waiters) resolve()
-    }
+    const ahead = this.#reserve.wanted
+    const answer = await sender.send({ wanted, ahead, unstarted, countsStarts: this.#uncounted > 0 })
+    if (answer !== undefined) this.#uncounted = answer.reply.countsStarts ? unstarted + answer.reply.claims.length : 0
     this.#sending = undefined
-    if (reply !== undefined && !this.session.ended.aborted) this.#onReply(reply, unsent.reports)
+    if (answer !== undefined && !this.session.ended.aborted) this.#onAnswer(answer)
     for (const change of this.#earlyChanges.splice(0)) this.#onChange(change)
+    while (this.#earlyRecalls.length > 0) this.#reserve.recall(this.#earlyRecalls.pop())
     this.#owner.onProgress()
   }
 
-  /** Returns undefined if the request has failed. The next one is then prepared, or the session has ended. */
-  async #send(wanted: number, isInDoubt: boolean, unstarted: number, unsent: Unsent): Promise<WorkReply | undefined> {
-    const { part, policy, abandoned } = this.rules
-    const { clerk, name: queue } = part
-    const { reports } = unsent
-    const isExtended = !this.#isPlain
-    const { hasDefaultAttempts } = this.#owner
-    const extension = isExtended ? { hasDefaultAttempts, unstarted, ahead: this.#reserve.wanted } : undefined
-    const request = {
-      session: this.session.id,
-      queue,
-      wanted,
-      policy: isInDoubt ? policy : undefined,
-      reports,
-      extension,
-    }
-    try {
-      const options = { timeoutMs: Infinity, failFast: false, ordered: false, signal: abandoned() }
-      const bytes = await clerk.submit(encodeWork(request, this.#uncounted > 0), options)
-      const reply = decodeWorkReply(bytes, reports.length)
-      if (reply === undefined) {
-        this.#sendAgain(unsent)
-        this.#onSessionEnd()
-      } else if (!this.session.ended.aborted) this.#watch ??= this.#openWatch(reply.index + 1)
-      this.#failures = 0
-      return reply
-    } catch (error) {
-      this.#sendAgain(unsent)
-      if (isExtended && error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') {
-        this.#isPlain = true
-        clerk.clock.after(PLAIN_MS, () => {
-          this.#isPlain = false
-          this.#isInDoubt = true
-          this.schedule()
-        })
-        return undefined
-      }
-      if (this.#failures === 0) this.#owner.onTrouble(error)
-      if (isPermanent(error)) this.session.fail(error)
-      // The pause fails only if the session ends, which makes another request needless.
-      else await backOff(clerk, this.#failures++, this.session.ended).catch(() => undefined)
-      return undefined
-    }
-  }
-
-  #sendAgain({ reports, done, waiters }: Unsent): void {
-    this.#unsent.reports.unshift(...reports.filter(({ outcome }) => outcome !== JOB_KEPT))
-    this.#unsent.done.push(...done)
-    if (this.rules.abandoned().aborted) for (const resolve of waiters) resolve()
-    else this.#unsent.waiters.push(...waiters)
-    this.#isInDoubt = true
-  }
-
-  #onReply({ index, wasHeld, isWaiting, claims }: WorkReply, reports: readonly JobReport[]): void {
+  #onAnswer({ reply: { index, wasHeld, isWaiting, claims }, reports }: Answer): void {
     this.#answeredAt = index
     this.#isWaiting = isWaiting
     for (const [i, { outcome, token, id }] of reports.entries())
@@ -326,7 +252,7 @@ export class Claims implements AttemptOwner {
       end: (error) => {
         if (isPermanent(error)) return this.session.fail(error)
         this.#watch = undefined
-        this.#isInDoubt = true
+        this.#sender.isInDoubt = true
         this.schedule()
       },
     })
@@ -340,9 +266,9 @@ export class Claims implements AttemptOwner {
       const attempt = this.#find(token, id)
       return kind === CHANGE_JOB_REVOKED ? attempt?.revoke(true) : attempt?.onReplaced()
     }
-    if (kind !== CHANGE_JOB_OFFERED) return this.#onSessionEnd()
+    if (kind !== CHANGE_JOB_OFFERED) return this.#sender.onSessionEnd()
     // A request that may have been applied has taken back the offer, or the next request will.
-    if (index <= this.#answeredAt || this.#isInDoubt || this.#sending !== undefined) return
+    if (index <= this.#answeredAt || this.#sender.isInDoubt || this.#sending !== undefined) return
     const claim = readClaim(r)
     this.#isWaiting = false
     if (this.#wanted === 0) return this.#release(claim, index)
@@ -356,15 +282,11 @@ export class Claims implements AttemptOwner {
     this.#exchange()
   }
 
-  #onSessionEnd(): void {
-    this.session.lose('it expired or was revoked in the store')
-  }
-
   /** Before a closing connection ends the session, the store learns which jobs are done. It takes the others back. */
   async #reportLast(): Promise<void> {
     await new Promise<void>((resolve) => this.rules.part.clerk.clock.endOfTurn(resolve))
     await this.#sending
-    if (this.#unsent.reports.length > 0) await this.#request(0)
+    if (this.#sender.hasUnsent) await this.#request(0)
     await this.#loseAll()
   }
 
@@ -377,8 +299,7 @@ export class Claims implements AttemptOwner {
     lost.clear()
     for (const attempt of this.#attempts) if (!attempt.isSettled) lose(attempt)
     await this.#sending
-    for (const attempt of this.#unsent.done.splice(0)) lose(attempt)
-    for (const resolve of this.#unsent.waiters.splice(0)) resolve()
+    this.#sender.abandon(lose)
   }
 
   #lossError(): CoppiceError {

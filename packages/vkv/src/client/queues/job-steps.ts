@@ -3,13 +3,13 @@ import { CoppiceError, EMPTY_BYTES, MAX_TTL_MS, plainDuration, type Duration, ty
 import type { ClerkLike } from '@coppice/clerk/core'
 import { STEP_CANCEL, STEP_COMPLETE, STEP_ENQUEUE, STEP_RETRY } from '../../core/wire/operations/step-cursor.ts'
 import type { Step } from '../../core/wire/operations/txn-operations.ts'
-import { generatedId, jobName, MAX_JOB_ID_BYTES, queueOf } from '../../core/wire/queues/job-names.ts'
+import { generatedId, idOf, jobName, MAX_JOB_ID_BYTES, queueOf } from '../../core/wire/queues/job-names.ts'
 import { durationMs } from '../calls/duration.ts'
-import { perClerk } from '../calls/per-clerk.ts'
 import type { StepList } from '../kv/transactions/txn-steps.ts'
 import { invalid, isStoredForm, kindOf, textBytes, type Comparing } from '../values/codecs.ts'
 import { ownEncoding } from '../values/filled-defaults.ts'
 import type { View } from '../values/view.ts'
+import { recallsOf } from './recalls.ts'
 
 /** Options of a new job. */
 export interface JobOptions {
@@ -78,14 +78,11 @@ export function addEnqueue<T>(
   list.add(
     { kind: STEP_ENQUEUE, key, delayMs, ifAbsent, attempts, value: ownEncoding(value) },
     (existed, version): JobChange => {
-      if (existed && !ifAbsent) cancellationsOf(part.clerk).count++
+      if (existed && !ifAbsent) recallsOf(part.clerk).recall(part.name, idOf(key))
       return { id: id ?? generatedId(version, position), existed }
     },
   )
 }
-
-/** Counts the steps of a connection that cancel a job, or have replaced one. */
-export const cancellationsOf = perClerk(() => ({ count: 0 }))
 
 export function addChange<T>(
   list: StepList,
@@ -94,8 +91,10 @@ export function addChange<T>(
   kind: typeof STEP_CANCEL | typeof STEP_RETRY,
 ): void {
   const step: Step = { kind, key: nameOfJob(part, id) }
-  if (kind === STEP_CANCEL) cancellationsOf(part.clerk).count++
-  list.add(step, (existed): JobChange => ({ id, existed }))
+  list.add(step, (existed): JobChange => {
+    if (existed && kind === STEP_CANCEL) recallsOf(part.clerk).recall(part.name, idOf(step.key))
+    return { id, existed }
+  })
 }
 
 export const isEnqueue = (step: Step): step is Step & { kind: typeof STEP_ENQUEUE } => step.kind === STEP_ENQUEUE

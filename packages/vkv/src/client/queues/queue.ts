@@ -32,6 +32,7 @@ import {
 } from './job-steps.ts'
 import type { JobHandler } from './job.ts'
 import { changeOf, limitOf, type QueueLimit } from './queue-limit.ts'
+import { recallsOf } from './recalls.ts'
 import { Retries } from './retries.ts'
 import { Worker, type WorkOptions } from './worker.ts'
 
@@ -258,6 +259,7 @@ export class Queue<T = unknown, W = never, Signal = AbortSignalLike> {
   async changeLimit(change: LimitChange, options?: Options): Promise<void> {
     checkOptions(options, KNOWN.call, 'limit')
     await this.#write('limit', encodeLimit(this.part.name, change), options)
+    if (change !== 'remove' && change !== 'resume') recallsOf(this.part.clerk).recall(this.part.name)
   }
 
   /**

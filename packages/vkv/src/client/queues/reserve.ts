@@ -59,6 +59,13 @@ export class Reserve {
     if (at >= 0) this.#giveBack(this.#jobs.splice(at, 1)[0]!)
   }
 
+  /** Gives back the job with this id, whichever claim it has. Without an id, it gives back all jobs. */
+  recall(id: Uint8Array | undefined): void {
+    if (id === undefined) return this.giveUp()
+    const job = this.#jobs.find(({ claim }) => sameBytes(claim.id, id))
+    if (job !== undefined) this.drop(job.token, id)
+  }
+
   giveUp(): void {
     this.#target = 0
     this.#cancelTimer?.()
