@@ -46,7 +46,7 @@ export class KeyvCoppice extends EventEmitter {
   readonly #close: () => Promise<void>
   #isKeyv6 = false
   #namespace: string | undefined
-  /** A call may take several requests, so each is passed to `waitUntil`, which makes a drain wait for all of them. */
+  /** A call that may take several requests is passed to `waitUntil`, which makes a drain wait for all of them. */
   #entries: Namespace
   /**
    * The number of `error` listeners once the first Keyv has the adapter. Each Keyv adds one before it sets its namespace.
@@ -98,8 +98,10 @@ export class KeyvCoppice extends EventEmitter {
     return { compatible: true, store: 'keyvStorage', expires: true }
   }
 
-  get<Value>(key: string): Promise<Value | undefined> {
-    return this.db.waitUntil(this.#entries.get(key)) as Promise<Value | undefined>
+  async get<Value>(key: string): Promise<Value | undefined> {
+    const entries = this.#entries
+    return (await (entries.isDirect(key) ? entries.getPresent(key) : this.db.waitUntil(entries.get(key)))) as
+      Value | undefined
   }
 
   getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {

@@ -60,11 +60,11 @@ export function keyv5Layout(namespace: string | undefined): Layout {
   return {
     prefix,
     formerPrefix,
-    stored: (key) => `${prefix}${restOf(key)}`,
-    former: (key) => [
-      ...(formerPrefix === undefined ? NONE : [`${formerPrefix}${restOf(key)}`]),
-      ...(hasNamespace(key) || String(key).includes(`:${ADDED}`) ? NONE : asItIs(key)),
-    ],
+    stored: (key) => (formerPrefix === undefined && hasNamespace(key) ? key : `${prefix}${restOf(key)}`),
+    former(key) {
+      const bare = hasNamespace(key) || String(key).includes(`:${ADDED}`) ? NONE : asItIs(key)
+      return formerPrefix === undefined ? bare : [`${formerPrefix}${restOf(key)}`, ...bare]
+    },
     listed: (stored) => {
       const rest = stored.slice((stored.startsWith(prefix) ? prefix : ofKeyv).length)
       return rest.startsWith(ADDED) ? rest.slice(ADDED.length) : `${ofKeyv}${rest}`

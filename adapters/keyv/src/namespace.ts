@@ -21,9 +21,19 @@ export class Namespace {
     this.#markers = new Markers(store, layout)
   }
 
+  /** Whether a call on this key is a single request, which can be sent at once. That is the usual case. */
+  isDirect(key: string): boolean {
+    return this.#unsent === undefined && this.#former.isSettled(key)
+  }
+
+  /** Reads only the key's present place. */
+  getPresent(key: string): Promise<string | undefined> {
+    return this.#store.getText(this.#layout.stored(key))
+  }
+
   async get(key: string): Promise<string | undefined> {
     if (this.#unsent !== undefined) await this.#unsent
-    const text = await this.#store.getText(this.#layout.stored(key))
+    const text = await this.getPresent(key)
     if (text !== undefined || this.#former.isSettled(key)) return text
     const former = await this.#former.keysOf([key])
     // Read the present key again, because the entry may have moved meanwhile.
@@ -43,12 +53,7 @@ export class Namespace {
   async setMany(entries: readonly (AdapterEntry & { readonly key: string })[]): Promise<void> {
     const [first] = entries
     if (first === undefined) return
-    if (
-      entries.length === 1 &&
-      this.#markers.outlive(first.ttlMs) &&
-      this.#unsent === undefined &&
-      this.#former.isSettled(first.key)
-    )
+    if (entries.length === 1 && this.#markers.outlive(first.ttlMs) && this.isDirect(first.key))
       return this.#store.set(this.#layout.stored(first.key), first.value, first.ttlMs)
     const keys = entries.map(({ key }) => key)
     const longestMs = entries.reduce((longest, { ttlMs }) => Math.max(longest, ttlMs ?? Infinity), 0)

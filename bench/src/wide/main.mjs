@@ -50,7 +50,8 @@ await runTool(async (atEnd) => {
     : undefined
   const peers = { keys, redisPort: redis.port, etcdUrl: etcd && `http://${etcd.addresses[0]}` }
   const builds = {}
-  for (const [name, root] of Object.entries(rootsOf(options.release))) {
+  // The peers have their own client and cluster. Their garbage and their call sites would slow down the build that shared them.
+  for (const [name, root] of Object.entries({ ...rootsOf(options.release), peer: ROOT })) {
     const app = join(dir, name)
     cpSync(new URL('shop.mjs', import.meta.url), join(app, 'machines/shop.mjs'))
     writeFileSync(join(app, 'load.mjs'), 'export const load = (name) => import(name)\n')
@@ -73,7 +74,7 @@ await runTool(async (atEnd) => {
         pids: { coppice: builds[build].pids, redis: [redis.pid], etcd: etcd?.pids() }[servers] ?? [],
       })
       const ours = row.isLocal ? undefined : 'coppice'
-      const sides = { coppice: sideOf('coppice', 'ours', ours), peer: sideOf('coppice', 'peer', row.peer.servers) }
+      const sides = { coppice: sideOf('coppice', 'ours', ours), peer: sideOf('peer', 'peer', row.peer.servers) }
       if ('release' in builds && !row.isNew) sides.release = sideOf('release', 'ours', ours)
       try {
         results[row.name] = { peerName: row.peer.name, ...(await measureSides(row, sides, { ms, runs })) }

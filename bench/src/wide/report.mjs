@@ -1,6 +1,6 @@
 // The table of the benchmark's results.
 import { markdownTable, short } from '../base/markdown.ts'
-import { median } from '../base/stats.ts'
+import { median, pairRatios } from '../base/stats.ts'
 
 export function tableOf(results) {
   const hasRelease = Object.values(results).some((sides) => 'release' in sides)
@@ -16,6 +16,7 @@ export function tableOf(results) {
   return markdownTable(headings, rows, 2)
 }
 
+/** Neighboring runs share the host's speed, which drifts. */
 function ratioOf(ours, theirs) {
-  return short(median(ours) / median(theirs))
+  return short(pairRatios(ours, theirs).median)
 }

@@ -9,7 +9,7 @@ test.each(Object.entries(GROUPS))('each row of the group %s has its own name, an
   for (const row of rows) expect(row).toMatchObject({ ours: side, peer: { name: expect.any(String), prepare: side } })
 })
 
-test('the table divides medians, and has no ratio for a call that the last release lacks', () => {
+test('the table has the median of the ratios of single runs, and has no ratio for a call that the last release lacks', () => {
   const sides = {
     peerName: 'Redis',
     coppice: { cpu: [900, 30, 20], elapsed: [10, 10, 10] },
@@ -23,7 +23,7 @@ test('the table divides medians, and has no ratio for a call that the last relea
       .map((cell) => cell.trim()),
   )
   expect(cells.slice(2)).toEqual([
-    ['old', 'Redis', '30.0', '3.00', '0.500', '0.500'],
-    ['new', 'Redis', '30.0', '3.00', '0.500', '-'],
+    ['old', 'Redis', '30.0', '20.0', '0.500', '0.500'],
+    ['new', 'Redis', '30.0', '20.0', '0.500', '-'],
   ])
 })

@@ -289,18 +289,23 @@ export class Db {
       return Promise.reject(invalid(`waitUntil: expected a promise, not ${kindOf(work)}`))
     const leave = drainOf(this.clerk).work.enter()
     const result = new WatchedPromise<T>((resolve, reject) => {
-      Promise.resolve(work)
-        .finally(leave)
-        .then(resolve, (error: unknown) => {
+      Promise.resolve(work).then(
+        (value) => {
+          leave()
+          resolve(value)
+        },
+        (error: unknown) => {
+          leave()
+          result.silence()
           reject(error)
           const reason = error instanceof Error ? error.message : typeof error === 'string' ? error : kindOf(error)
           // The program may have handled the error of `work` itself, which cannot be seen.
           this.clerk.clock.endOfTurn(() => {
             if (!result.isAwaited) this.clerk.diagnostics?.warn(`waitUntil: the work has failed: ${reason}`)
           })
-        })
+        },
+      )
     })
-    result.silence()
     return result
   }
 
