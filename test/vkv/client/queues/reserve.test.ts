@@ -56,6 +56,19 @@ test('a free place does not wait for the store', async () => {
   expect(starts[196]! - starts[20]!).toBeCloseTo((176 / 4) * 20)
 })
 
+test('a free place does not wait for the store, also if the reply had no room for the data', async () => {
+  const { world, connect, run, sleep } = await backlog(0)
+  const { db, clerk } = connect()
+  const queue = db.queue<string>('large')
+  for (let i = 0; i < 100; i++) await run(queue.enqueue(String(i).padEnd(50_000)))
+  clerk.delayMs = 4
+  const starts: [at: number, data: number][] = []
+  queue.work(({ data }) => (starts.push([world.now, Number(data)]), sleep(20)), { concurrency: 4 })
+  await run(queue.idle())
+  expect(starts.map(([, data]) => data)).toEqual([...Array(100).keys()])
+  expect(starts[96]![0] - starts[20]![0]).toBeCloseTo((76 / 4) * 20)
+})
+
 test('a worker with slow jobs claims only those that it runs', async () => {
   const { world, connect, queue, run, sleep } = await backlog(40)
   connect().queue.work(() => sleep(150), { concurrency: 4 })

@@ -16,7 +16,7 @@ import { heldResourcesOf } from '../calls/held-resources.ts'
 import type { Session } from '../sessions/session.ts'
 import { Attempt, type AttemptOwner, type AttemptRules } from './attempt.ts'
 import { recallsOf } from './recalls.ts'
-import { Reserve } from './reserve.ts'
+import { Reserve, type Reserved } from './reserve.ts'
 import { Starter } from './starter.ts'
 import { WorkSender, type Answer, type SenderOwner } from './work-sender.ts'
 
@@ -119,7 +119,8 @@ export class Claims implements AttemptOwner {
   /** Fills the free places from the reserve, and then tells the store what it needs to know. */
   schedule(): void {
     if (!this.#canRun || this.#sender.isInDoubt) this.#reserve.giveUp()
-    for (let next; this.#room > 0 && (next = this.#reserve.take());) this.#begin(next.claim, next.token, false)
+    for (let next; this.#room > 0 && (next = this.#reserve.take());)
+      this.#begin(next.claim, next.token, false, next.reading)
     this.#scheduleExchange()
   }
 
@@ -233,7 +234,8 @@ export class Claims implements AttemptOwner {
     for (const [i, { outcome, token, id }] of reports.entries())
       if (outcome === JOB_KEPT && !wasHeld[i]) this.#find(token, id)?.revoke(false)
     for (const claim of claims) {
-      if (claim.extension?.isTentative === true) this.#reserve.add(claim, index)
+      if (claim.extension?.isTentative === true)
+        this.#reserve.add(claim, index, claim.payload === undefined ? this.#read(claim) : undefined)
       else this.#begin(claim, index, false)
     }
   }
@@ -318,7 +320,7 @@ export class Claims implements AttemptOwner {
     return undefined
   }
 
-  #begin(claim: Claim, token: Index, isOffer: boolean): void {
+  #begin(claim: Claim, token: Index, isOffer: boolean, reading?: Reserved['reading']): void {
     const attempt = new Attempt(this, claim, token)
     this.#attempts.add(attempt)
     this.#owner.attempts.add(attempt)
@@ -327,7 +329,8 @@ export class Claims implements AttemptOwner {
     // An offer uses no attempt until it is accepted, so only a tentative one may start before that.
     const isTentative = claim.extension?.isTentative ?? !attempt.isLast
     const accepted = isOffer && !isTentative ? this.reported() : undefined
-    const payload = claim.payload ?? this.#read(claim, accepted).catch((error: unknown) => void attempt.fail(error))
+    const payload =
+      claim.payload ?? (reading ?? this.#read(claim, accepted)).catch((error: unknown) => void attempt.fail(error))
     this.#starter.add(payload, (bytes) => {
       if (bytes === undefined || this.#owner.isClosing()) attempt.release()
       else attempt.start(bytes, claim.extension?.followsLoss === true && this.#owner.lost.delete(byteName(claim.id)))
@@ -336,7 +339,7 @@ export class Claims implements AttemptOwner {
   }
 
   /** Returns undefined if the job has been cancelled or replaced. It returns only after `accepted`. */
-  async #read({ id, version }: Claim, accepted: Promise<void> | undefined): Promise<Uint8Array | undefined> {
+  async #read({ id, version }: Claim, accepted?: Promise<void>): Promise<Uint8Array | undefined> {
     const { part, abandoned } = this.rules
     const query = encodeQueueQuery(QUERY_PAYLOAD, jobName(part.name, id))
     const found = decodeGetReply(

@@ -10,6 +10,8 @@ const QUICK_MS = 100
 export interface Reserved {
   readonly claim: Claim
   readonly token: Index
+  /** The read of a payload for which the claim's reply had no room. */
+  readonly reading: Promise<Uint8Array | undefined> | undefined
   readonly until: Millis
 }
 
@@ -42,8 +44,10 @@ export class Reserve {
     this.#target = tookMs < QUICK_MS ? Math.min(this.#target + 1, this.#maxSize) : 0
   }
 
-  add(claim: Claim, token: Index): void {
-    this.#jobs.push({ claim, token, until: this.#clock.now() + QUICK_MS })
+  add(claim: Claim, token: Index, reading: Reserved['reading']): void {
+    // The error of a read matters only to the attempt, if the job gets one.
+    reading?.catch(() => undefined)
+    this.#jobs.push({ claim, token, reading, until: this.#clock.now() + QUICK_MS })
     this.#cancelTimer ??= this.#clock.after(QUICK_MS, this.#onTimer)
   }
 
