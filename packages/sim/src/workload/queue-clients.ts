@@ -116,7 +116,8 @@ export class QueueClients {
     if (random.chance(0.1)) txn.if('missing', { exists: true })
     for (let i = random.pick([0, 0, 0, 3]); i >= 0; i--) {
       const isShared = i === 0 && random.chance(0.3)
-      const padding = 'x'.repeat(random.pick([0, 0, 700]))
+      // The last size does not fit into the reply to a claim.
+      const padding = 'x'.repeat(random.pick([0, 0, 0, 0, 0, 0, 700, 700, 50_000]))
       const number =
         this.#jobs.push({ padding, isShared, isRated: queue.name === QUEUES[1] && this.#ratedAt !== undefined }) - 1
       const unsharedId = number % 32 === 31 ? FUTURE_ID : undefined
