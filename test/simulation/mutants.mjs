@@ -17,6 +17,8 @@ const WORKERS = 2
  * seeds still do.
  */
 const FALLBACK_SEEDS = 300
+/** A patch that uses a name which the sources no longer have crashes its run, and that proves nothing about the rule. */
+const OUTDATED_PATCH = /ReferenceError|is not a function/
 
 /** @typedef {{ name: string, rule: string, ok: boolean, by: string, message: string }} Result */
 
@@ -70,7 +72,8 @@ async function hunt({ name, rule, edits, scenario, seeds }, fallback) {
     if (found === null || (await play({ first: found.seed, seeds: found.seed })) !== null)
       return { name, rule, ok: false, by: `survives scenario ${scenario} and ${fallback} seeds`, message: '' }
   }
-  return { name, rule, ok: found.invariant !== 'error', by: describe(found), message: found.message }
+  const ok = found.invariant !== 'error' && !OUTDATED_PATCH.test(found.message)
+  return { name, rule, ok, by: describe(found), message: found.message }
 }
 
 function describe({ scenario, seed, invariant }) {

@@ -76,7 +76,7 @@ export const CONFIG_MUTANTS: readonly Mutant[] = [
       {
         file: `${CORE}/attempt/relinquish.ts`,
         find: '=> released.has(id) ||',
-        replace: '=> released.has(id) || env.detector.isGone(id) ||',
+        replace: '=> released.has(id) || env.detector.goneAt(id) < Infinity ||',
       },
       {
         file: `${CORE}/attempt/relinquish.ts`,

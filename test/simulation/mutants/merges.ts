@@ -11,7 +11,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       {
         file: 'vkv/src/core/apply-once.ts',
         find: 'if (!isDone)',
-        replace: 'if (!isDone || op.kind === OP_MERGE)',
+        replace: "if (!isDone || OPERATIONS[op.kind].name === 'merge')",
       },
     ],
     scenario: SCENARIO,

@@ -102,7 +102,7 @@ export const TOKEN_MUTANTS: readonly Mutant[] = [
       {
         file: `${CORE}/parts/access/token-requests.ts`,
         find: 'this.#waiting.push({ index, ',
-        replace: `s.step.reply(connection, this.#answer(requestId, result));
+        replace: `this.#s.step.reply(connection, this.#answer(requestId, result));
             this.#waiting.push({ index: Infinity, `,
       },
     ],

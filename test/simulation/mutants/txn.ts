@@ -95,7 +95,7 @@ export const TXN_MUTANTS: readonly Mutant[] = [
       {
         file: 'vkv/src/core/apply-once.ts',
         find: 'if (!isDone)',
-        replace: 'if (!isDone || op.kind === OP_TXN || op.kind === OP_TXN_TIMED)',
+        replace: "if (!isDone || OPERATIONS[op.kind].name === 'txn')",
       },
     ],
     scenario: 'transaction-repeated-under-its-idempotency-key',
