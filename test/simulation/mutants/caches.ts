@@ -21,6 +21,22 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
+    name: 'full cache keeps a value that it has read without a lease',
+    rule: 'PROTOCOL 9',
+    edits: [
+      {
+        file: 'vkv/src/client/cache/cache.ts',
+        find: 'return this.#kv.get(key, options)',
+        replace: `return this.#kv.get(key, options).then((text) => {
+          this.#remember(name, { index: 0, found: {}, text, until: Infinity, lastRead: this.#reads })
+          return text
+        })`,
+      },
+    ],
+    scenario: 'full-cache-passes-over-a-key',
+    seeds: 1,
+  },
+  {
     name: 'cache trusts a lease that is over',
     rule: 'PROTOCOL 9',
     edits: [

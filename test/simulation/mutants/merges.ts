@@ -46,6 +46,13 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
+    name: 'a duplicate of a working copy merges its edit again',
+    rule: 'PROTOCOL 9 merges',
+    edits: [{ file: 'vkv/src/core/native/merges/judge-edit.ts', find: 'duplicate !== undefined', replace: 'false' }],
+    scenario: SCENARIO,
+    seeds: 1,
+  },
+  {
     name: 'snapshot leaves out older versions',
     rule: 'PROTOCOL 9 merges',
     edits: [

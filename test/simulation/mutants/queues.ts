@@ -6,6 +6,7 @@ const WORKERS = 'vkv/src/core/store/queues/workers.ts'
 const DISPATCHER = 'vkv/src/core/store/queues/dispatcher.ts'
 const LIMIT = 'vkv/src/core/store/queues/limit.ts'
 const ATTEMPT = 'vkv/src/client/queues/attempt.ts'
+const LOGGED_FORM = 'vkv/src/core/logged-form.ts'
 const ofQueues = (name: string, rule: string, file: string, find: string, replace: string): Mutant =>
   mutant(name, `PROTOCOL 9 ${rule}`, 'jobs-are-run', file, find, replace)
 
@@ -138,5 +139,37 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     'vkv/src/core/kv-state.ts',
     'return this.store.tables',
     'return this.store.etcdTables',
+  ),
+  mutant(
+    'errors of jobs ignore their quota',
+    'PROTOCOL 9 Q12',
+    'errors-of-jobs-fill-a-quota',
+    LOGGED_FORM,
+    'quotas.roomOf(request.queue)',
+    'Infinity',
+  ),
+  mutant(
+    'errors of one request each get all the room',
+    'PROTOCOL 9 Q12',
+    'errors-of-jobs-fill-a-quota',
+    LOGGED_FORM,
+    ' / sizes.length',
+    '',
+  ),
+  mutant(
+    'a full group stores the errors of jobs',
+    'PROTOCOL 9 Q12',
+    'jobs-end-in-a-full-group',
+    LOGGED_FORM,
+    'isFull ? 0 : ',
+    '',
+  ),
+  mutant(
+    'a full group admits any small completion',
+    'PROTOCOL 9 Q12',
+    'jobs-end-in-a-full-group',
+    'vkv/src/core/operation-table.ts',
+    ' && freesWhatItAdds(parsed, b, store)',
+    '',
   ),
 ]

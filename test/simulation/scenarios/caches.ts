@@ -17,6 +17,19 @@ export const CACHE_SCENARIOS: readonly Scenario[] = [
       await read(s, cache, 1_000)
     }
   }),
+  // A full cache reads the key without a lease, and leases it at the next read. Both reads follow a write.
+  scripted('full-cache-passes-over-a-key', async (s) => {
+    const client = s.client('cached')
+    const cache = new Db(client.clerk, { text: s.c.text }).cached({ lease: LEASE_MS, max: 1 })
+    await cache.get('other')
+    const writer = s.client('writer')
+    for (let i = 0; i < 3; i++) {
+      await write(s, writer)
+      await read(s, cache, 1_000)
+    }
+    await read(s, cache, 1_000)
+    check(cache.hits > 0, 'I10', () => 'a key that is read again and again is not cached')
+  }),
   // A client that has cached a key is partitioned from all servers. Another client waits for the cache's lease to
   // expire, and then writes the key.
   scripted('cache-is-cut-off', async (s) => {

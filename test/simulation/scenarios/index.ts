@@ -37,7 +37,7 @@ import { GRACE_SCENARIOS } from './grace.ts'
 import { JOURNAL_SCENARIOS } from './journal.ts'
 import { VALUE_SCENARIOS } from './values.ts'
 import { PAST_SCENARIOS } from './past.ts'
-import { QUEUE_SCENARIOS } from './queues.ts'
+import { FULL_QUEUE_SCENARIOS, QUEUE_SCENARIOS } from './queues.ts'
 import { QUOTA_SCENARIOS } from './quotas.ts'
 import { TOKEN_SCENARIOS } from './tokens.ts'
 import { TXN_SCENARIOS } from './txns.ts'
@@ -76,6 +76,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...TIME_SCENARIOS,
   ...DISK_SCENARIOS,
   ...QUEUE_SCENARIOS,
+  ...FULL_QUEUE_SCENARIOS,
   ...QUOTA_SCENARIOS,
   ...SLICE_SCENARIOS,
   ...LAG_SCENARIOS,

@@ -66,8 +66,12 @@ describe.skipIf(process.platform !== 'linux')('under a hold', { timeout: 10 * ST
 
   test('the cluster shrinks and grows, changes its CAs and is restored', async () => {
     const site = await startPrevious()
-    for (const procedure of ['hold', 'size1', 'rotate', 'size3', 'users', 'restore'] as const)
+    await runProcedure(site, 'hold')
+    await succeeds(site.hosts[0]!, 'lease-reads', 'off')
+    for (const procedure of ['size1', 'rotate', 'size3', 'users', 'restore'] as const) {
       await runProcedure(site, procedure)
+      expect(await succeeds(site.hosts[0]!, 'lease-reads')).toMatch(/main +off/)
+    }
     await downgrade(site)
   })
 })

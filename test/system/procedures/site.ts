@@ -4,7 +4,7 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { Credentials } from '@coppice/runtime'
 import { readMachine } from '@coppice/server/internal/host'
-import { connect } from '@coppice/vkv'
+import { connect, type Db } from '@coppice/vkv'
 import { expect, onTestFinished } from 'vitest'
 import { TestCa } from '../../runtime/support/tls-kit.ts'
 import { Cluster } from '../../kit/cluster.ts'
@@ -90,7 +90,8 @@ export function newSite(random: () => number, release?: string) {
     port: '',
     started: 0,
     hasQuota: false,
-    queueSteps: 0,
+    queueIds: [] as string[],
+    hasQueueLimit: false,
   }
 }
 
@@ -132,7 +133,7 @@ export async function runProcedure(site: Site, procedure: Procedure): Promise<vo
 export async function write(site: Site): Promise<void> {
   const key = `written/${site.written.length}`
   // The key comes last, so a standby that has it has the jobs too.
-  if (hasQueues(site)) await checkQueue(site, key)
+  await checkQueue(site, key)
   await succeeds(runningHost(site), 'kv', 'put', key, 'yes')
   site.written.push(key)
   await checkQuota(site)
@@ -147,8 +148,8 @@ async function checkQuota(site: Site): Promise<void> {
   expect(quotas).toEqual([{ prefix: 'written/', limit: 2 ** 20, used }])
 }
 
-/** A group has queues once all its members run this release without a hold. */
-function hasQueues(site: Site): boolean {
+/** A group has the newest format once all its members run this release without a hold. */
+function hasNewestFormat(site: Site): boolean {
   return site.command === COMMAND && site.environment.length === 0
 }
 
@@ -161,19 +162,23 @@ async function checkQueue(site: Site, id: string): Promise<void> {
     timeout: STEP_MS,
   })
   try {
-    const queue = db.queue<string>('steps', { attempts: 1 })
+    // The previous release's servers refuse a producer's `attempts`.
+    const queue = db.queue<string>('steps')
     await db.kv.json<number>().transact(async (t) => {
       await t.update('steps/begun', (begun = 0) => begun + 1)
       t.enqueue(queue, 'waits', { id, delay: '1d' })
       t.enqueue(queue, 'fails')
     })
-    const worker = queue.work(({ data, complete }) =>
-      data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed')),
-    )
+    const worker = db
+      .queue<string>('steps', { attempts: 1 })
+      .work(({ data, complete }) =>
+        data === 'fails' ? Promise.reject(new Error(id)) : complete(db.kv.txn().increment('steps/completed')),
+      )
     await worker.idle({ timeout: STEP_MS })
     await worker.close()
     await queue.enqueue('runs')
-    const steps = ++site.queueSteps
+    const steps = site.queueIds.push(id)
+    if (hasNewestFormat(site)) await checkQueueRules(site, db)
     expect(await queue.counts()).toEqual({ ready: 1, delayed: steps, running: 0, dead: steps })
     expect(Number((await db.kv.get('steps/completed')) ?? 0)).toBe(steps - 1)
     // The key has kept the ttl of the step before, which was one day for each step.
@@ -183,6 +188,20 @@ async function checkQueue(site: Site, id: string): Promise<void> {
   } finally {
     await db.close()
   }
+}
+
+/** A limit is set once, and must outlast every procedure. So must the ids and errors of the jobs. */
+async function checkQueueRules(site: Site, db: Db): Promise<void> {
+  const queue = db.queue<string>('steps')
+  const limit = { running: 2, rate: { max: 100, per: 1_000 } }
+  if (!site.hasQueueLimit) await queue.limit(limit)
+  site.hasQueueLimit = true
+  expect(await Array.fromAsync(db.queues())).toMatchObject([{ name: 'steps', limit }])
+  expect(await queue.enqueue('replaces', { id: site.queueIds[0]!, ifAbsent: true })).toBeUndefined()
+  const delayed = await queue.jobs({ state: 'delayed' }).toArray()
+  expect(delayed).toMatchObject(site.queueIds.map((id) => ({ id, data: 'waits' })))
+  const errors = (await queue.jobs({ state: 'dead' }).toArray()).map(({ error }) => /written\/\d+/.exec(error!)?.[0])
+  expect(errors.sort()).toEqual(site.queueIds.toSorted())
 }
 
 export async function report(site: Site, command: string) {

@@ -1,5 +1,5 @@
 // A cluster of the previous release with a user's state machine is upgraded and downgraded server by server, while
-// clients of both releases call it. No call fails, and none is lost or executed twice.
+// clients of both releases call it, and share a queue. No call fails, and no call or job is lost or executed twice.
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,6 +13,7 @@ import { COMMAND, runNode } from '../../kit/command.mjs'
 import { Host } from '../../kit/host.ts'
 import { freeAddress, isSoak, pause, until } from '../../kit/index.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
+import { startJobLoad } from '../support/job-load.ts'
 import { Load } from '../support/load.ts'
 import { install, PREVIOUS } from '../support/released-packages.ts'
 
@@ -100,15 +101,18 @@ async function startLoaded() {
   await whole(admins)
 
   const loads: Load[] = []
+  const stores: Record<string, Db> = {}
   const sellers: ReturnType<typeof seller>[] = []
   for (const [name, connectWith] of Object.entries({ released: old.client.connect, today: connect })) {
     const dbs = await Promise.all(['main', 'shop'].map((group) => connectWith(config, { group, timeout: '120s' })))
     const [main, shopDb] = dbs as [Db, Db]
     clients.push(...dbs)
+    stores[name] = main
     loads.push(new Load(main, name, 3, [main]))
     const stored = pathToFileURL(join(data, 'r1/groups/shop/machine/shop-2.mjs')).href
     sellers.push(seller(shopDb.machine(name === 'today' ? shop : (await import(/* @vite-ignore */ stored)).shop)))
   }
+  const jobs = startJobLoad(stores)
 
   async function roll(ids: readonly string[], release: keyof typeof commands, hold?: string): Promise<void> {
     for (const [i, id] of ids.entries()) {
@@ -122,7 +126,7 @@ async function startLoaded() {
   async function finish(): Promise<void> {
     await Promise.all(loads.map((load) => load.moreWrites(20)))
     await Promise.all(sellers.map(({ more }) => more()))
-    await Promise.all([...loads, ...sellers].map((each) => each.finish()))
+    await Promise.all([...loads, ...sellers, jobs].map((each) => each.finish()))
     expect(loads.map((load) => load.unknown)).toEqual([0, 0])
     const sold = sellers.flatMap((each) => each.sold).sort((a, b) => a - b)
     expect(sold).toEqual(sold.map((_, i) => i + 1))

@@ -1,7 +1,7 @@
 // Processes that edit copies of one mergeable value independently and merge them into the store. Each process saves a
 // request to its disk before sending it, and sends the same request again after a crash. At the end, every addition to
 // the counter must count exactly once. No element may be lost, or reappear after its removal. Each process's elements
-// must be in the order in which they were added.
+// must be in the order in which they were added. A duplicate of a copy, as from a backup, must be refused.
 import { edit, counter, queue, record, set, textOf, type MergeAnswer, type MergeEdit } from '@coppice/mergeable/core'
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.ts'
@@ -27,6 +27,8 @@ interface Copy {
   /** The request in flight, with the value that it carries. */
   sent: { readonly edit: MergeEdit; readonly id: string; readonly value: Value } | undefined
   requests: number
+  /** The number of its merges that were answered. */
+  merges: number
   elements: number
 }
 
@@ -46,6 +48,7 @@ export class MergeClients {
       value: TYPE.empty,
       sent: undefined,
       requests: 0,
+      merges: 0,
       elements: 0,
     }
     this.#copies = Array.from({ length: COPIES }, (_, i) => ({ ...begin, name: `copy${i}` }))
@@ -110,12 +113,29 @@ export class MergeClients {
       return
     }
     if ('needLca' in answer!) copy.sent = this.#request(copy, { value: textOfValue(copy.lca.value) })
-    else this.#merged(copy, sent.value, answer!)
+    else {
+      const { lca } = copy
+      this.#merged(copy, sent.value, answer!)
+      // A group that may still have the previous release's format does not count merges.
+      const isCounted =
+        this.#tasks.cluster.plan.programs === 'newest' && TYPE.view(lca.value).count !== TYPE.view(sent.value).count
+      if (isCounted && copy.merges % 4 === 0) await this.#sendAsDuplicate(sent.edit, db)
+    }
+  }
+
+  /** Sends a merged edit again under another idempotency key, as a workspace does that was restored from a backup. */
+  async #sendAsDuplicate(merged: MergeEdit, db: Db): Promise<void> {
+    const answers = await db.kv.merge([merged], { timeout: TIMEOUT_MS }).catch((error) => void outcomeOf(error))
+    if (answers === undefined) return
+    const answer = answers[0]!
+    const isRefused = 'conflict' in answer && answer.conflict.code === 'DUPLICATE_SENDER'
+    check(isRefused, 'merge', () => `a duplicate of ${merged.sender!.id} is answered ${JSON.stringify(answer)}`)
   }
 
   #request(copy: Copy, lca: MergeEdit['lca']): NonNullable<Copy['sent']> {
     const incoming = { value: textOfValue(copy.value) }
-    const edit = { key: KEY, type: TYPE.name, lca, incoming }
+    const sender = { id: copy.name, merges: copy.merges }
+    const edit = { key: KEY, type: TYPE.name, lca, incoming, sender }
     return { edit, id: `${copy.name}, request ${++copy.requests}`, value: copy.value }
   }
 
@@ -130,6 +150,7 @@ export class MergeClients {
     copy.value = TYPE.merge(sent, stored, copy.value)
     copy.lca = { version, value: stored }
     copy.sent = undefined
+    copy.merges++
     this.merges++
   }
 
