@@ -1,7 +1,8 @@
 // Merges in the store: what becomes of each edit, all of a request or nothing, and the same answer
 // for its repetitions.
 import { parseType, record, counter, set, ruleFor, textOf, type MergeAnswer, type MergeEdit } from '@coppice/mergeable'
-import { textKv, type Kv, type Mergeable } from '@coppice/vkv/core'
+import { Db, textKv, type Kv, type Mergeable } from '@coppice/vkv/core'
+import { recordsAt } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
 import { edited } from '../../../../mergeable/support/random-edits.ts'
 import { World } from '../../../support/memory-clerk.ts'
@@ -155,6 +156,23 @@ test('a rule refuses with its own message, and stays with the key', async () => 
   await expect(merge([costs(1, lca, 'capacity')])).rejects.toThrow('the servers of this group have no rule capacity')
   await expect(merge([{ ...costs(1, lca), type: 'bag' }])).rejects.toThrow('there is no type bag')
   expect(await run((kv) => kv.get('trip'))).toBe('{"cost":100,"tags":[]}')
+})
+
+test.each([
+  ['vkv/13', undefined],
+  ['vkv/14', 'small'],
+])('the key history of %s has the rule %s for a deleted key', async (format, accept) => {
+  const { world, run, merge } = started([ruleFor(counter, 'small', () => undefined)])
+  // A downgrade from vkv/13 must find only the kinds of records that 0.11.0 reads.
+  const { machine } = world.driven
+  machine.use(machine.versions.findLast((version) => version.startsWith(format))!)
+  const [made] = await merge([counted('n', CREATED, 1, { accept: 'small' })])
+  await run((kv) => kv.delete('n'))
+  const db = new Db(world.client() as never, world.ports)
+  const records = await world.run(
+    Array.fromAsync(recordsAt(db, versionOf(made), { prefix: new Uint8Array(), rules: true })),
+  )
+  expect(records.flat().map(({ mergeable }) => [mergeable?.type, mergeable?.accept])).toEqual([['counter', accept]])
 })
 
 test('the merge history stays short, and only the log shortens it', async () => {
