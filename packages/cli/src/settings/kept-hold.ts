@@ -31,7 +31,13 @@ export function keepingHold(
 /** Asks the cluster that a host has just joined for its data formats. The result lacks what no replica reports. */
 export async function askFormats(dataDir: string, host: Machine): Promise<string[]> {
   const admin = await adminOf(dataDir, host)
-  const view = await admin.getGroup().catch(() => undefined)
+  const view = await admin.getGroup().catch(({ message }: Error) => {
+    // The host has its identity by now, so it must start.
+    note(
+      `This host starts without a hold, unless one was given, because the cluster's data format is unknown: ${message}`,
+    )
+    return undefined
+  })
   admin.close()
   const trust = { credentials: Credentials.open(join(dataDir, host.replica.id))! }
   const downgrade = await askDowngrade(view?.state.servers ?? [], [], { trust })
