@@ -162,7 +162,7 @@ test.each([
   ['vkv/13', undefined],
   ['vkv/14', 'small'],
 ])('the key history of %s has the rule %s for a deleted key', async (format, accept) => {
-  const { world, run, merge } = started([ruleFor(counter, 'small', () => undefined)])
+  const { world, run, merge } = started([ruleFor(counter(), 'small', () => undefined)])
   // A downgrade from vkv/13 must find only the kinds of records that 0.11.0 reads.
   const { machine } = world.driven
   machine.use(machine.versions.findLast((version) => version.startsWith(format))!)
