@@ -63,6 +63,8 @@ const RULES: readonly Rule[] = [
     actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put orders/mistake x &> put.log'],
   },
   { match: /coppice queue /, where: 'dev', beside: 'node session.mjs' },
+  // The program's jobs would not run in a paused queue.
+  { match: /coppice queue resume /, where: 'dev' },
   { match: /coppice kv purge-history /, where: 'dev' },
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },

@@ -164,7 +164,8 @@ const CHANGES: Record<string, () => Promise<unknown>> = {
   async 'a standby has stepped in'() {
     await command('reconfigure', '--to', 'r2,r3', '--standby', 'r1')
     await db.kv.put('d/mark', '')
-    await command('chaos', 'kill', 'r2')
+    // If r2 returned, it would take its place back.
+    await command('chaos', 'kill', 'r2', '--no-restart')
     await untilMembers((members) => members.includes('r1'))
     await command('handover', 'r1')
   },
