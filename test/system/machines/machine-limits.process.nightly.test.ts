@@ -67,7 +67,14 @@ const withReplayLimit = (limit: string) => withSetting('COPPICE_REPLAY_TIME_LIMI
 const dir = mkdtempSync(join(tmpdir(), 'coppice-machine-limits-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 mkdirSync(join(dir, 'app'))
-symlinkSync(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(dir, 'app', 'node_modules'))
+const TODAYS_PACKAGES = fileURLToPath(new URL('../../../node_modules', import.meta.url))
+
+/** Gives the application the packages of one release, as an upgrade of its dependencies does. */
+function usePackages(packages: string): void {
+  rmSync(join(dir, 'app', 'node_modules'), { force: true })
+  symlinkSync(packages, join(dir, 'app', 'node_modules'))
+}
+usePackages(TODAYS_PACKAGES)
 
 function writeModule(name: string, text: string): string {
   writeFileSync(join(dir, 'app', name), text)
@@ -92,7 +99,8 @@ async function newGroup(size: number, file = bareModule) {
   }
   /** Starts the group with the old release, and makes these calls with its client. Resolves with their results. */
   const logOld = async (...names: string[]): Promise<unknown[]> => {
-    await group.start(OLD.command)
+    usePackages(join(dir, 'released/node_modules'))
+    await group.start(OLD.command).finally(() => usePackages(TODAYS_PACKAGES))
     const db = await OLD.client.connect([group.config], { timeout: '100s' })
     const stored = pathToFileURL(join(dir, 'released/node_modules/app.mjs'))
     writeFileSync(stored, MODULE)
