@@ -1,9 +1,9 @@
-// The killed clusters of the releases between those that CI opens.
+// The killed clusters of the releases before the last.
 import { test } from 'vitest'
 import { expectKilledClusterOpens, KILLED_MS } from '../support/released-killed.ts'
 import { RELEASES } from '../../released/archive.mjs'
 
-test.each(RELEASES.slice(1, -1))(
+test.each(RELEASES.slice(0, -1))(
   'three replicas of %s that were killed under load have every acknowledged write',
   expectKilledClusterOpens,
   KILLED_MS,

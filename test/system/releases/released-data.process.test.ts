@@ -1,6 +1,6 @@
-// The data of the oldest release with this kind of archive, and of the last one. The nightly tier opens the others.
+// The data of the last release. The nightly tier opens that of the others.
 import { describe } from 'vitest'
 import { RELEASES } from '../../released/archive.mjs'
 import { testDataOf } from '../support/released-data.ts'
 
-describe.each([RELEASES[1]!, RELEASES.at(-1)!])('the data of %s', testDataOf)
+describe.each(RELEASES.slice(-1))('the data of %s', testDataOf)

@@ -1,9 +1,9 @@
-// A killed cluster of the first release, and one of the last. The nightly tier opens those of the others.
+// A killed cluster of the last release. The nightly tier opens those of the others.
 import { test } from 'vitest'
 import { RELEASES } from '../../released/archive.mjs'
 import { expectKilledClusterOpens, KILLED_MS } from '../support/released-killed.ts'
 
-test.each([RELEASES[0]!, RELEASES.at(-1)!])(
+test.each(RELEASES.slice(-1))(
   'three replicas of %s that were killed under load have every acknowledged write',
   expectKilledClusterOpens,
   KILLED_MS,
