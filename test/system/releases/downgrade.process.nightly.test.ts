@@ -157,7 +157,6 @@ test('the previous release restores the backup of a held cluster', async () => {
     const from = ['--restore', join(dir, 'held.backup'), '--source', 'main']
     expect(await coppice('group', 'create', 'copy', ...from, '--timeout', '60s')).toMatchObject({ code: 0 })
     expect((await coppice('--group', 'copy', 'kv', 'get', 'json')).out).toContain('swapped')
-    // The history of vkv/14 would name the key's rule before each earlier value.
     await using copy = await connect([config], { group: 'copy', timeout: '60s' })
     expect((await Array.fromAsync(copy.kv.history('spent'))).map(({ value }) => value)).toEqual(['7', '3'])
   })

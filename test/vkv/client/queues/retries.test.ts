@@ -191,3 +191,17 @@ test('a group before vkv/14 runs the jobs of these clients, and gets its new rul
   await run(queue.idle())
   expect(await run(queue.jobs({ state: 'delayed' }).toArray())).toContainEqual(expect.objectContaining({ attempt: 0 }))
 })
+
+test('before vkv/14, a job that the backoff gives up on does not run again, and keeps its error', async () => {
+  const { world, machine, db, run } = setUp()
+  machine.use('vkv/13')
+  const queue = db.queue('mail', { backoff: () => false })
+  const worker = queue.work(fail)
+  await run(queue.enqueue(1, { id: 'a' }))
+  await world.pass(10_000)
+  await run(worker.close())
+  machine.use('vkv/14')
+  const [job] = await run(queue.jobs({ state: 'delayed' }).toArray())
+  expect(job).toMatchObject({ id: 'a', attempt: 1, error: expect.stringContaining('Error: no') })
+  expect(Math.round(job!.delayMs! / (365 * 24 * HOUR_MS))).toBe(10)
+})
