@@ -1,5 +1,5 @@
 // A hold restricts only what the previous release cannot read.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -43,4 +43,21 @@ test('a replica and a restore that are held use value files, which the previous 
     expect(mibOf(replica, 'values')).toBeGreaterThan(16)
   })
   await model.check(await cluster.connect())
+})
+
+test('a restore for the previous release refuses a newer format, unless the hold is only in the environment', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'coppice-held-values-'))
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
+  const cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
+  onTestFinished(() => cluster.stop())
+  await (await cluster.connect()).kv.put('key', 'value')
+  const [file, target] = [join(dir, 'backup'), join(dir, 'r1')]
+  expect(await runCommand(['backup', file, '--config', cluster.addresses.join()])).toMatchObject({ code: 0 })
+
+  const refusal = { code: 4, err: expect.stringContaining(`which ${PREVIOUS} cannot read`) }
+  expect(await runCommand(['restore', file, target, ...HOLD])).toMatchObject(refusal)
+  expect(existsSync(join(target, 'replica.lmdb'))).toBe(false)
+  const env = { COPPICE_HOLD_VERSION: PREVIOUS }
+  expect(await runCommand(['restore', file, target], { env })).toMatchObject({ code: 0 })
+  expect(existsSync(join(target, 'replica.lmdb'))).toBe(true)
 })

@@ -17,6 +17,7 @@ interface RestoreFlags {
   readonly id?: string
   readonly above?: number
   readonly keepExpired?: boolean
+  readonly holdVersion?: string
 }
 
 export function addRestore(program: Command): void {
@@ -32,7 +33,7 @@ export function addRestore(program: Command): void {
       countOption(0),
     )
     .option('--machine <file>', "the module of the first group's state machine (default: the code in the file)")
-    .option('--hold-version <release>', 'create a store that this release can open, which is 0.11.0')
+    .option('--hold-version <release>', 'fail unless this release, which is 0.11.0, can open the store')
     .option(...KEEP_EXPIRED)
     .option('--identity <file>', 'the private key of an encrypted backup file')
     .option('--cluster <id>', 'the history to take from a directory of backups that holds several')
@@ -63,6 +64,8 @@ Examples:
         directory,
         above: flags.above,
         keepExpired: flags.keepExpired,
+        // A hold in the environment is that of the servers, which also run data of a newer format.
+        readableBy: flags.holdVersion === undefined ? undefined : settings.holdVersion,
       })
       const { group, index, backup } = restored[0]!
       const { cluster, index: backupIndex } = backup

@@ -25,10 +25,7 @@ const PRELUDE_BYTES = 17
 /** Large enough that replaying a log drops none of its changes. */
 const ALL_CHANGES_BYTES = 2 ** 40
 
-interface LoadOptions extends Pick<
-  RestoreReplicaOptions,
-  'backup' | 'group' | 'machine' | 'report' | 'onProgress' | 'holdVersion'
-> {
+interface LoadOptions extends Pick<RestoreReplicaOptions, 'backup' | 'group' | 'machine' | 'report' | 'onProgress'> {
   /** Called while the journal's new changes are still in memory. If this is set, the previous values of keys are not loaded. */
   readonly onChanges?: (journal: Journal) => void
 }
@@ -84,7 +81,7 @@ class Loading implements ReturnType<BackupTaker> {
   #salvage: Salvage | undefined
 
   constructor(head: BackupHead, options: LoadOptions, files: RestoredFiles | undefined) {
-    const { holdVersion, onChanges, report = () => undefined } = options
+    const { onChanges, report = () => undefined } = options
     const machine = options.machine(nodeBytes, report)
     const table = machine.journalUser?.values
     this.#head = head
@@ -93,7 +90,6 @@ class Loading implements ReturnType<BackupTaker> {
     this.#files = table && files
     const settings = {
       minLogBytesKept: MIN_LOG_BYTES_KEPT,
-      holdVersion,
       ...(onChanges && { changeLogBytes: ALL_CHANGES_BYTES }),
       ...this.#files?.options,
     }

@@ -1,6 +1,6 @@
 // Creates a replica's data directory from a backup file. The other replicas of the new cluster copy the state from that
 // replica.
-import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, StoreId } from '@coppice/protocol'
+import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, StoreId } from '@coppice/protocol'
 import { makeDirectory, monotonicMs, randomSeed, wallMs } from '@coppice/runtime'
 import { explainNoSpace } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../../core/stored.ts'
@@ -44,8 +44,6 @@ export interface RestoreReplicaOptions {
    * only if the clock is wrong, now or at an earlier restore.
    */
   readonly above?: Index | undefined
-  /** Creates a store that this release can open, if it can read the backup. Default: no limit. */
-  readonly holdVersion?: Release | undefined
   /** Ignores the time since the backup, so that keys, tokens and delayed jobs have the time left that they had in it. */
   readonly keepExpired?: boolean | undefined
   /** @internal */

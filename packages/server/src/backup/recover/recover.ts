@@ -60,10 +60,7 @@ export interface Recovered {
 /** Builds the new data files in staging directories, and commits the recovery. The caller must call `finishRecovery` next. */
 export async function prepareRecovery(
   plan: RecoveryPlan,
-  {
-    createsCa,
-    ...options
-  }: Pick<RestoreOptions, 'mergeables' | 'holdVersion' | 'keepExpired'> & Pick<Recovered, 'createsCa'>,
+  { createsCa, ...options }: Pick<RestoreOptions, 'mergeables' | 'keepExpired'> & Pick<Recovered, 'createsCa'>,
 ): Promise<void> {
   const { configDir, replicaDir, configServer, replica, zone, lossless, removedGroups, voters, quorumSize } = plan
   const clusterId = successorId(plan.successor ?? plan.clusterId, Date.now(), Math.random())

@@ -113,7 +113,6 @@ async function recover(
     ca?.store?.()
     await prepareRecovery(plan, {
       mergeables,
-      holdVersion: settings.holdVersion,
       keepExpired: flags.keepExpired,
       createsCa: ca?.source === 'new',
     })

@@ -1,7 +1,7 @@
 // Turns the groups of a backup, or of a surviving replica, into the data directory of a new cluster's first replica.
 import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { paramsOfNewGroup } from '@coppice/protocol'
+import { paramsOfNewGroup, PREVIOUS, previousReads } from '@coppice/protocol'
 import type { BackupHead, ClusterId, GroupName, GroupSettings, Index, NodeId, Release } from '@coppice/protocol'
 import type { FoundedGroup } from '@coppice/configsvc'
 import { markCodeReplaceable } from '@coppice/machine'
@@ -42,7 +42,8 @@ export interface RestoreOptions {
   readonly acceptedChanges?: readonly string[] | undefined
   readonly mergeables?: readonly Mergeable[] | undefined
   readonly above?: Index | undefined
-  readonly holdVersion?: Release | undefined
+  /** Refuses a group whose data format this release cannot read. A restore never changes that format. */
+  readonly readableBy?: Release | undefined
   readonly keepExpired?: boolean | undefined
   /**
    * The id of the new cluster, if the config service's initial state is created together with the replica's data (P8).
@@ -138,12 +139,16 @@ export async function restoreGroups(
       id,
       machine,
       above,
-      holdVersion: options.holdVersion,
       keepExpired: options.keepExpired,
       report: note,
       onProgress: showProgress,
       placement,
     }).finally(endProgress)
+    if (options.readableBy === PREVIOUS.release && !previousReads(replica.format))
+      throw new ExitError(
+        EXIT.conditionNotMet,
+        `nothing was restored: group ${group} has the data format ${replica.format}, which ${PREVIOUS.release} cannot read. Restore an older backup, or leave out --hold-version`,
+      )
     if (within !== undefined)
       writeGroup(directory, group, {
         wanted: settings.wanted,

@@ -14,7 +14,6 @@ export interface RestoreSettings extends ReadSettings {
   readonly machine?: string | undefined
   readonly machines?: string | undefined
   readonly mergeables?: string | undefined
-  readonly holdVersion?: Release | undefined
   readonly acceptMachineChange?: readonly string[] | undefined
 }
 
@@ -27,6 +26,7 @@ export interface RestoreTarget {
   readonly group?: string
   readonly above?: number | undefined
   readonly keepExpired?: boolean | undefined
+  readonly readableBy?: Release | undefined
   readonly clusterId?: ClusterId
 }
 
@@ -48,7 +48,7 @@ export async function restoreFiles(
       EXIT.conditionNotMet,
       `${path} holds group ${head.group}, not ${group}. Add it to a running cluster with "coppice group create ${head.group} --restore FILE"`,
     )
-  const { machine, machines, holdVersion, acceptMachineChange: acceptedChanges } = settings
+  const { machine, machines, acceptMachineChange: acceptedChanges } = settings
   const mergeables = await loadMergeables(settings.mergeables)
   async function* groups(): AsyncGenerator<GroupSource, void, void> {
     for (const file of files) yield* file.groups
@@ -59,7 +59,6 @@ export async function restoreFiles(
     machines,
     acceptedChanges,
     mergeables,
-    holdVersion,
   })
   if (first?.certificateNames !== undefined) {
     // The replica passes the names to the config servers as soon as the cluster has certificates.
