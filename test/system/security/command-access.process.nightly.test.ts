@@ -63,3 +63,12 @@ test.each(CASES)(
     expect(wrong).toEqual([])
   },
 )
+
+test('lease-reads changes no group for an admin of one, and all groups for an admin of all', async () => {
+  const turnOff = (token: string) => runInProcess(['--config', site.url, '--token', token, 'lease-reads', 'off'])
+  expect(await turnOff(site.tokens.admin!)).toMatchObject({ code: AUTH })
+  expect(await site.host.succeed('lease-reads')).toMatch(/main +on\s+payroll +on/)
+  const token = await site.host.succeed('token', 'create', 'of-all', '--scope', 'admin', '--all-groups')
+  expect(await turnOff(token.trim())).toMatchObject({ code: 0 })
+  expect(await site.host.succeed('lease-reads')).toMatch(/main +off\s+payroll +off/)
+})

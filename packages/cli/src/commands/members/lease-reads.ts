@@ -16,7 +16,8 @@ A member with a lease answers reads alone. If its virtual machine is paused toge
 values for up to a second after it resumes. Turn lease reads off on such hosts. Each read then costs a round trip to the
 other members, and waits for a failover if one of them is down.
 
-The setting applies to all groups, also to later ones. If the command is interrupted, run it again.
+The setting applies to all groups, also to later ones. A secured cluster therefore needs --data on a host, or an admin
+token of all groups. If the command is interrupted, run it again.
 
 Examples:
   coppice lease-reads
@@ -29,12 +30,15 @@ Examples:
         withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (admin) =>
           change((adminId) => admin.setLeaseReads(mode === 'on', adminId)),
         )
-      // A group that is created meanwhile takes the setting of the first one.
-      if (mode !== undefined) await setIn(DEFAULT_GROUP)
-      const groups = []
-      for (const { group, params } of (await readAllRegisters(settings)).groups) {
-        if (mode !== undefined && group !== DEFAULT_GROUP) await setIn(group)
-        groups.push({ group, leaseReads: mode === undefined ? params.leaseReads : mode === 'on' })
+      const readAll = async () =>
+        (await readAllRegisters(settings)).groups.map(({ group, params }) => ({ group, leaseReads: params.leaseReads }))
+      // A token that some group does not know fails here, before any change.
+      let groups = await readAll()
+      if (mode !== undefined) {
+        // A group that is created later takes the setting of the first one.
+        await setIn(DEFAULT_GROUP)
+        groups = (await readAll()).map(({ group }) => ({ group, leaseReads: mode === 'on' }))
+        for (const { group } of groups) if (group !== DEFAULT_GROUP) await setIn(group)
       }
       if (settings.output === 'json') return printJson({ groups })
       const rows = groups.map(({ group, leaseReads }) => [group, leaseReads ? 'on' : 'off'])
