@@ -219,6 +219,19 @@ test('a group is called unknown only if the config leader has said so, and not a
   expect(problemsOf(undefined, seen, 'server', { isGroupUnknown: true })[0]).toContain('do not know this group')
 })
 
+test.each([
+  [['not-formed'], 'forming a new cluster needs all config servers. Missing: c2'],
+  [['no-leader'], 'it lacks a quorum. Missing: c2'],
+  [[], 'the config leader does not answer. Missing: c2'],
+] as const)('without a state, a config server with the conditions %j means: %s', (codes, cause) => {
+  const conditions = codes.map((code) => ({ code, message: code }))
+  const seen = [
+    { id: 'c1', kind: 'config', role: 'configsvc', conditions },
+    { id: 'c2', kind: 'config', role: 'unreachable' },
+  ] as const
+  expect(problemsOf(undefined, seen, 'server')).toEqual([expect.stringContaining(cause)])
+})
+
 test.each([[['r2', 'r3']], [[]]])(
   'the config leader gives the reason for a stopped group, without %j',
   (down: string[]) => {

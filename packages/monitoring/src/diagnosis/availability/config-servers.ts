@@ -212,11 +212,17 @@ export function unknownGroup(assessment: Assessment): Finding[] {
       remedy,
     )
   }
-  if (silent.length < seen.length)
+  if (seen.some((each) => findCondition(each, 'not-formed') !== undefined))
     return found(
       `the config service has no leader, because forming a new cluster needs all config servers. ${missing}`,
       'No group exists until then',
       restart,
+    )
+  if (silent.length < seen.length)
+    return found(
+      `the config leader does not answer. ${missing}`,
+      'It may have just failed or moved, or be cut off from this host alone',
+      together(manually(ELECTION.next), restart),
     )
   return found(
     `no config server answers, so the state of the cluster is unknown${reasonsOf(silent, seen)}`,
