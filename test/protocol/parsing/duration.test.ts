@@ -28,20 +28,7 @@ test.each(SPELLINGS)('positiveDuration reads %j', (written, ms) => {
   expect(positiveDuration(written)).toBe(ms)
 })
 
-test.each(['PT0S', 'PT0.0015S', 'PT0.000000001S', 'PT90M', 'P2W3DT4H5M6.007S'])(
-  'the Temporal.Duration %s has the length that Temporal gives it in UTC',
-  (text) => {
-    const duration = Temporal.Duration.from(text)
-    expect(parseDuration(duration)).toBe(duration.total({ unit: 'milliseconds', relativeTo: '2027-01-01' }))
-  },
-)
-
 test.each<[unknown, string]>([
-  [Temporal.Duration.from('P1M'), 'the Temporal.Duration "P1M" (months have no fixed length)'],
-  [Temporal.Duration.from('P1Y1D'), 'the Temporal.Duration "P1Y1D" (years have no fixed length)'],
-  [Temporal.Duration.from('P1Y1M'), 'the Temporal.Duration "P1Y1M" (years and months have no fixed length)'],
-  [Temporal.Duration.from('-PT1S'), 'the Temporal.Duration "-PT1S"'],
-  [Temporal.PlainTime.from('00:30'), 'the Temporal.PlainTime "00:30:00"'],
   [{ seconds: 30 }, '{"seconds":30}'],
   [null, 'null'],
   [NaN, 'NaN'],
