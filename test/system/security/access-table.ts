@@ -298,7 +298,7 @@ export const COMMAND_ROWS: Readonly<Record<string, CommandRow>> = {
   'configsvc replace': { ...ADMIN, args: 'c1 --with c2=REPLICA', onlyRefused: CHANGES },
   restart: { ...ADMIN, args: '--exec false', onlyRefused: CHANGES },
   affinity: { ...ADMIN, args: 'auto' },
-  // It needs `admin` in all groups, which no token of this table has.
+  // lease-reads needs `admin` in all groups, which no token of this table has.
   'lease-reads': { ...SERVER, args: 'on' },
   timeouts: { ...ADMIN, args: '--reset' },
   'group create': { ...OPERATOR, args: 'another', onlyRefused: CHANGES },
