@@ -32,8 +32,10 @@ function project(name: string, files: string, options: Options = {}): TestProjec
 /** Node itself loads the packages, once for each worker. Pure code is slower through vitest's module loader. */
 const loadedByNode: Options = { isolate: false, server: { deps: { external: [/\/packages\/[^/]+\/src\//] } } }
 
-/** In the background, a test may get little CPU time for a long while. */
-const inBackground = timeouts(90)
+const inBackground: Options = {
+  ...timeouts(0),
+  setupFiles: ['test/runner/hooks/measure-file.ts', 'test/runner/hooks/no-time-limit.ts'],
+}
 
 export default defineConfig({
   test: {

@@ -100,10 +100,6 @@ test('the integration tests that share a process change nothing in it, neither t
   expect(changing, 'name these, or the tests that use them, .isolated').toEqual([])
 })
 
-test('no slow test has a time limit of its own, which the background could exceed', () => {
-  expect(matching(filesWith('slow'), /^\}, [\dA-Z_]+\)$|^test.*\btimeout\b:/m)).toEqual([])
-})
-
 test('every property test awaits its result, without which it would pass whatever happens', () => {
   expect(matching(TEST_FILES, /(?<!await )fc\.assert\(/)).toEqual([])
 })

@@ -17,17 +17,13 @@ const WITH_MIGRATIONS = [
 test.each([
   { title: 'with one type version', migrates: false, situations: [...SITUATIONS, 'conflict'] },
   { title: 'with migrations', migrates: true, situations: [...SITUATIONS, ...WITH_MIGRATIONS] },
-])(
-  'every edit is in the store, in the copy or named in the outcome, $title',
-  async ({ migrates, situations }) => {
-    const coverage: Coverage = {}
-    for (let seed = FROM; seed < FROM + RUNS; seed++) await runEditModel(seed, { coverage, migrates })
-    if (RUNS < 100) return
-    for (const situation of situations) expect(coverage[situation], situation).toBeGreaterThan(RUNS / 20)
-    expect(coverage['returned'], 'a removal that came back').toBeGreaterThan(0)
-  },
-  120_000 + RUNS * 2_000,
-)
+])('every edit is in the store, in the copy or named in the outcome, $title', async ({ migrates, situations }) => {
+  const coverage: Coverage = {}
+  for (let seed = FROM; seed < FROM + RUNS; seed++) await runEditModel(seed, { coverage, migrates })
+  if (RUNS < 100) return
+  for (const situation of situations) expect(coverage[situation], situation).toBeGreaterThan(RUNS / 20)
+  expect(coverage['returned'], 'a removal that came back').toBeGreaterThan(0)
+})
 
 // In these seeds, a copy migrates while its first edit is in flight, has hidden fields, or adds to an emptied group. In
 // 2,968, it inserts on both sides of a character that another copy has deleted.
