@@ -10,23 +10,20 @@ import { pathToFileURL } from 'node:url'
 import { nodeBytes } from '@coppice/runtime'
 import type { Db } from '@coppice/vkv'
 import { KvMachine } from '@coppice/vkv/core'
-import { expect, onTestFinished } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.ts'
 import { runCommand, runNode } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
 import { RELEASES } from '../../released/archive.mjs'
-import { REPOSITORY } from './foreign-project.ts'
-import { install } from './released-packages.ts'
+import { REPOSITORY } from '../support/foreign-project.ts'
+import { install } from '../support/released-packages.ts'
 
 /** The kinds of writes in released-load.mjs. */
 const OF_ALL = ['keys', 'condition', 'large', 'transaction', 'session', 'idempotent', 'lock']
 const AFTER_THE_FIRST = ['increment', 'merge', 'etcd', 'machine']
 const FROM_0_11 = ['job', 'step']
 const WRITES_OF_EACH_KIND = 30
-
-/** The time limit of a test that calls `expectKilledClusterOpens`. */
-export const KILLED_MS = 300_000
 
 /** Resolves with the number of acknowledged writes of each kind, after all servers have been killed. */
 async function killUnderLoad(cluster: Cluster, project: string, kinds: string[]): Promise<Map<string, number>> {
@@ -88,7 +85,7 @@ async function appliedOf(kind: string, db: Db, cluster: Cluster): Promise<number
   }
 }
 
-export async function expectKilledClusterOpens(release: string): Promise<void> {
+async function expectKilledClusterOpens(release: string): Promise<void> {
   const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-released-killed-')))
   onTestFinished(() => rmSync(scratch, { recursive: true, force: true }))
   const [project, today] = [join(scratch, 'released'), join(scratch, 'today')]
@@ -148,3 +145,9 @@ export async function expectKilledClusterOpens(release: string): Promise<void> {
   const events = cluster.processes.flatMap((server) => server.events.map(({ event }) => event))
   expect(events.filter((event) => /^(statesDiffer|historyForked|historyLost)$/.test(event))).toEqual([])
 }
+
+test.each(RELEASES)(
+  'three replicas of %s that were killed under load have every acknowledged write',
+  expectKilledClusterOpens,
+  300_000,
+)
