@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.ts'
 import { examplesOf, relocated } from '../support/readme.ts'
-import { ORDER, takeSigterms } from './sigterms.ts'
+import { ORDER, takeSigterms } from '../support/sigterms.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
