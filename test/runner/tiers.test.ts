@@ -100,6 +100,11 @@ test('the integration tests that share a process change nothing in it, neither t
   expect(changing, 'name these, or the tests that use them, .isolated').toEqual([])
 })
 
+// hooks/no-time-limit.ts checks the tests themselves, but cannot see the limit of a hook.
+test('no hook of a test in the background has a time limit of its own', () => {
+  expect(matching(filesWith('slow', 'sim', 'sim.nightly'), /^\s*\}, [\dA-Z_]+\)$/m)).toEqual([])
+})
+
 test('every property test awaits its result, without which it would pass whatever happens', () => {
   expect(matching(TEST_FILES, /(?<!await )fc\.assert\(/)).toEqual([])
 })
